@@ -1,4 +1,4 @@
-/** Queries from their text to their rows, over records in memory. */
+/** Streaming queries from SQL text to result rows, on in-memory records. */
 import { isUnion } from './language/ast.js';
 import { parseStatements } from './language/parser.js';
 import * as fc from 'fast-check';
@@ -62,7 +62,7 @@ const CLICKS = records(
   { user: null, page: '/', ms: null, $time: 70_000 },
 );
 
-test('selects, filters and computes', async () => {
+test('selects, filters and computes columns', async () => {
   expect(
     await run(
       "SELECT user, ms * 2 AS twice, page LIKE '/b%' AS buys FROM clicks WHERE ms >= 20 OR user IS NULL",
@@ -83,7 +83,7 @@ test('selects, filters and computes', async () => {
   ]);
 });
 
-test('groups, with HAVING and ORDER BY', async () => {
+test('supports GROUP BY with HAVING and ORDER BY', async () => {
   expect(
     await run(
       'SELECT user, count(*), sum(ms), avg(ms), max(page) FROM clicks GROUP BY user ORDER BY 2 DESC, user',
@@ -102,7 +102,7 @@ test('groups, with HAVING and ORDER BY', async () => {
   expect(await run('SELECT DISTINCT page FROM clicks ORDER BY page', CLICKS)).toEqual([['/'], ['/buy']]);
 });
 
-test('windows of time', async () => {
+test('aggregates over time windows', async () => {
   expect(
     await run(
       'SELECT window_start, count(*) FROM clicks WINDOW TUMBLING (SIZE 1 MINUTE) GROUP BY 1 = 1 ORDER BY 1',
@@ -129,7 +129,7 @@ test('windows of time', async () => {
 
 const USERS = records('users', { $key: 'ann', name: 'Ann', city: 'Rome' }, { $key: 'bob', name: 'Bob', city: 'Oslo' });
 
-test('joins streams with tables, tables with tables, and streams within a time', async () => {
+test('supports stream-table, table-table and windowed stream-stream joins', async () => {
   const cities = records('cities', { $key: 'Rome', country: 'Italy' });
   const joined = await run(
     'SELECT c.user, u.name, page FROM clicks c LEFT JOIN users u ON c.user = u.id WHERE ms < 25 OR ms IS NULL',
@@ -166,7 +166,7 @@ test('joins streams with tables, tables with tables, and streams within a time',
   expect(await run(paid, [...orders, ...payments])).toEqual([[7, 5, 5]]);
 });
 
-test('UNION ALL passes on the rows of several streams, in the types that hold all', async () => {
+test('UNION ALL merges several streams and widens their column types', async () => {
   const orders = records('orders', { $key: 7, total: 5.5, buyer: 'ann' });
   const sql = `SELECT user, ms AS n, NULL AS more FROM clicks WHERE ms < 20
     UNION ALL SELECT buyer, total, id FROM orders UNION ALL SELECT upper(user), 0, ms FROM clicks WHERE ms = 30`;
@@ -177,7 +177,7 @@ test('UNION ALL passes on the rows of several streams, in the types that hold al
   ]);
 });
 
-test('UNION binds from the left, and ORDER BY, LIMIT and EMIT are of the whole', async () => {
+test('UNION is left-associative, and ORDER BY, LIMIT and EMIT apply to the whole union', async () => {
   const query = (sql: string) => {
     const [parsed] = parseStatements(sql);
     return parsed?.statement.kind === 'select' ? parsed.statement.select : undefined;
@@ -199,7 +199,7 @@ test('UNION binds from the left, and ORDER BY, LIMIT and EMIT are of the whole',
   expect(query(`(${a})`)).toMatchObject({ orderBy: [], from: { name: 'b' } });
 });
 
-test('properties may be called as keywords are', async () => {
+test('accepts keywords and quoted names as property names', async () => {
   const [parsed] = parseStatements("INSERT INTO a WITH (from=latest, 'query_id'='b', \"topic\"=c) SELECT * FROM d");
   const given = parsed?.statement.kind === 'insert-select' ? [...parsed.statement.properties] : [];
   expect(given.map(([name, { value }]) => [name, value])).toEqual([
@@ -209,7 +209,7 @@ test('properties may be called as keywords are', async () => {
   ]);
 });
 
-test('a row of a table is looked for by its key where WHERE has the whole of it', async () => {
+test('looks up a table row by key if WHERE specifies the full key', async () => {
   const keyOf = (sql: string, table: string): string | undefined => {
     const [{ statement }] = parseStatements(sql) as [ReturnType<typeof parseStatements>[0]];
     const found = RELATIONS.find(({ name }) => name === table) as Relation;
@@ -224,7 +224,7 @@ test('a row of a table is looked for by its key where WHERE has the whole of it'
   expect(keyOf('SELECT * FROM orders WHERE id = 7', 'orders')).toBeUndefined();
 });
 
-test('numbers that are times are seconds, milliseconds, microseconds or nanoseconds, by their size', async () => {
+test('infers seconds, milliseconds, microseconds or nanoseconds from the magnitude of a timestamp', async () => {
   const seconds = 1_767_225_600;
   for (const count of [seconds, seconds * 1e3, seconds * 1e6, `${seconds}000000000`]) {
     for (const time of [`TO_TIMESTAMP(${count})`, `CAST(${count} AS TIMESTAMP)`, `'${count}'::TIMESTAMP`, 'at']) {
@@ -236,7 +236,7 @@ test('numbers that are times are seconds, milliseconds, microseconds or nanoseco
   expect(await run('SELECT at FROM clicks', born)).toEqual([[Date.UTC(1960, 0)]]);
 });
 
-test('casts and units are those of PostgreSQL', async () => {
+test('casts and time units match PostgreSQL', async () => {
   const one = records('clicks', { user: '{"a":[1]}', ms: 7 });
   const values = async (list: string) => (await run(`SELECT ${list} FROM clicks`, one))[0];
   expect(await values("2.7::INT, (-2.5)::INT, (ms = 7)::INT, user::JSON->a, CAST('x' AS JSON)")).toEqual([
@@ -261,7 +261,7 @@ test('casts and units are those of PostgreSQL', async () => {
   );
 });
 
-test('a time keeps its value through casts and sums, also one soon after 1970', async () => {
+test('a timestamp keeps its value through casts and arithmetic, even shortly after 1970', async () => {
   const at = Date.UTC(1971, 0);
   const early = records('clicks', { user: 'ann', at: new Date(at).toISOString() });
   const inList = 'CAST(CAST(PARSE_JSON(\'["1971-01-01"]\') AS ARRAY<TIMESTAMP>) AS ARRAY<TIMESTAMP>)[1]';
@@ -270,7 +270,7 @@ test('a time keeps its value through casts and sums, also one soon after 1970', 
   ]);
 });
 
-test('numbers in JSON are compared by their value, with all digits', async () => {
+test('compares JSON numbers by value, at full precision', async () => {
   const value = (n: string) => ({
     ...records('clicks', {})[0],
     value: Buffer.from(`{"extra":{"n":${n}}}`),
@@ -284,7 +284,7 @@ test('numbers in JSON are compared by their value, with all digits', async () =>
   expect(await found('IN (9007199254740992, 8.5, 9)')).toEqual([8.5, '9']);
 });
 
-test('a year and a month beside a time are their first day', async () => {
+test('compares a timestamp with a year or a month as with its first day', async () => {
   const some = records(
     'clicks',
     { user: 'ann', $time: Date.UTC(2019, 5) },
@@ -294,7 +294,7 @@ test('a year and a month beside a time are their first day', async () => {
     expect(await run(`SELECT user FROM clicks WHERE rowtime > '${day}'`, some)).toEqual([['bob']]);
 });
 
-test('a text beside a time is read as PostgreSQL reads it', async () => {
+test('parses a string that is compared with a timestamp as PostgreSQL does', async () => {
   const later = (time: string) => run(`SELECT user FROM clicks WHERE rowtime > ${time}`, CLICKS);
   const wanted = await later("'1970-01-01T00:00:01Z'");
   expect(wanted.length).toBeGreaterThan(0);
@@ -310,7 +310,7 @@ test('a text beside a time is read as PostgreSQL reads it', async () => {
   }
 });
 
-/** A query that goes on, over nothing. */
+/** A streaming query with no input. */
 function follow(sql: string, input: readonly InputRecord[] = []): unknown[] {
   const [parsed] = parseStatements(sql);
   if (parsed?.statement.kind !== 'select') throw new Error('no query');
@@ -349,7 +349,7 @@ test.each([
   ['SELECT user FROM clicks UNION SELECT user FROM clicks', 'column 1', 'use UNION ALL'],
   ['SELECT name FROM users UNION ALL SELECT user FROM clicks', 'column 1', 'produces a table'],
   ['SELECT ms FROM clicks LIMIT 1 UNION ALL SELECT ms FROM clicks', 'column 31', 'in parentheses'],
-])('says what is wrong with %s, and where', (sql, place, why) => {
+])('reports the error in %s with its position', (sql, place, why) => {
   let error: unknown;
   try {
     follow(sql);
@@ -360,7 +360,7 @@ test.each([
   expect(String(error)).toContain(why);
 });
 
-test('texts of any kind are read or refused, and nothing else happens', async () => {
+test('parses arbitrary text or rejects it, without other failures', async () => {
   const words = [
     'SELECT',
     'a',

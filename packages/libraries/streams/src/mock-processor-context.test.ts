@@ -1,7 +1,7 @@
 import { MockProcessorContext, Serdes, Stores, StreamRecord } from './index.js';
 import type { KeyValueStore, Processor, ProcessorContext } from './index.js';
 
-/** Counts words, and tells the sums every ten seconds of stream time. */
+/** Counts words, and emits the totals every ten seconds of stream time. */
 class Counter implements Processor<string, string, string, number> {
   #context: ProcessorContext<string, number> | undefined;
 
@@ -23,7 +23,7 @@ class Counter implements Processor<string, string, string, number> {
   }
 }
 
-test('a processor is tested by itself', () => {
+test('MockProcessorContext runs a processor in isolation', () => {
   const context = new MockProcessorContext<string, number>();
   const store = context.addStateStore<KeyValueStore<string, number>>(
     Stores.keyValueStore('sums', Serdes.string, Serdes.number),

@@ -95,7 +95,7 @@ test('asynchronous steps keep the order of each key', async () => {
   ]);
 });
 
-test('final results of windows and sessions', () => {
+test('emits the final results of time windows and sessions', () => {
   const builder = new StreamsBuilder();
   const grouped = builder.stream('in').groupByKey();
   grouped
@@ -155,7 +155,7 @@ test('final results of windows and sessions', () => {
 `);
 });
 
-test('joins tables by a foreign key, with those that share a row and those without', () => {
+test('joins tables by a foreign key, including shared and missing foreign keys', () => {
   const builder = new StreamsBuilder();
   const customers = builder.table('customers');
   const orders = builder.table('orders');
@@ -208,7 +208,7 @@ test('cogroups streams into one table', () => {
   expect(driver.getKeyValueStore('journeys').get('ada')).toEqual(['shoes', 'bought']);
 });
 
-test('a stream meets the value that a versioned table had at its time', () => {
+test('joins a stream record with the value of a versioned table at the record’s timestamp', () => {
   const builder = new StreamsBuilder();
   const prices = builder.table('prices', { key: text, value: text }, { name: 'prices', historyRetentionMs: 1_000 });
   builder
@@ -228,7 +228,7 @@ test('a stream meets the value that a versioned table had at its time', () => {
   expect(driver.getVersionedKeyValueStore('prices').get('tea', 199)).toBe('5');
 });
 
-test('a stream record meets what a versioned table had at its time, also what came late within the grace period', () => {
+test('a join with a versioned table includes table updates that arrive within the grace period', () => {
   const build = (historyRetentionMs?: number) => {
     const builder = new StreamsBuilder();
     const serdes = { key: text, value: text };
@@ -250,7 +250,7 @@ test('a stream record meets what a versioned table had at its time, also what ca
   ]);
 });
 
-test('lists of records go in and come out, with times that advance', () => {
+test('the test driver pipes and reads lists of records with advancing timestamps', () => {
   const builder = new StreamsBuilder();
   builder.stream('in').to('out');
   const driver = new TopologyTestDriver(builder.build(), { initialWallClockTime: 100 });
@@ -271,7 +271,7 @@ test('lists of records go in and come out, with times that advance', () => {
   expect(() => input.advanceTime(-1)).toThrow('negative amount: -1');
 });
 
-test('stores are read by prefix, by time over all keys, and by session', async () => {
+test('queries stores by prefix, by time range over all keys, and by session', async () => {
   const builder = new StreamsBuilder();
   const grouped = builder.stream('in').groupByKey();
   grouped.count({ name: 'counts' });
@@ -310,7 +310,7 @@ test('stores are read by prefix, by time over all keys, and by session', async (
   expect(all.sort()).toEqual(['a1', 'a1', 'a2', 'b']);
 });
 
-test('stores are read backwards', async () => {
+test('iterates over stores in reverse order', async () => {
   const builder = new StreamsBuilder();
   const grouped = builder.stream('in').groupByKey();
   grouped.count({ name: 'counts' });
@@ -322,7 +322,7 @@ test('stores are read backwards', async () => {
   const counts = driver.getKeyValueStore<string, number>('counts');
   const keysOf = async (entries: AsyncIterable<[string, number]>) => (await listOf(entries)).map(([key]) => key);
   expect(await keysOf(counts.reverseRange('a', 'b'))).toEqual(['b', 'a']);
-  // Not committed: they come from memory, the others from the store.
+  // These entries are uncommitted, so they come from memory. The others come from the store.
   counts.putAll([
     ['d', 1],
     ['ab', 1],
@@ -341,7 +341,7 @@ test('stores are read backwards', async () => {
   expect([sessions.fetchSession('a', 60, 60), sessions.fetchSession('a', 0, 60)]).toEqual([1, null]);
 });
 
-test('an unlimited window takes all records from its start on', () => {
+test('an unlimited window includes all records from its start time', () => {
   const builder = new StreamsBuilder();
   const windowed = builder.stream('in').groupByKey().windowedBy(UnlimitedWindows.of().startOn(10));
   windowed
@@ -360,7 +360,7 @@ test('an unlimited window takes all records from its start on', () => {
   expect(() => windowed.emitStrategy('on-window-close')).toThrow('never closes');
 });
 
-test('sessions and sliding windows have one result when they close', () => {
+test('session and sliding windows emit one result when they close', () => {
   const builder = new StreamsBuilder();
   const grouped = builder.stream('in').groupByKey();
   grouped
@@ -419,7 +419,7 @@ test('sessions and sliding windows have one result when they close', () => {
 `);
 });
 
-test('a handler of failures names dead letters of its own', () => {
+test('an exception handler can return its own dead-letter records', () => {
   const builder = new StreamsBuilder();
   builder
     .stream('in')
@@ -443,7 +443,7 @@ test('a handler of failures names dead letters of its own', () => {
   ]);
 });
 
-test('a global store of the application is filled by its processor, and read by all', () => {
+test('a global store is populated by its processor and readable by all processors', () => {
   const builder = new StreamsBuilder();
   const prices = Stores.keyValueStore('prices', text, Serdes.number);
   builder.addGlobalStore(prices, 'prices', { key: text, value: text }, () => {
@@ -472,12 +472,12 @@ test('a global store of the application is filled by its processor, and read by 
   expect(driver.createOutputTopic('out').readValuesToList()).toEqual(['tea 5']);
 });
 
-test('of the updates of a table in a cache, the newest of each key leaves with the next commit', () => {
+test('a cached table emits only the latest update of each key at the next commit', () => {
   const build = (caching?: boolean) => {
     const builder = new StreamsBuilder();
     const counts = builder.stream('in').groupByKey().count({ name: 'counts', caching });
     counts.toStream().to('out', long);
-    // Takes back what it has been told before.
+    // Retracts the value that it received earlier.
     const byCount = counts.groupBy((key, count) => [String(count), key]).count({ caching });
     byCount.toStream().to('of-count', long);
     return builder.build();
@@ -503,7 +503,7 @@ test('of the updates of a table in a cache, the newest of each key leaves with t
   expect(run(build(), 10_000)).toEqual({ ...common, early: [], late: newest, ofCount: { 0: null, 1: 2, 3: 1 } });
   for (const uncached of [run(build(), 0), run(build(false), 10_000)])
     expect(uncached).toEqual({ ...common, early: all, late: [], ofCount: { 0: null, 1: 2, 2: 0, 3: 1 } });
-  // There is room for one key.
+  // The cache has capacity for one key.
   expect(run(build(), 150).early).toEqual([
     ['a', 1],
     ['b', 1],
@@ -511,7 +511,7 @@ test('of the updates of a table in a cache, the newest of each key leaves with t
   ]);
 });
 
-test('a default extractor gives the times of sources, and leaves those of internal topics', () => {
+test('the default timestamp extractor applies to source topics, but not to internal topics', () => {
   const builder = new StreamsBuilder();
   const timestampExtractor = ({ timestamp }: { readonly timestamp: number }) => timestamp + 1;
   builder.stream('own', { key: text, value: text, timestampExtractor }).to('out');
@@ -531,7 +531,7 @@ test('a default extractor gives the times of sources, and leaves those of intern
   expect(times).toEqual([7, 101]);
 });
 
-test('a stream is printed, with windows as Kafka writes them', () => {
+test('prints a stream, with windows in Kafka’s format', () => {
   const builder = new StreamsBuilder();
   const lines: string[] = [];
   const write = (line: string) => void lines.push(line);
@@ -544,7 +544,7 @@ test('a stream is printed, with windows as Kafka writes them', () => {
   expect(lines).toEqual(['[input]: k, v\n', '[counts]: [k@0/10], 1\n', '[values]: V\n']);
 });
 
-test('extractors decide about records without a time', () => {
+test('timestamp extractors decide how to handle records without a timestamp', () => {
   const { failOnInvalidTimestamp, usePartitionTimeOnInvalidTimestamp, wallclockTimestampExtractor } =
     TimestampExtractors;
   const run = (defaultTimestampExtractor?: TimestampExtractor) => {
@@ -562,7 +562,7 @@ test('extractors decide about records without a time', () => {
   for (const { timestamp } of run(wallclockTimestampExtractor)) expect(timestamp).toBeGreaterThanOrEqual(before);
 });
 
-test('a versioned store tells the values that a key had', () => {
+test('a versioned store returns the earlier values of a key', () => {
   const builder = new StreamsBuilder();
   const serdes = { key: text, value: text };
   builder.table('prices', serdes, { ...serdes, name: 'prices', historyRetentionMs: 100 });

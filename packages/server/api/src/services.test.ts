@@ -1,4 +1,4 @@
-/** MetadataService and AdminService as a broker and a gateway serve them, over a network in the process. */
+/** MetadataService and AdminService on a broker and a gateway, over an in-process network. */
 import { BarnabasError, internal, v1 } from '@barnabas/protocol';
 import { rejectAll, service } from '@barnabas/rpc';
 import { forControllerCalls } from '@barnabas/metadata/admin';
@@ -34,7 +34,7 @@ function metadata(
 const ask = (change: Partial<v1.GetMetadataRequest>) => v1.GetMetadataRequest.create(change);
 
 describe('metadata', () => {
-  test('of everything, of some, of brokers only', async () => {
+  test('returns metadata for all topics, for selected topics, or for brokers only', async () => {
     const client = metadata();
     const all = await client.getMetadata(ask({}));
     expect(all).toMatchObject({ clusterId: 'cluster', controllerId: 1, metadataOffset: source.image.offset });
@@ -56,7 +56,7 @@ describe('metadata', () => {
     expect((await client.getMetadata(ask({ brokersOnly: true, topics: ['b'] }))).topics).toEqual([]);
   });
 
-  test('of the cluster', async () => {
+  test('describes the cluster', async () => {
     expect(await metadata().describeCluster({})).toMatchObject({
       clusterId: 'cluster',
       controllerId: 1,
@@ -65,7 +65,7 @@ describe('metadata', () => {
     });
   });
 
-  test('creates what is asked about, and answers when it is here', async () => {
+  test('auto-creates a requested topic, and responds once this node has its metadata', async () => {
     const asked: string[][] = [];
     const client = metadata(async ({ names }) => {
       asked.push(names);
@@ -91,13 +91,13 @@ describe('metadata', () => {
     ]);
   });
 
-  test('says why nothing could be created', async () => {
+  test('reports why a topic could not be auto-created', async () => {
     const client = metadata(() => Promise.reject(new BarnabasError('NOT_CONTROLLER', 'no controller leads')));
     const { topics } = await client.getMetadata(ask({ topics: ['a', 'new'], allowAutoTopicCreation: true }));
     expect(topics.map(({ error }) => error?.code ?? 0)).toEqual([0, ErrorCode.NOT_CONTROLLER]);
   });
 
-  test('is refused to those who ask for too much, and by a node that knows nothing yet', async () => {
+  test('rejects a metadata request for too many topics, or on a node without metadata', async () => {
     const client = metadata();
     const topics = Array.from({ length: 10_001 }, (_, index) => `t${index}`);
     await expect(client.getMetadata(ask({ topics }))).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
@@ -119,7 +119,7 @@ function admin(address: string, options: Partial<AdminForwarderOptions> = {}) {
   return network.connector.channel(address).client(v1.AdminServiceDefinition);
 }
 
-/** Broker 1, which has been started with some settings. */
+/** Broker 1, started with some static settings. */
 function brokerOne() {
   const entries = dynamicBrokerConfig.entries(dynamicBrokerConfig.parse({ 'log.retention.ms': '5' }));
   return admin('broker-1:7701', { broker: configuredBroker(1, entries) });
@@ -130,7 +130,7 @@ function describing(type: v1.ConfigResourceType, name: string, ...keys: string[]
 }
 
 describe('administration', () => {
-  test('a change is answered when this node shows it', async () => {
+  test('responds to a change only after this node has applied it', async () => {
     const client = admin('node:1', {
       controller: {
         ...noController,
@@ -149,7 +149,7 @@ describe('administration', () => {
     await answer;
   });
 
-  test("the caller's time is the controller's", async () => {
+  test("passes the caller's timeout on to the controller", async () => {
     const asked: (number | undefined)[] = [];
     const deleteTopics = async (_request: v1.DeleteTopicsRequest, options?: { timeoutMs?: number }) => {
       asked.push(options?.timeoutMs);
@@ -164,7 +164,7 @@ describe('administration', () => {
     expect(asked[2]).toBeLessThanOrEqual(100);
   });
 
-  test('a gateway asks a broker that serves for what brokers are started with', async () => {
+  test('a gateway fetches static broker settings from an available broker', async () => {
     brokerOne();
     const gateway = admin('node:1');
     const { results } = await gateway.describeConfigs(describing(ConfigResourceType.TOPIC, 'a', 'retention.ms'));
@@ -175,7 +175,7 @@ describe('administration', () => {
     expect(one.results[0]?.entries).toMatchObject([{ value: '5', source: ConfigSource.STATIC_BROKER_CONFIG }]);
   });
 
-  test('the default of all brokers is in the metadata log', async () => {
+  test('reads the cluster-wide broker defaults from the metadata log', async () => {
     source.write({
       $case: 'config',
       config: { resourceType: 2, resourceName: '', key: 'log.retention.ms', value: '8' },
@@ -186,7 +186,7 @@ describe('administration', () => {
     expect(results[0]?.entries).toMatchObject([{ value: '8', source: ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG }]);
   });
 
-  test('what cannot be told is an error of that resource alone', async () => {
+  test('describeConfigs reports a separate error for each resource', async () => {
     const client = brokerOne();
     const down = () => Promise.reject(new BarnabasError('NETWORK_EXCEPTION', 'down'));
     network.serve(
@@ -218,10 +218,10 @@ describe('administration', () => {
     );
   });
 
-  test('two nodes that take each other for a third do not send a call round', async () => {
+  test('does not forward a call in a loop when a broker address leads to the wrong node', async () => {
     source.write(broker(3, false));
     const calls: string[] = [];
-    // The node at broker 3's address is another one, which would ask broker 3 again.
+    // Another node listens at broker 3's address, and would forward the call to broker 3 again.
     const handlers = adminForwarder({ source, controller: noController, connector: network.connector });
     const { describeConfigs } = handlers.handlers as {
       describeConfigs: (...args: unknown[]) => Promise<v1.DescribeConfigsResponse>;
@@ -240,7 +240,7 @@ describe('administration', () => {
     expect(calls).toEqual(['broker-3']);
   });
 
-  test('too many resources are refused', async () => {
+  test('rejects a request with too many resources', async () => {
     const resources = Array.from({ length: 10_001 }, () => ({ type: ConfigResourceType.TOPIC, name: 'a' }));
     await expect(admin('node:1').describeConfigs({ resources, keys: [] })).rejects.toMatchObject({
       errorName: 'INVALID_REQUEST',
@@ -248,7 +248,7 @@ describe('administration', () => {
   });
 });
 
-describe('what the controller answers is passed on', () => {
+describe('forwarding to the controller', () => {
   const request = { timeoutMs: 70 };
 
   test.each([
@@ -257,7 +257,7 @@ describe('what the controller answers is passed on', () => {
     ['decommissionBroker', { brokerId: 1, cancel: false, ...request }],
     ['unregisterBroker', { brokerId: 1, ...request }],
     ['updateFeatures', { updates: [], validateOnly: false, ...request }],
-  ] as const)('%s, once this node shows it', async (method, message) => {
+  ] as const)('returns the controller’s response to %s after this node has applied the change', async (method, message) => {
     const asked: unknown[] = [];
     const change = async (given: unknown, options?: { timeoutMs?: number }) => {
       asked.push(given, options?.timeoutMs);
@@ -283,7 +283,7 @@ describe('what the controller answers is passed on', () => {
     ['listPartitionReassignments', { topics: [] }, 30_000],
     ['describeQuorum', {}, 30_000],
     ['describeFeatures', {}, 30_000],
-  ] as const)('%s, at once', async (method, message, limitMs) => {
+  ] as const)('returns the controller’s response to %s immediately', async (method, message, limitMs) => {
     const asked: unknown[] = [];
     const answer = async (given: unknown, options?: { timeoutMs?: number }) => {
       asked.push(given, options?.timeoutMs);
@@ -295,7 +295,7 @@ describe('what the controller answers is passed on', () => {
   });
 });
 
-test('a topic follows only what the other cluster has promoted: the coordinator of the link asks first', async () => {
+test('lets a topic follow a mirror link only after the other cluster has promoted it', async () => {
   const config = { resourceName: 'to-west', key: 'bootstrap.servers', value: 'west:7600' };
   source.write({ $case: 'config', config: { resourceType: internal.ConfigRecordResourceType.MIRROR, ...config } });
   const changed: string[][] = [];

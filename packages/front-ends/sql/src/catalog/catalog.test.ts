@@ -1,4 +1,4 @@
-/** What psql, drivers and dashboards ask of the catalog before their users ask anything. */
+/** The catalog queries that psql, drivers and dashboards send before any user query. */
 import { SeededRandom } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { runs } from '../../../../../test/support/runs.js';
@@ -20,7 +20,7 @@ const settings = {
   set: (name: string, value: string) => SETTINGS.set(name, value),
 };
 const PRICES = { name: 'Prices', columns: [column('day', true), column('price'), column('Shop', true)], isKeyed: true };
-// The key of a stream does not tell its rows apart.
+// The key of a stream is not unique.
 const ORDERS = { name: 'orders', columns: [column('id', true)], isKeyed: false };
 const who = { user: 'ann', database: 'any', version: '' };
 
@@ -48,7 +48,7 @@ async function ask(text: string, given: readonly unknown[] = [], tables = [PRICE
   }
 }
 
-test('tables have a primary key, which drivers find by its index', async () => {
+test('exposes the primary key of a table through its index, as drivers expect', async () => {
   const byIndex = `SELECT a.attname, k.place, k.name FROM (
       SELECT i.indrelid, (information_schema._pg_expandarray(i.indkey)).n AS place, c.relname AS name,
         information_schema._pg_expandarray(i.indkey) AS pair
@@ -80,7 +80,7 @@ test('tables have a primary key, which drivers find by its index', async () => {
   ]);
 });
 
-test('names are quoted where they need it, and read again', async () => {
+test('quotes identifiers where necessary, and parses them back', async () => {
   expect(
     await ask(`SELECT quote_ident('web-logs'), format('%I.%s', 'A', 'b'), (parse_ident('public."A.b"'))[2]`),
   ).toEqual([['"web-logs"', '"A".b', 'A.b']]);
@@ -91,7 +91,7 @@ test('names are quoted where they need it, and read again', async () => {
   expect(await ask(inPath)).toEqual([['Prices'], ['orders']]);
 });
 
-test('a query of WITH may depend on the row around it, and read itself', async () => {
+test('supports correlated and recursive WITH queries', async () => {
   const types = `SELECT t.typname, (WITH RECURSIVE up (oid, depth) AS (
         SELECT b.typelem, 0 FROM pg_type b WHERE b.oid = t.oid
         UNION ALL SELECT b.typelem, up.depth + 1 FROM pg_type b, up WHERE up.oid = b.oid AND b.typelem <> 0)
@@ -103,7 +103,7 @@ test('a query of WITH may depend on the row around it, and read itself', async (
   ]);
 });
 
-test('settings and keywords are tables', async () => {
+test('exposes settings and keywords as catalog tables', async () => {
   expect(await ask("SELECT setting FROM pg_settings WHERE name = 'TimeZone' AND source <> 'default'")).toEqual([
     ['UTC'],
   ]);
@@ -112,7 +112,7 @@ test('settings and keywords are tables', async () => {
   ]);
 });
 
-test('a date is a day, and numbers that are times have their unit by their size', async () => {
+test('treats a date as a whole day, and infers the unit of a numeric timestamp from its magnitude', async () => {
   const day = Date.UTC(2024, 0, 31);
   expect(
     await ask("SELECT '2024-01-31 10:00'::date, '2024-01-31 10:00'::timestamp::date, now()::date = current_date"),
@@ -120,7 +120,7 @@ test('a date is a day, and numbers that are times have their unit by their size'
   expect(await ask('SELECT 1706659200::timestamp, 1706659200000::timestamp')).toEqual([[day, day]]);
 });
 
-test('constants are calculated as with FROM, with all their digits', async () => {
+test('evaluates constants the same way with and without FROM, at full precision', async () => {
   expect(await ask('SELECT 7.0/2, 7/2, greatest(1, NULL, 3), round(2.345, 2), round(-2.5), 9007199254740993')).toEqual([
     [3.5, 3, 3, 2.35, -3, 9007199254740993n],
   ]);
@@ -131,7 +131,7 @@ test('constants are calculated as with FROM, with all their digits', async () =>
     [false, true],
   ]);
   expect(await ask('SELECT DISTINCT 9007199254740993')).toEqual([[9007199254740993n]]);
-  // What has no result is NULL, as it is with FROM.
+  // An undefined result is NULL, as it is with FROM.
   expect(await ask('SELECT 9223372036854775807 + 1, 1 / 0')).toEqual([[null, null]]);
 });
 
@@ -146,7 +146,7 @@ const WORDS = (
   'WITH AS VALUES SET TO SHOW FETCH DECLARE CURSOR FOR BEGIN IS NULL DISTINCT regclass'
 ).split(' ');
 
-test('texts of any words are read, or refused', async () => {
+test('runs a random token sequence or rejects it with a BarnabasError', async () => {
   const random = new SeededRandom(5);
   let asked = 0;
   for (let round = 0; round < runs(2_000); round++) {
@@ -159,7 +159,7 @@ test('texts of any words are read, or refused', async () => {
   expect(asked).toBeGreaterThan(runs(5, 0));
 });
 
-test('a query over the catalog cannot keep the process busy', async () => {
+test('a catalog query cannot monopolize the process', async () => {
   const many = Array.from({ length: 12 }, (_, at) => `pg_type t${at}`).join(', ');
   const slow = [
     `SELECT count(*) FROM ${many}`,
@@ -171,7 +171,7 @@ test('a query over the catalog cannot keep the process busy', async () => {
   for (const text of slow) await expect(ask(text)).rejects.toBeInstanceOf(BarnabasError);
 });
 
-test('joins, groups and subqueries have the results that PostgreSQL gives', async () => {
+test('joins, groups and subqueries return the same results as PostgreSQL', async () => {
   const results = {
     'SELECT 1 + 2 * 3, 7 / 2, 7 % 4, -2': [[7, 3, 3, -2]],
     "SELECT 'a' || 'b', NULL || 'b', 'x' IS NULL, NULL = NULL": [['ab', null, false, null]],

@@ -1,4 +1,4 @@
-/** What dashboards and drivers write for PostgreSQL, over records in memory. */
+/** PostgreSQL syntax that dashboards and drivers generate, run on in-memory records. */
 import { toCallerError } from '../errors.js';
 import type { Relation } from '../planning/relation.js';
 import { rowsOf } from '../test-kit/memory-topics.js';
@@ -31,12 +31,12 @@ const records = ROWS.map((row) => ({
 const run = (sql: string): Promise<readonly (readonly unknown[])[]> =>
   rowsOf(sql, { relations: [CLICKS], records, nowMs: NOW });
 
-/** The one value of the newest click. */
+/** Evaluates one expression on the latest click. */
 const value = async (expression: string): Promise<unknown> =>
   (await run(`SELECT ${expression} AS x FROM clicks WHERE ms = 10`))[0]?.[0];
 const day = (text: string): number => Date.parse(`${text}T00:00:00Z`);
 
-test('time series are grouped as $__timeGroup of Grafana has them', async () => {
+test('groups time series with the SQL that Grafana generates for $__timeGroup', async () => {
   const minute = 'floor(extract(epoch from at)/60)*60';
   const filter = "at BETWEEN '2026-03-31T11:00:00Z' AND '2026-03-31T12:00:00.123456789Z'";
   expect(await run(`SELECT ${minute} AS "time", avg(ms) FROM clicks WHERE ${filter} GROUP BY 1 ORDER BY 1`)).toEqual([
@@ -50,7 +50,7 @@ test('time series are grouped as $__timeGroup of Grafana has them', async () => 
   ]);
 });
 
-test('intervals are milliseconds, and months are as long as they are', async () => {
+test('computes intervals in milliseconds, and months by the calendar', async () => {
   const recent = async (than: string): Promise<unknown> =>
     (await run(`SELECT count(*) FROM clicks WHERE at > now() - ${than}`))[0]?.[0];
   const intervals = ["interval '1 hour'", "INTERVAL '1' MINUTE", "'3h'::interval", "interval '00:01:00'"];
@@ -62,7 +62,7 @@ test('intervals are milliseconds, and months are as long as they are', async () 
   expect(await value("date '2026-01-02 13:00'")).toBe(day('2026-01-02'));
 });
 
-test('conditions have the forms that drivers make', async () => {
+test('supports the predicate forms that drivers generate', async () => {
   const users = async (where: string): Promise<unknown> =>
     (await run(`SELECT user FROM clicks WHERE ${where}`)).map(([user]) => user);
   expect(await users("user ILIKE 'A%'")).toEqual(['Ann', 'ann']);
@@ -80,7 +80,7 @@ test('conditions have the forms that drivers make', async () => {
   expect(await run('SELECT count(*) FILTER (WHERE ok), sum(ms) FILTER (WHERE ms > 10) FROM clicks')).toEqual([[1, 50]]);
 });
 
-test('the order of NULL can be told', async () => {
+test('supports NULLS FIRST and NULLS LAST', async () => {
   const order = async (by: string): Promise<unknown> =>
     (await run(`SELECT ok FROM clicks ORDER BY ${by}`)).map(([ok]) => ok);
   expect([await order('ok'), await order('ok NULLS FIRST')]).toEqual([
@@ -93,12 +93,12 @@ test('the order of NULL can be told', async () => {
   ]);
 });
 
-test('members of JSON are texts behind ->>', async () => {
+test('the ->> operator returns JSON members as text', async () => {
   expect(await value(`parse_json('{"a":{"b":5}}')->'a'->>'b'`)).toBe('5');
   expect(await value(`parse_json('{"a":"x"}')->>'a' = 'x'`)).toBe(true);
 });
 
-test('parts of the calendar are as PostgreSQL has them', async () => {
+test('extracts date parts as PostgreSQL does', async () => {
   const parts = (day: string): Promise<unknown> =>
     Promise.all(['quarter', 'week', 'doy', 'dow'].map((part) => value(`extract(${part} FROM timestamp '${day}')`)));
   expect([
@@ -123,7 +123,7 @@ test.each([
   ['CREATE TABLE a AS SELECT user FROM clicks WHERE at > now()', 'column 54', 'rowtime'],
   ['SELECT user FROM clicks LIMIT 1 OFFSET 1 EMIT CHANGES', 'the end', 'not supported with EMIT'],
   ['WITH RECURSIVE a AS (SELECT 1 FROM a) SELECT * FROM a', 'column 16', 'a query that does not read a'],
-])('says what is wrong with %s', async (sql, place, why) => {
+])('explains the error in %s', async (sql, place, why) => {
   let error: unknown;
   try {
     await run(sql);
@@ -134,7 +134,7 @@ test.each([
   expect(String(error)).toContain(why);
 });
 
-test('names of WITH that stand for each other cannot grow without an end', async () => {
+test('limits the expansion of WITH queries that reference each other', async () => {
   const named = Array.from({ length: 40 }, (_, at) => {
     const before = at === 0 ? 'clicks' : `n${at - 1}`;
     return `n${at} AS (SELECT * FROM ${before} UNION ALL SELECT * FROM ${before})`;

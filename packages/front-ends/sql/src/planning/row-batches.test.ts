@@ -1,4 +1,4 @@
-/** Kept tables of random rows, whose batches must change nothing. */
+/** Persistent tables over random rows. Batching must not change the results. */
 import { Serdes, StreamsBuilder, TopologyTestDriver } from '@barnabas/streams';
 import type { FailedRecord } from '@barnabas/streams';
 import * as fc from 'fast-check';
@@ -36,7 +36,7 @@ class KeptTable {
       this.changes += 1;
       this.rows.set(stringifyJson(key), stringifyJson(row));
     });
-    // As a query that is kept: it counts what it leaves out.
+    // Like a persistent query, it counts the rows that it skips.
     const onFailure = ({ error }: FailedRecord) => {
       this.leftOut.push(error.message);
       return 'continue' as const;
@@ -78,7 +78,7 @@ test.each([
     WINDOW HOPPING (SIZE 70 MILLISECONDS, ADVANCE BY 30 MILLISECONDS, GRACE PERIOD 40 MILLISECONDS) GROUP BY team`,
   'SELECT team, min(place), count(*) FROM facts GROUP BY team',
   'SELECT team, window_start, count(*) FROM facts WINDOW SESSION (20 MILLISECONDS) GROUP BY team',
-])('rows that travel together count as they do alone: %s', (sql) => {
+])('batched rows give the same result as individual rows: %s', (sql) => {
   fc.assert(
     fc.property(fc.array(fact, { maxLength: 60 }), (facts) => {
       const [alone, together] = [new KeptTable(sql, false), new KeptTable(sql, true)];
@@ -96,7 +96,7 @@ test.each([
   );
 });
 
-test('a row without a value to group by is left out, and told', () => {
+test('skips and reports a row without a grouping value', () => {
   const table = new KeptTable('SELECT team, count(*) FROM facts GROUP BY team', true);
   for (const team of ['a', null, null]) table.add({ team }, 0);
   table.commit();
@@ -105,7 +105,7 @@ test('a row without a value to group by is left out, and told', () => {
   expect(table.leftOut[0]).toContain('key (team) is NULL');
 });
 
-test('a group changes once for all rows since the last commit', () => {
+test('updates a group once for all rows since the last commit', () => {
   const table = new KeptTable('SELECT team, sum(whole), max(whole) FROM facts GROUP BY team', true);
   for (let whole = 1; whole <= 100; whole++) table.add({ team: whole % 2 === 0 ? 'even' : 'odd', whole }, 0);
   table.commit();

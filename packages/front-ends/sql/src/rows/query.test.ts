@@ -1,4 +1,4 @@
-/** Queries that end, over a log that is always longer than what has been read of it. */
+/** Batch queries on a log that is always longer than the part that has been read. */
 import type { BarnabasClient } from '@barnabas/client';
 import { v1 } from '@barnabas/protocol';
 import type { ServiceClient } from '@barnabas/rpc';
@@ -20,9 +20,9 @@ const NUMBERS: Relation = {
 };
 const BATCH = 100;
 
-/** Gives records as long as its reader takes them, up to `length`. */
+/** Produces records for as long as its reader consumes them, up to `length`. */
 class Log {
-  /** To all readers. Each begins with the first record. */
+  /** The total over all readers. Each reader starts at the first record. */
   given = 0;
   cancelled = 0;
 
@@ -93,7 +93,7 @@ async function rowsOf(sql: string, log = new Log(300)): Promise<unknown[]> {
   return rows;
 }
 
-test('rows come while the log is read, which waits for a reader who does not take them', async () => {
+test('streams rows while reading the log, and pauses for a slow reader', async () => {
   const log = new Log(Number.POSITIVE_INFINITY);
   const query = opened('SELECT n * 2 AS n FROM numbers WHERE n >= 1000', log, 100_000);
   const rows = query.rows();
@@ -104,7 +104,7 @@ test('rows come while the log is read, which waits for a reader who does not tak
     for (let turn = 0; turn < 10; turn++) await new Promise((resolve) => setImmediate(resolve));
   }
   expect(log.given).toBeLessThan(5_000);
-  // Many times of what its memory could hold.
+  // Many times more than its memory could hold.
   const more: unknown[] = [];
   while (more.length < 10_000) more.push(...((await rows.next()).value ?? []));
   expect(more).toEqual(Array.from({ length: 10_000 }, (_, at) => 2 * (1_001 + at)));
@@ -112,7 +112,7 @@ test('rows come while the log is read, which waits for a reader who does not tak
   expect(log.cancelled).toBe(1);
 });
 
-test('what has to be sorted is bounded by its memory', async () => {
+test('enforces the memory limit when sorting', async () => {
   const rows = opened('SELECT n FROM numbers ORDER BY n', new Log(10_000), 100_000).rows();
   await expect(rows.next()).rejects.toThrow('sql.query.max.bytes');
   const distinct = opened('SELECT n FROM numbers UNION SELECT n FROM numbers', new Log(10_000), 100_000);
@@ -122,7 +122,7 @@ test('what has to be sorted is bounded by its memory', async () => {
   await expect(read()).rejects.toThrow('sql.query.max.bytes');
 });
 
-test('a UNION reads one query after the other', async () => {
+test('a UNION runs its queries one after another', async () => {
   const few = 'SELECT n FROM numbers WHERE n < 2';
   const each = (sql: string) => Promise.all([rowsOf(sql), rowsOf(`SELECT n FROM (${sql}) AS x`)]);
   expect(await each(`${few} UNION ALL ${few}`)).toEqual([
@@ -144,7 +144,7 @@ test('a UNION reads one query after the other', async () => {
   await expect(rowsOf(`${few} UNION ${few} ORDER BY 2`)).rejects.toThrow('between 1 and 1');
 });
 
-test('WITH gives queries names, and OFFSET leaves out the first rows', async () => {
+test('WITH names queries, and OFFSET skips the first rows', async () => {
   const named = 'WITH few AS (SELECT n FROM numbers WHERE n < 5), big AS (SELECT n FROM few WHERE n > 1)';
   expect(await rowsOf(`${named} SELECT n FROM big`)).toEqual([2, 3, 4]);
   expect(await rowsOf(`${named} SELECT n FROM big UNION ALL SELECT n FROM few LIMIT 4 OFFSET 1`)).toEqual([3, 4, 0, 1]);

@@ -1,4 +1,4 @@
-/** What queries that end have beyond those that go on: any join, queries inside of others, functions over rows. */
+/** Features that only batch queries have: arbitrary joins, subqueries and window functions. */
 import type { Relation } from '../planning/relation.js';
 import { rowsOf } from '../test-kit/memory-topics.js';
 import type { ScalarKind } from '../values/types.js';
@@ -44,14 +44,14 @@ const records = [
   record('customers', { name: 'Eve', boss: 2 }, 3),
   record('customers', { name: 'Old', boss: 2 }, 4),
   record('customers', null, 4),
-  // The first one belongs to the second order, and comes late.
+  // The first one belongs to the second order, and arrives late.
   record('payments', { customer: 2, paid: 20 }, null, 61),
   record('payments', { customer: 1, paid: 10 }, null, 5),
 ];
 const run = (sql: string, maxBytes?: number) =>
   rowsOf(sql, { relations: RELATIONS, records, ...(maxBytes !== undefined && { maxBytes }) });
 
-test('what has no partner is found in each way that it can be asked for', async () => {
+test('finds unmatched rows with outer joins, NOT IN, NOT EXISTS and <> ALL', async () => {
   for (const sql of [
     'SELECT c.name FROM orders o RIGHT JOIN customers c ON o.customer = c.id WHERE o.customer IS NULL',
     'SELECT c.name FROM customers c LEFT JOIN orders o ON o.customer = c.id WHERE o.customer IS NULL',
@@ -60,11 +60,11 @@ test('what has no partner is found in each way that it can be asked for', async 
     'SELECT name FROM customers c WHERE id <> ALL (ARRAY(SELECT customer FROM orders WHERE total >= 10))',
   ])
     expect([sql, await run(sql)]).toEqual([sql, [['Eve']]]);
-  // Of NULL nobody can say whom it is.
+  // NOT IN matches no rows if the subquery returns a NULL.
   expect(await run('SELECT name FROM customers WHERE id NOT IN (SELECT customer FROM orders)')).toEqual([]);
 });
 
-test('joins take any condition, and a table with itself', async () => {
+test('supports arbitrary join conditions and self-joins', async () => {
   expect(
     await run('SELECT a.name, b.name AS boss FROM customers a JOIN customers b ON a.boss = b.id ORDER BY 1'),
   ).toEqual([
@@ -90,7 +90,7 @@ test('joins take any condition, and a table with itself', async () => {
   ]);
 });
 
-test('two streams are joined within a time, whenever their records came', async () => {
+test('joins two streams within a time window, regardless of arrival order', async () => {
   const pairs = (within: string) =>
     run(`SELECT total, paid FROM orders o JOIN payments p WITHIN ${within} ON o.customer = p.customer ORDER BY 1`);
   const both = [
@@ -102,7 +102,7 @@ test('two streams are joined within a time, whenever their records came', async 
   expect(await pairs('(0 MINUTES, 1 MINUTE)')).toEqual([[20, 20]]);
 });
 
-test('queries stand for values, and see the row around them', async () => {
+test('supports scalar and correlated subqueries', async () => {
   const most = '(SELECT max(total) FROM orders WHERE customer = c.id)';
   expect(await run(`SELECT name, ${most} AS most FROM customers c ORDER BY most NULLS FIRST`)).toEqual([
     ['Eve', null],
@@ -128,7 +128,7 @@ test('queries stand for values, and see the row around them', async () => {
   await expect(run('SELECT (SELECT total FROM orders) FROM customers')).rejects.toThrow('more than one row');
 });
 
-test('a recursion follows rows to their end', async () => {
+test('evaluates a recursive query until it produces no more rows', async () => {
   const chain = `WITH RECURSIVE up (id, name, depth) AS (
       SELECT id, name, 0 FROM customers WHERE boss IS NULL
       UNION ALL SELECT c.id, c.name, up.depth + 1 FROM customers c JOIN up ON c.boss = up.id)
@@ -143,7 +143,7 @@ test('a recursion follows rows to their end', async () => {
   await expect(run(endless, 100_000)).rejects.toThrow('sql.query.max.bytes');
 });
 
-test('functions look over the rows of a result', async () => {
+test('evaluates window functions', async () => {
   const sql = `SELECT total, row_number() OVER (ORDER BY total DESC), sum(total) OVER (PARTITION BY customer ORDER BY total),
       lag(total) OVER (ORDER BY total) FROM orders ORDER BY total`;
   expect(await run(sql)).toEqual([
@@ -161,13 +161,13 @@ test('functions look over the rows of a result', async () => {
   ]);
 });
 
-test('aggregates take their values in an order, and each once', async () => {
+test('supports ORDER BY and DISTINCT inside aggregates', async () => {
   const sql = `SELECT string_agg(name, ', ' ORDER BY id DESC), array_agg(boss ORDER BY id), count(DISTINCT boss),
       sum(DISTINCT 1), count(*) FILTER (WHERE boss IS NULL) FROM customers`;
   expect(await run(sql)).toEqual([['Eve, Bob, Ann', [null, 1, 2], 2, 1, 1]]);
 });
 
-test('without FROM there is one row, and VALUES has some', async () => {
+test('SELECT without FROM returns one row, and VALUES returns its rows', async () => {
   expect(await run("SELECT 7.0 / 2, greatest(1, NULL, 3), round(2.345, 2), 'a' || 1")).toEqual([[3.5, 3, 2.35, 'a1']]);
   expect(
     await run("SELECT b, sum(a) FROM (VALUES (1, 'x'), (2, 'x'), (3, 'y')) v (a, b) GROUP BY b ORDER BY 1"),
@@ -178,13 +178,13 @@ test('without FROM there is one row, and VALUES has some', async () => {
   expect(await run('SELECT n FROM generate_series(1, 10, 4) n')).toEqual([[1], [5], [9]]);
 });
 
-test('of a sorted result no more is kept than is wanted of it', async () => {
+test('a sort with LIMIT keeps only the rows that it needs', async () => {
   const many = 'SELECT n FROM generate_series(1, 50000) n';
   expect(await run(`${many} ORDER BY n DESC LIMIT 2`, 200_000)).toEqual([[50_000], [49_999]]);
   await expect(run(`${many} ORDER BY n DESC`, 200_000)).rejects.toThrow('sql.query.max.bytes');
 });
 
-test('results are compared row by row', async () => {
+test('set operations compare results row by row', async () => {
   const all = 'SELECT customer FROM orders';
   expect(await run(`${all} EXCEPT SELECT id FROM customers WHERE id = 1 ORDER BY 1`)).toEqual([[2], [null]]);
   expect(await run(`${all} INTERSECT SELECT id FROM customers ORDER BY 1`)).toEqual([[1], [2]]);
@@ -192,7 +192,7 @@ test('results are compared row by row', async () => {
   expect(await run(`SELECT 3 UNION ${all} INTERSECT SELECT 1`)).toEqual([[3], [1]]);
 });
 
-test('a value and a list with NULL inside are no equals', async () => {
+test('compares arrays that contain NULL, and does not equate them with NULL', async () => {
   expect(await run("SELECT nullif(ARRAY[NULL, 'a'], NULL), ARRAY[NULL, 1] = ARRAY[NULL, 1]")).toEqual([
     [[null, 'a'], true],
   ]);

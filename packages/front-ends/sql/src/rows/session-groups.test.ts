@@ -13,7 +13,7 @@ const clicks = {
   columns: [{ name: 'user', type: { kind: 'VARCHAR' as const }, isKey: false }],
 };
 
-/** Sorted times, cut where the next one is further away than the gap. */
+/** Sorted timestamps, split wherever the distance to the next one exceeds the gap. */
 function sessionsOf(times: readonly number[]): readonly (readonly number[])[] {
   const sessions: number[][] = [];
   for (const time of [...times].sort((a, b) => a - b)) {
@@ -24,7 +24,7 @@ function sessionsOf(times: readonly number[]): readonly (readonly number[])[] {
   return sessions;
 }
 
-test.each([1, 2, 3, 4, 5])('sessions are the same in whatever order records come, seed %d', async (seed) => {
+test.each([1, 2, 3, 4, 5])('session windows do not depend on the arrival order of records (seed %d)', async (seed) => {
   const random = new SeededRandom(seed);
   const given = Array.from({ length: 120 }, () => ({
     user: random.below(2) === 0 ? 'ann' : 'bob',

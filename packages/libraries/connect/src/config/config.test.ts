@@ -32,7 +32,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
-test('every key that is wrong is reported, without the text of a password', () => {
+test('reports every invalid key without revealing passwords', () => {
   const keys = [
     key('a', 'int'),
     key('b', 'boolean'),
@@ -49,7 +49,7 @@ test('every key that is wrong is reported, without the text of a password', () =
   ]);
 });
 
-test('references are resolved where a task runs, and stored and shown as references', async () => {
+test('resolves secret references when a task runs, but stores and shows them unresolved', async () => {
   const reference = `\${file:${path.join(folder, 'db.properties')}:password}`;
   const original = { url: `db://ann:${reference}@host`, password: reference, plain: 'x' };
   const resolved = await resolveSecrets(original);
@@ -70,7 +70,7 @@ test('references are resolved where a task runs, and stored and shown as referen
   );
 });
 
-test('a worker names its providers, and what it bounds cannot be gone around', async () => {
+test('resolves secrets through the configured providers, and enforces their restrictions', async () => {
   const named = (more: object) =>
     providersOf({
       'config.providers': 'secrets,vault',
@@ -94,7 +94,7 @@ test.each([
   ['None', ['linger.ms', 'sasl.jaas.config']],
   ['org.apache.kafka.connect.connector.policy.PrincipalConnectorClientConfigOverridePolicy', ['linger.ms']],
   ['Allowlist', ['sasl.jaas.config']],
-])('the policy %s refuses %j', (name, refused) => {
+])('the client override policy %s rejects %j', (name, refused) => {
   const { overridePolicy } = workerSettings({
     'connector.client.config.override.policy': name,
     'connector.client.config.override.allowlist': 'acks,linger.ms',
@@ -105,7 +105,7 @@ test.each([
   expect(overrideProblem('tasks.max', overridePolicy)).toBeUndefined();
 });
 
-test('clients of tasks take the worker’s keys, then the connector’s; what only Kafka’s clients need does no harm', () => {
+test('task clients apply worker keys, then connector overrides, and ignore Java-only keys', () => {
   const worker = {
     'producer.acks': '1',
     'producer.linger.ms': '7',
@@ -123,7 +123,7 @@ test('clients of tasks take the worker’s keys, then the connector’s; what on
   expect(() => producerOptions({ 'producer.acks': 'some' }, {})).toThrow('producer.acks must be');
 });
 
-test('no task is sent to another cluster than its worker’s', () => {
+test('does not let a connector point its tasks at another cluster', () => {
   const own = { 'bootstrap.servers': 'a:1', 'producer.bootstrap.servers': 'a:1' };
   expect(producerOptions(own, {})).toEqual({});
   expect(() => producerOptions({ ...own, 'producer.bootstrap.servers': 'b:1' }, {})).toThrow('cluster');
@@ -132,7 +132,7 @@ test('no task is sent to another cluster than its worker’s', () => {
   expect(checkKeys(overrideKeys(override), override)[0]?.errors).toEqual([expect.stringContaining('cluster')]);
 });
 
-test('overrides are checked before a task starts, and their passwords are hidden', () => {
+test('validates client overrides before a task starts, and masks their passwords', () => {
   const config = {
     'producer.override.acks': 'some',
     'consumer.override.max.pol.records': '5',
@@ -146,7 +146,7 @@ test('overrides are checked before a task starts, and their passwords are hidden
   expect(withoutPasswords(keys, config)['producer.override.sasl.jaas.config']).toBe('[hidden]');
 });
 
-test('a topic is made as the first group that has it says, or as default', () => {
+test('creates a topic with the settings of the first matching creation group, or the defaults', () => {
   const config = {
     'topic.creation.groups': 'compacted,logs',
     'topic.creation.default.partitions': '3',
@@ -170,7 +170,7 @@ test('a topic is made as the first group that has it says, or as default', () =>
   expect(errors).toEqual([expect.stringContaining('logs.include'), expect.stringContaining('logs.partitions')]);
 });
 
-test('a password is hidden, and stays as it was when the configuration comes back', () => {
+test('masks a password, and keeps the stored one when the masked configuration is resubmitted', () => {
   const stored = { password: 'abc', name: 'n' };
   const shown = withoutPasswords([key('password', 'password')], stored);
   expect(shown).toEqual({ password: '[hidden]', name: 'n' });

@@ -2,7 +2,7 @@ import { toNewConnector } from './new-connector.js';
 
 const config = { 'connector.class': 'FileSource', topic: 'a' };
 
-test('a request, or a configuration alone', () => {
+test('accepts a new connector as a request body or as a bare configuration', () => {
   expect(toNewConnector({ name: 'a', config, initial_state: 'stopped' })).toEqual({
     name: 'a',
     config,
@@ -23,6 +23,6 @@ test.each([
   [{ name: 'a', ...config, initial_state: 'STOPPED' }, 'initial_state is not a configuration key'],
   [{ name: 'a', config: { ...config, name: 'b' } }, "doesn't match"],
   [{ config }, 'name is missing'],
-])('%j is refused', (body, text) => {
+])('rejects the connector request %j', (body, text) => {
   expect(() => toNewConnector(body)).toThrow(text);
 });

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { HIDDEN, redactor, withoutPasswords, withPasswordsOf } from './secrets.js';
 
-/** `%s` stands for the secret. */
+/** `%s` is a placeholder for the secret. */
 const FORMS: readonly (readonly [key: string, value: string])[] = [
   ['connection.url', 'jdbc:postgresql://db/shop?user=shop&password=%s&ssl=true'],
   ['connection.url', 'jdbc:mysql://db/shop?trustCertificateKeyStorePassword=%s'],
@@ -20,7 +20,7 @@ const FORMS: readonly (readonly [key: string, value: string])[] = [
   ['producer.override.sasl.jaas.config', '%s'],
 ];
 
-test.each(FORMS)('%s: %s', (key, form) => {
+test.each(FORMS)('masks the secret embedded in %s: %s', (key, form) => {
   fc.assert(
     fc.property(fc.stringMatching(/^Z[A-Za-z0-9._~%+=!*-]{5,30}$/), (secret) => {
       const config = { [key]: form.replace('%s', () => secret) };
@@ -34,11 +34,11 @@ test.each(FORMS)('%s: %s', (key, form) => {
   expect(withoutPasswords([], referring)).toEqual(referring);
 });
 
-test('a password may contain an unescaped @', () => {
+test('masks a password that contains an unescaped @', () => {
   expect(withoutPasswords([], { url: 'amqp://shop:p@ss@mq/' })).toEqual({ url: `amqp://shop:${HIDDEN}@mq/` });
 });
 
-test('values without secrets are unchanged', () => {
+test('leaves values without secrets unchanged', () => {
   const config = {
     query: "SELECT * FROM t WHERE token = 'a'",
     'http.url': 'https://example.org/a@b?page=2',
@@ -47,7 +47,7 @@ test('values without secrets are unchanged', () => {
   expect(withoutPasswords([], config)).toEqual(config);
 });
 
-test('a masked secret is not moved to an edited value', () => {
+test('does not restore a masked secret into an edited value', () => {
   const before = { url: 'https://one/?token=pencil' };
   expect(() => withPasswordsOf(before, { url: `https://two/?token=${HIDDEN}` })).toThrow('Replace it with the secret');
 });

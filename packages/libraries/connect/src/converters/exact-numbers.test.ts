@@ -1,4 +1,4 @@
-/** Digits on their way through converters and transforms: kept, or refused. */
+/** Converters and transforms either preserve numeric precision or reject the value. */
 import type { Schema } from '../api.js';
 import { LOGICAL } from '../data/schema.js';
 import { plainDecimal } from '../data/decimal.js';
@@ -18,7 +18,7 @@ const withSchemas = new JsonConverter({ 'decimal.format': 'NUMERIC' });
 const text = (bytes: Uint8Array | null) => Buffer.from(bytes ?? []).toString();
 
 test.each(['9007199254740993', '{"a":[12345678901234567.25,-1e400,-0]}', '0.1234567890123456789'])(
-  'a value, a key or a header %s comes out as it went in',
+  'round-trips %s unchanged as a value, a key or a header',
   (json) => {
     for (const converter of [plain, simpleHeaderConverter]) {
       const { schema, value } = converter.fromBytes('t', Buffer.from(json));
@@ -28,7 +28,7 @@ test.each(['9007199254740993', '{"a":[12345678901234567.25,-1e400,-0]}', '0.1234
   },
 );
 
-test('decimals as JSON numbers keep their digits', () => {
+test('preserves the precision of decimals written as JSON numbers', () => {
   const schema: Schema = { type: 'bytes', name: LOGICAL.decimal, parameters: { scale: '2' } };
   const bytes = withSchemas.toBytes('t', schema, '1234567890123456789.25');
   expect(text(bytes)).toContain('"payload":1234567890123456789.25}');
@@ -36,14 +36,14 @@ test('decimals as JSON numbers keep their digits', () => {
   expect(['1.5e3', '-15e-3', '1e0', '12.50'].map(plainDecimal)).toEqual(['1500', '-0.015', '1', '12.50']);
 });
 
-test('numbers that JSON lacks come back', () => {
+test('round-trips NaN and infinity through the JSON converter', () => {
   const schema: Schema = { type: 'float64' };
   for (const value of [NaN, -Infinity]) {
     expect(withSchemas.fromBytes('t', withSchemas.toBytes('t', schema, value)).value).toBe(value);
   }
 });
 
-test('what a type would round is refused', () => {
+test('rejects a value that its type would have to round', () => {
   const large = 2n ** 53n + 1n;
   expect(() => doubleConverter.toBytes('t', undefined, large)).toThrow('9007199254740993');
   expect(() => integerConverter.toBytes('t', undefined, 1.5)).toThrow('1.5');
@@ -52,7 +52,7 @@ test('what a type would round is refused', () => {
   expect(avro.fromBytes('t', avro.toBytes('t', undefined, 2n ** 60n)).value).toBe(2 ** 60);
 });
 
-test('a number with 32 bits has the digits that others show', () => {
+test('reads a float32 as its shortest decimal representation', () => {
   const avro = new AvroConverter({ schema: '["null","float"]' }, 'value');
   for (const converter of [avro, floatConverter]) {
     for (const value of [0.1, -1.1, 3.4028235e38, 16777216]) {
@@ -61,7 +61,7 @@ test('a number with 32 bits has the digits that others show', () => {
   }
 });
 
-test('defaults of Avro and texts in a configuration are no less exact', () => {
+test('preserves precision in Avro defaults and in configuration strings', () => {
   const field = '{"name":"id","type":"long","default":9007199254740993}';
   const avro = new AvroConverter({ schema: `{"type":"record","name":"R","fields":[${field}]}` }, 'value');
   expect(avro.fromBytes('t', avro.toBytes('t', undefined, {})).value).toEqual({ id: 9007199254740993n });

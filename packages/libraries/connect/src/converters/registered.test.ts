@@ -1,4 +1,4 @@
-/** Avro and Protocol Buffers, beside a small schema registry that answers as Confluent's does. */
+/** Registry-based converters, with a small schema registry that responds like Confluent's. */
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Schema } from '../api.js';
@@ -14,7 +14,7 @@ interface Registered {
   readonly references?: readonly { readonly name: string; readonly subject: string; readonly version: number }[];
 }
 
-/** By id, from 1. Each subject has one version. */
+/** Indexed by id, starting at 1. Each subject has one version. */
 const registered: Registered[] = [];
 let credentials: string | undefined;
 let isDown = false;
@@ -59,7 +59,7 @@ const make = (name: string, config: Record<string, string> = { 'schema.registry.
   return kind.make(config, 'value');
 };
 
-/** As the runtime does: again when a schema has come. */
+/** Like the runtime, retries after a schema has been fetched. */
 async function settled<T>(converter: Converter, work: (converter: Converter) => T): Promise<T> {
   for (;;) {
     try {
@@ -109,7 +109,7 @@ const value = {
 };
 
 test.each(['AvroConverter', 'JsonSchemaConverter', 'ProtobufConverter'])(
-  '%s: a value is the same after a topic, read by another worker',
+  '%s round-trips a value that another worker reads',
   async (name) => {
     const writer = make(name);
     const bytes = await settled(writer, (it) => it.toBytes('orders', order, value));
@@ -117,7 +117,7 @@ test.each(['AvroConverter', 'JsonSchemaConverter', 'ProtobufConverter'])(
     const read = await settled(make(name), (it) => it.fromBytes('orders', bytes));
     expect(read.value).toEqual(value);
     expect(read.schema).toMatchObject({ type: 'struct', name: 'shop.Order' });
-    // What was read can be written again by its own schema.
+    // The decoded value can be encoded again with its own schema.
     const again = await settled(make(name), (it) => it.toBytes('copies', read.schema, read.value));
     expect((await settled(make(name), (it) => it.fromBytes('copies', again))).value).toEqual(value);
     expect(writer.toBytes('orders', undefined, null)).toBeNull();
@@ -133,7 +133,7 @@ const small: Schema = {
   ],
 };
 
-test('records have the bytes that Confluent’s converters write', async () => {
+test('writes the same bytes as Confluent’s converters', async () => {
   const bytes = async (name: string) => settled(make(name), (it) => it.toBytes('t', small, { id: 1, name: 'ab' }));
   expect(Buffer.from((await bytes('AvroConverter')) ?? []).toString('hex')).toBe('0000000001' + '02' + '046162');
   expect(Buffer.from((await bytes('ProtobufConverter')) ?? []).toString('hex')).toBe(
@@ -161,7 +161,7 @@ test('records have the bytes that Confluent’s converters write', async () => {
   });
 });
 
-test('schemas of others: unions, enums, references, nested messages', async () => {
+test('reads third-party schemas with unions, enums, references and nested messages', async () => {
   const colour = { type: 'enum', name: 'Colour', namespace: 'x', symbols: ['RED', 'BLUE'] };
   registered.push({ subject: 'colour', schema: JSON.stringify(colour) });
   const car = {
@@ -200,13 +200,13 @@ test('schemas of others: unions, enums, references, nested messages', async () =
       message First {} message Outer { message Skipped {} message Inner { p.Part part = 1; google.protobuf.Int32Value n = 2; sint32 z = 3; } }`,
     references: [{ name: 'p.proto', subject: 'p', version: 1 }],
   });
-  // Two indexes: message 1, in it message 1.
+  // Two message indexes: nested message 1 of message 1.
   const proto = Buffer.from('0000000004' + '040202' + '0a030a0161' + '12020807', 'hex');
   const inner = await settled(make('ProtobufConverter'), (it) => it.fromBytes('q', proto));
   expect(inner.value).toEqual({ part: { name: 'a' }, n: 7, z: 0 });
 });
 
-test('a JSON schema of others', async () => {
+test('reads records with a third-party JSON schema', async () => {
   const schema = {
     $schema: 'http://json-schema.org/draft-07/schema#',
     type: 'object',
@@ -226,11 +226,11 @@ test('a JSON schema of others', async () => {
     { id: 1, tags: null },
     [undefined, true],
   ]);
-  // Connect has no type for anything.
+  // Connect has no "any" type.
   expect(await read(2)).toEqual({ value: { id: 1 } });
 });
 
-test('a schema of the configuration needs no registry', () => {
+test('a schema given in the configuration needs no registry', () => {
   const avro = make('AvroConverter', { schema: '{"type":"record","name":"S","fields":[{"name":"id","type":"long"}]}' });
   expect(avro.toBytes('t', undefined, { id: 1 })).toEqual(Buffer.from([2]));
   expect(avro.fromBytes('t', Buffer.from([2])).value).toEqual({ id: 1 });
@@ -243,7 +243,7 @@ test('a schema of the configuration needs no registry', () => {
   expect(() => make('AvroConverter', {})).toThrow('schema.registry.url');
 });
 
-test('a schema that is refused is the record’s fault, a registry that is down is not', async () => {
+test('treats a rejected schema as a record error, but not a registry outage', async () => {
   const config = { 'schema.registry.url': url, 'basic.auth.user.info': 'ann:secret', 'auto.register.schemas': 'false' };
   const converter = make('AvroConverter', config);
   await expect(settled(converter, (it) => it.toBytes('t', small, { id: 1, name: '' }))).rejects.toThrow(

@@ -1,4 +1,4 @@
-/** The REST interface's security: certificates, passwords, and what it warns of. */
+/** Security of the REST API: certificates, passwords and warnings. */
 import fs from 'node:fs';
 import { get } from 'node:https';
 import os from 'node:os';
@@ -11,7 +11,7 @@ import { startRestServer } from './server.js';
 
 const basic = (user: string) => `Basic ${Buffer.from(user).toString('base64')}`;
 
-test('over TLS, with passwords from a file that changes', async () => {
+test('serves the REST API over TLS, and reloads a changed password file', async () => {
   const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-rest-'));
   const file = path.join(folder, 'users.properties');
   fs.writeFileSync(file, 'ann=secret\n');
@@ -50,7 +50,7 @@ test('over TLS, with passwords from a file that changes', async () => {
   fs.rmSync(folder, { recursive: true });
 });
 
-test('a configuration that protects nothing is refused or warned of', async () => {
+test('rejects or warns of an insecure REST configuration', async () => {
   await expect(accessOf({ 'rest.extension.classes': 'BasicAuthSecurityRestExtension' })).rejects.toThrow(
     'requires rest.basic.auth.file',
   );

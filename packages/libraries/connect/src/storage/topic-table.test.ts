@@ -1,4 +1,4 @@
-/** The table in a topic whose reader fails: what waits for it must not wait for ever. */
+/** A topic-backed table whose reader fails. Callers must not wait forever. */
 import { silentLogger } from '@barnabas/common';
 import { Harness, onMethod, times } from '@barnabas/client/testing';
 import type { v1 } from '@barnabas/protocol';
@@ -21,20 +21,20 @@ const open = () =>
     }),
   );
 
-test('an update goes on when the reader that it waits for has failed and reads again', async () => {
+test('an update completes after the topic reader fails and recovers', async () => {
   const table = await open();
   await harness.run(table.update(() => ({ one: 1 })));
   const seen: unknown[] = [];
   table.onChange(() => seen.push(table.get('one')));
 
-  // 1. The reader loses its stream, and another worker writes: the update has something to wait for.
+  // 1. The reader loses its stream and another worker writes, so the update has to wait.
   const hear = harness.cluster.intercept(onMethod('Fetch', { kind: 'drop' }));
   harness.cluster.disconnect(1);
   await harness.run(harness.client.producer().send({ topic: 'configs', key: 'one', value: '2' }));
   const update = table.update(() => ({ two: Number(table.get('one')) + 1 }));
   await harness.pass(1_000);
   expect(table.get('one')).toBe(1);
-  // 2. The reader is refused, once.
+  // 2. One request of the reader is rejected.
   hear();
   const isSubscribe = (message: unknown) => (message as v1.FetchRequest).request?.$case === 'subscribe';
   harness.cluster.intercept(
@@ -46,12 +46,12 @@ test('an update goes on when the reader that it waits for has failed and reads a
 
   await harness.run(update);
   expect([table.get('one'), table.get('two')]).toEqual([2, 3]);
-  // Nothing that was true before is seen again.
+  // Outdated values never reappear.
   expect(seen).toEqual([2, 2]);
   await harness.run(table.close());
 });
 
-test('an update fails in time when its topic cannot be read', async () => {
+test('an update times out when its topic cannot be read', async () => {
   const table = await open();
   harness.cluster.intercept(onMethod('Fetch', { kind: 'drop' }));
   harness.cluster.disconnect(1);

@@ -1,7 +1,7 @@
 import type { BarnabasClient } from '@barnabas/client';
 import { RecordSizes } from './record-sizes';
 
-test('a record that its topic would refuse is found, and the topic is asked once', async () => {
+test('detects a record that exceeds the topic size limit, and fetches the limit only once', async () => {
   let asked = 0;
   const describeConfigs = () => {
     asked++;

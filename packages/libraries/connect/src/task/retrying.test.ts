@@ -1,6 +1,6 @@
 import { Retrying } from './retrying';
 
-test('a text is told once, and taken back when the task has gone on for a while', () => {
+test('reports a retry message once, and clears it after the task has run without errors for a while', () => {
   jest.useFakeTimers();
   const told: (string | undefined)[] = [];
   const retrying = new Retrying((text) => told.push(text), 1_000);

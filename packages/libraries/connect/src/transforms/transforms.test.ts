@@ -1,6 +1,6 @@
 /**
- * Transforms and the JSON converter beside Apache Kafka Connect's: kafka-vectors.json has cases with what Kafka 4.4.0 made
- * of them (test/compatibility/connect/oracle, class demo.Transforms).
+ * Compares transforms and the JSON converter with Apache Kafka Connect. kafka-vectors.json holds the results of Kafka
+ * 4.4.0 (test/compatibility/connect/oracle, class demo.Transforms).
  */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -65,9 +65,9 @@ function apply({ class: type, config, record: given }: Vector): unknown {
 }
 
 test.each(vectors.map((vector, at) => [`${at} ${vector.class.split('.').at(-1)}`, vector] as const))(
-  '%s',
+  'matches the result of Kafka Connect for vector %s',
   (_, vector) => {
-    // A tombstone has no fields to mask: it passes here, where Kafka fails.
+    // A tombstone has no fields to mask. It passes through here, whereas Kafka fails.
     if (vector.class.endsWith('MaskField$Value') && vector.record.value === null) return;
     if (vector.result?.error === undefined) expect(apply(vector)).toEqual(vector.result);
     else expect(() => apply(vector)).toThrow();
@@ -82,7 +82,7 @@ test.each([
   ['TimestampConverter$Value', { field: 'c', 'target.type': 'unix' }, { a: null, b: 'x' }],
   ['SetSchemaMetadata$Value', { 'schema.name': 'n' }, { a: null, b: 'x' }],
   ['ExtractField$Value', { field: 'a' }, null],
-])('%s leaves a null in a field with a default only if told so', (name, own, expected) => {
+])('%s keeps a null in a field with a default only if configured to', (name, own, expected) => {
   const schema: Schema = {
     type: 'struct',
     fields: [
@@ -107,11 +107,11 @@ test.each([
   ['`a\\`.b`', ['a`.b']],
   ['a`b`', ['a`b`']],
   ['``.a', ['', 'a']],
-])('the path %s has these names', (path, names) => {
+])('splits the field path %s into names', (path, names) => {
   expect(fieldPath(path)).toEqual(names);
 });
 
-test('a path whose backtick has no partner is refused', () => {
+test('rejects a field path with an unmatched backtick', () => {
   expect(() => fieldPath('`a.b')).toThrow('backtick');
 });
 
@@ -120,7 +120,7 @@ test.each([
   ['(?<name>\\w+)-7', '${name}', 'orders'],
   ['(?i)ORDERS-7', 'a\\$1', 'a$1'],
   ['other', 'x', 'orders-7'],
-])('RegexRouter takes what Java takes: %s to %s', (regex, replacement, expected) => {
+])('RegexRouter accepts Java syntax: %s to %s', (regex, replacement, expected) => {
   const transform = makeTransforms({
     transforms: 'r',
     'transforms.r.type': 'org.apache.kafka.connect.transforms.RegexRouter',
@@ -130,7 +130,7 @@ test.each([
   expect(transform(record('orders-7'))?.topic).toBe(expected);
 });
 
-test('a predicate chooses the records of a transform, or with negate the others', () => {
+test('applies a transform to the records that match its predicate, or to the others with negate', () => {
   const config = {
     transforms: 'drop',
     'transforms.drop.type': 'org.apache.kafka.connect.transforms.Filter',
@@ -145,7 +145,7 @@ test('a predicate chooses the records of a transform, or with negate the others'
   expect(kept({ 'transforms.drop.negate': 'true' })).toEqual(['test-a']);
 });
 
-test('everything that is wrong is named at once', () => {
+test('reports all errors in a transform configuration at once', () => {
   const problems = checkTransforms({
     transforms: 'a,b,c',
     'transforms.a.type': 'org.apache.kafka.connect.transforms.RegexRouter',

@@ -4,7 +4,7 @@ import type { Owners } from './plan.js';
 
 const names = (prefix: string, count: number) => Array.from({ length: count }, (_, at) => `${prefix}${at}`);
 
-test('tasks are shared within one of each other, and only those move that must', () => {
+test('balances tasks to within one per worker, and moves as few as possible', () => {
   const random = new SeededRandom(7);
   let owners: Owners = {};
   for (let round = 0; round < 300; round++) {
@@ -16,13 +16,13 @@ test('tasks are shared within one of each other, and only those move that must',
       expect(Object.keys(plan).sort()).toEqual([...tasks].sort());
       expect(Math.max(...loads) - Math.min(...loads)).toBeLessThanOrEqual(1);
     }
-    // A second look at the same changes nothing.
+    // Planning again with the same input changes nothing.
     expect(makePlan(plan, workers, tasks)).toEqual(plan);
     owners = plan;
   }
 });
 
-test('the loss of a worker moves its tasks alone', () => {
+test('moves only the tasks of a worker that has left', () => {
   const tasks = names('t', 9);
   const before = makePlan({}, ['a', 'b', 'c'], tasks);
   const after = makePlan(before, ['a', 'b'], tasks);

@@ -1,4 +1,4 @@
-/** What validation answers about transforms, as Kafka Connect's forms need it. */
+/** Validation results for transforms, in the format that Kafka Connect UIs expect. */
 import type { ConnectorConfig } from '../api.js';
 import { workerSettings } from '../config/worker-keys.js';
 import { validationOf } from '../rest/shapes.js';
@@ -22,7 +22,7 @@ async function validated(config: ConnectorConfig, worker: ConnectorConfig = {}) 
   return { groups, of, names: configs.map(({ definition }) => definition.name) };
 }
 
-test('each transform and predicate has its keys, in a group of its own', async () => {
+test('lists the keys of each transform and predicate in a separate group', async () => {
   const { groups, of, names } = await validated({
     transforms: 'add',
     'transforms.add.type': INSERT,
@@ -38,7 +38,7 @@ test('each transform and predicate has its keys, in a group of its own', async (
   expect(names).not.toContain('predicates.gone.negate');
 });
 
-test('what is wrong with a transform stands once, at its key', async () => {
+test('reports a transform error once, on the offending key', async () => {
   const { of, names } = await validated({ transforms: 'a,b', 'transforms.a.type': 'Nothing' });
   expect(of('transforms.a.type')?.value.errors).toEqual([
     'Invalid value Nothing for configuration transforms.a.type: Class Nothing could not be found.',
@@ -65,7 +65,7 @@ describe('unsupported keys', () => {
     ['value.converter.bearer.auth.token', 't', 'basic.auth.user.info'],
     ['key.converter.basic.auth.credentials.source', 'SASL_INHERIT', 'basic.auth.user.info'],
     ['value.converter.rule.executors._default_.param.secret', 's', 'encryption'],
-  ])('%s=%s is rejected with a remedy', async (name, value, remedy) => {
+  ])('rejects %s=%s with a remedy', async (name, value, remedy) => {
     expect(await errorsOf({ [name]: value })).toEqual([expect.stringMatching(`${name} is not supported.*${remedy}`)]);
   });
 
@@ -76,11 +76,11 @@ describe('unsupported keys', () => {
     ['table.branch', 'audit'],
     ['unknown', 'x'],
     ['value.converter.basic.auth.credentials.source', 'USER_INFO'],
-  ])('%s=%s is accepted', async (name, value) => {
+  ])('accepts %s=%s', async (name, value) => {
     expect(await errorsOf({ [name]: value })).toEqual([]);
   });
 
-  test('the response does not show the value, which may be a credential', async () => {
+  test('omits the value of an unsupported key from the response, since it may be a credential', async () => {
     const response = JSON.stringify(validationOf('S', await reportsOf({ 'ssl.password': 'hunter2' })));
     expect(response).toContain('ssl.password is not supported');
     expect(response).not.toContain('hunter2');

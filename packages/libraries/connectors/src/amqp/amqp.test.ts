@@ -18,12 +18,12 @@ const sourceSettings = (more: Readonly<Record<string, string>> = {}): Settings =
 const sinkSettings = (more: Readonly<Record<string, string>> = {}): Settings =>
   new Settings(amqpSink.config, { 'amqp.url': 'amqp://h', ...more });
 
-test('a timestamp in milliseconds, which many publishers send, is not taken for seconds', () => {
+test('does not mistake an AMQP timestamp in milliseconds for seconds', () => {
   const sent = { ...message, properties: { ...message.properties, timestamp: 1_767_225_600_123 } };
   expect(recordOf('jobs', sent, sourceSettings(), { stored: [] }).timestampMs).toBe(1_767_225_600_123);
 });
 
-test('headers and properties survive the way through a topic', () => {
+test('round-trips AMQP headers and properties through a topic', () => {
   const topic = 'jobs-${exchange}-${routing.key}';
   const record = recordOf('jobs', message, sourceSettings({ topic }), { stored: [] });
   expect(record).toMatchObject({ topic: 'jobs-work-eu.mail', key: 'eu.mail', value: { job: 7 }, timestampMs: 5_000 });
@@ -53,7 +53,7 @@ test('headers and properties survive the way through a topic', () => {
   expect(recordOf('jobs', message, sourceSettings({ 'record.key': 'none' }), {}).key).toBeUndefined();
 });
 
-test('after a crash a message that the topic has is known by its id', () => {
+test('after a crash, recognizes an already written message by its id', () => {
   const deliveries = new Deliveries(['a', 'b'], 2);
   expect([deliveries.isStored('b', true), deliveries.isStored('b', false), deliveries.isStored('c', true)]).toEqual([
     ...[true, false, false],
@@ -62,12 +62,12 @@ test('after a crash a message that the topic has is known by its id', () => {
   expect(deliveries.offset).toEqual(['c', 'b']);
 });
 
-test('tasks share the queues', async () => {
+test('distributes the queues among the tasks', async () => {
   const config = { 'amqp.queues': 'a, b' };
   expect(await amqpSource.taskConfigs(config, 5)).toHaveLength(2);
 });
 
-test('limits of AMQP and of the broker are found before a message is sent', () => {
+test('checks AMQP and broker limits before publishing a message', () => {
   const record: SinkRecord = {
     topic: 't'.repeat(249),
     partition: 2,
@@ -82,7 +82,7 @@ test('limits of AMQP and of the broker are found before a message is sent', () =
     const publication = publicationOf({ ...record, ...more }, settings);
     return () => checkSizes(publication, most);
   };
-  // The id is made here: a topic with a long name is no fault of a record.
+  // The connector generates the id, so a long topic name must not fail the record.
   expect(check({})).not.toThrow();
   expect(check({}, sinkSettings({ 'amqp.routing.key': '${key}' }))).toThrow('routing key has 256 bytes');
   expect(check({ headers: [{ key: 'é'.repeat(128), value: 1 }] })).toThrow('has 256 bytes');
@@ -90,7 +90,7 @@ test('limits of AMQP and of the broker are found before a message is sent', () =
   expect(check({}, sinkSettings(), 1_000)).toThrow('at most 1000 (frame_max)');
 });
 
-test('headers keep all digits and their types in both directions', () => {
+test('preserves the precision and types of headers in both directions', () => {
   const long = Buffer.alloc(8);
   long.writeBigInt64BE(9_007_199_254_740_993n);
   const entry = (name: string, tag: string, bytes: Buffer): Buffer =>
@@ -119,12 +119,12 @@ test('headers keep all digits and their types in both directions', () => {
   ]);
 });
 
-test('text is read in the encoding of its content type, and written as UTF-8', () => {
+test('decodes text with the charset of its content type, and writes it as UTF-8', () => {
   const latin = { ...message, content: Buffer.from([0xe9]) } as ConsumeMessage;
   const typed = { ...latin, properties: { ...message.properties, contentType: 'text/plain; charset=ISO-8859-1' } };
   const record = recordOf('jobs', typed, sourceSettings(), {});
   expect(record.value).toBe('é');
-  // What is no text stays as it came.
+  // Binary content is unchanged.
   expect(recordOf('jobs', latin, sourceSettings(), {}).value).toEqual(Buffer.from([0xe9]));
   const place = { topic: 'jobs', partition: 0, original: { topic: 'jobs', partition: 0 }, offset: 0n, timestampMs: 0 };
   const read = { ...place, value: record.value, headers: record.headers ?? [] };

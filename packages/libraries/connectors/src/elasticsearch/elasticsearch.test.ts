@@ -1,4 +1,4 @@
-/** The sink against a server that does what the documentation of `_bulk` says, and fails as told. */
+/** The sink against a fake server that implements the documented `_bulk` API and fails on demand. */
 import http from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { ConnectorConfig, SinkRecord, SinkTask } from '@barnabas/connect';
@@ -16,7 +16,7 @@ interface Target {
 }
 interface Document {
   readonly version: number;
-  /** Undefined: deleted, which the server remembers for a while. */
+  /** Undefined for a deleted document, which the server remembers for a while. */
   readonly source: Readonly<Record<string, unknown>> | undefined;
 }
 type Outcome = { readonly status: number; readonly error?: { readonly type: string; readonly reason: string } };
@@ -29,9 +29,9 @@ class SearchServer {
   /** The actions of each bulk request, as KIND ID. */
   readonly requests: string[][] = [];
   authorization: string | undefined;
-  /** Statuses for whole requests to come; 0 breaks the connection. */
+  /** Statuses for the next requests. 0 breaks the connection. */
   readonly failures: number[] = [];
-  /** Documents that the server is too busy for, each once. */
+  /** Documents that the server rejects once each because it is overloaded. */
   readonly busy = new Set<string>();
   readonly #server = http.createServer((request, response) => {
     const chunks: Buffer[] = [];
@@ -155,7 +155,7 @@ const record = (offset: number, key: unknown, value: unknown, more: Partial<Sink
   ...more,
 });
 
-test('a repeat or a late record never changes what a newer one wrote', async () => {
+test('a duplicate or late record never overwrites a newer document', async () => {
   const { server, task, reported } = await stage({ 'behavior.on.null.values': 'delete' });
   const records = [record(1, 'a', { n: 1 }), record(2, 'b', { n: 2 }), record(3, 'a', { n: 3 }), record(4, 'b', null)];
   await task.put(records);
@@ -168,7 +168,7 @@ test('a repeat or a late record never changes what a newer one wrote', async () 
   expect(reported).toEqual([]);
 });
 
-test('only the documents that a busy server has not taken are sent again', async () => {
+test('resends only the documents that an overloaded server rejected', async () => {
   const { server, task, reported } = await stage();
   server.busy.add('b');
   server.failures.push(503, 0);
@@ -178,7 +178,7 @@ test('only the documents that a busy server has not taken are sent again', async
   expect(reported).toEqual(['3 Document orders/c was rejected with status 400: told to']);
 });
 
-test('changes of fields stay in their order when one is sent again', async () => {
+test('keeps partial updates in order when one of them is resent', async () => {
   const { server, task } = await stage({ 'write.method': 'upsert' });
   server.busy.add('a');
   await task.put([record(1, 'a', { n: 1, m: 1 }), record(2, 'b', { n: 2 }), record(3, 'a', { n: 3 })]);
@@ -189,14 +189,14 @@ test('changes of fields stay in their order when one is sent again', async () =>
   expect(server.sources).toEqual({ 'orders/a': { n: 3, m: 1 }, 'orders/b': { n: 2 } });
 });
 
-test('of a request that is refused as a whole only the document at fault is left out', async () => {
+test('skips only the offending document when a whole bulk request is rejected', async () => {
   const { server, task, reported } = await stage({ 'key.ignore': 'true' });
   await task.put([0, 1, 2, 3].map((n) => record(n, undefined, { n, isTooLarge: n === 2 })));
   expect(Object.keys(server.sources)).toEqual(['orders/Orders+1+0', 'orders/Orders+1+1', 'orders/Orders+1+3']);
   expect(reported).toEqual(['2 The request failed with status 413: {"error":"too large"}']);
 });
 
-test('the task fails when tries are used up, or when no record is at fault', async () => {
+test('fails the task when retries are exhausted, or when the error is not caused by a record', async () => {
   const { server, task, reported } = await stage({ 'max.retries': '1', 'schema.ignore': 'true' });
   server.failures.push(500, 500);
   await expect(task.put([record(1, 'a', {})])).rejects.toThrow('status 500');
@@ -211,7 +211,7 @@ test('the task fails when tries are used up, or when no record is at fault', asy
   await expect(slow.task.put([record(1, 'a', {})])).rejects.toThrow('not written within flush.timeout.ms=1:');
 });
 
-test('records that are no documents are reported; documents may be skipped by name', async () => {
+test('reports records that cannot become documents, and skips malformed documents if configured to', async () => {
   const { task, reported, logged } = await stage({ 'behavior.on.malformed.documents': 'WARN' });
   await task.put([
     ...[record(1, null, { n: 1 }), record(2, 'a', null), record(3, 'a', 'text'), record(4, 'x'.repeat(513), {})],
@@ -226,7 +226,7 @@ test('records that are no documents are reported; documents may be skipped by na
   expect(logged).toEqual(['Skipped a document: Document orders/a was rejected with status 400: told to']);
 });
 
-test('a data stream has each record once, with a time', async () => {
+test('writes each record to a data stream once, with a timestamp', async () => {
   const { server, task } = await stage({
     'data.stream.type': 'logs',
     'data.stream.dataset': 'shop',
@@ -242,7 +242,7 @@ test('a data stream has each record once, with a time', async () => {
   expect(server.authorization).toBe('ApiKey abc');
 });
 
-test('a field with seconds since 1970 is the time of a data stream, not one in 1970', async () => {
+test('interprets a data stream timestamp field in epoch seconds correctly', async () => {
   const { server, task } = await stage({
     'data.stream.type': 'logs',
     'data.stream.dataset': 'shop',
@@ -253,7 +253,7 @@ test('a field with seconds since 1970 is the time of a data stream, not one in 1
   expect(times).toEqual([1_767_225_600_000, 1_767_225_600_001]);
 });
 
-test('an index without a mapping gets that of the schema, once', async () => {
+test('creates the mapping of an index from the schema, once', async () => {
   const valueSchema = { type: 'struct', fields: [{ name: 'n', schema: { type: 'int64' } }] } as const;
   const { server, task } = await stage({ 'connection.username': 'u', 'connection.password': 'p' });
   await task.put([record(1, 'a', { n: 1 }, { valueSchema }), record(2, 'b', { n: 2 }, { valueSchema })]);
@@ -263,7 +263,7 @@ test('an index without a mapping gets that of the schema, once', async () => {
   expect(mappingOf({ type: 'array', values: date })).toEqual({ type: 'date' });
 });
 
-test('names, versions and sizes', () => {
+test('derives index names and document versions, splits bulk requests, and validates settings', () => {
   const settings = new Settings(keys, { 'connection.url': 'http://h', 'external.version.header': 'v' });
   const headers = [{ key: 'v', value: '12' }];
   expect(actionOf(record(1, 'a', { n: 1 }, { headers }), settings)?.lines).toBe(

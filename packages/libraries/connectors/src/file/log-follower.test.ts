@@ -22,7 +22,7 @@ const options: FollowOptions = {
 
 type Step = 'append' | 'rename' | 'copytruncate' | 'read' | 'close' | 'restart';
 
-test('each line comes once, however a log is rotated, closed and followed anew', async () => {
+test('reads each line exactly once across random rotations and restarts', async () => {
   const steps = fc.array(
     fc.constantFrom<Step>('append', 'append', 'rename', 'copytruncate', 'read', 'read', 'close', 'restart'),
     { maxLength: 25 },
@@ -53,7 +53,7 @@ test('each line comes once, however a log is rotated, closed and followed anew',
         fs.writeFileSync(log, '');
         for (const step of some) {
           if (step === 'append') {
-            // Lines that differ, and are no longer than others.
+            // Distinct lines of equal length.
             written.push(String(written.length + 100));
             fs.appendFileSync(log, `${written.at(-1)}\n`);
           } else if (step === 'read') await take();
@@ -80,7 +80,7 @@ test('each line comes once, however a log is rotated, closed and followed anew',
   );
 }, 60_000);
 
-test('a folder is listed once for all logs in it, and again when it has changed', async () => {
+test('lists a directory once for all of its logs, and again after it changes', async () => {
   const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-folders-'));
   const at = (name: string) => path.join(folder, name);
   const listings = jest.spyOn(fs.promises, 'readdir');
@@ -105,7 +105,7 @@ test('a folder is listed once for all logs in it, and again when it has changed'
   }
 });
 
-test('the logs of a rotated file are those that it can stem from', () => {
+test('derives the possible log names from the name of a rotated file', () => {
   expect(logsOf('a-2026-01.log.gz')).toEqual(['a.log', 'a-2026.log']);
   expect(logsOf('.1')).toEqual([]);
   const name = fc.string({ unit: fc.constantFrom('a', '1', '-', '.', 'old', 'gz'), maxLength: 8 });
@@ -122,7 +122,7 @@ test.each([
   ['one\ntwo', 'does not end with a newline'],
   ['one\rtwo\r', 'uses carriage returns as line endings'],
   ['one\ntwo\n', undefined],
-])('a last line that waits for its end is told once: %j', async (text, problem) => {
+])('warns once of an unterminated last line: %j', async (text, problem) => {
   const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-follow-'));
   const log = path.join(folder, 'a.log');
   const warnings: string[] = [];

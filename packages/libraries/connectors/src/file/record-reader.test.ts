@@ -16,7 +16,7 @@ function read(bytes: Buffer, options: RecordOptions, pieces: readonly number[] =
   return [...records, ...reader.end()];
 }
 
-test('lines end with LF or CRLF; the last needs none', () => {
+test('splits lines at LF or CRLF, and accepts a last line without a terminator', () => {
   const records = read(Buffer.from('one\r\n\ntwo\nthree'), plain);
   expect(records.map(({ text, end }) => [text, end])).toEqual([
     ['one', 5],
@@ -26,7 +26,7 @@ test('lines end with LF or CRLF; the last needs none', () => {
   ]);
 });
 
-test('a record of several lines begins where the pattern matches', () => {
+test('starts a multi-line record at each line that matches the pattern', () => {
   const text = 'lost head\n10:00 Error: x\n  at a\n  at b\n10:01 ok\n10:02 end';
   const records = read(Buffer.from(text), { ...plain, start: /^\d\d:/u }, [12, 3, 20]);
   expect(records.map((one) => one.text)).toEqual([
@@ -37,7 +37,7 @@ test('a record of several lines begins where the pattern matches', () => {
   ]);
 });
 
-test('a quiet file gives its whole lines, and keeps the unfinished one', () => {
+test('emits the complete lines of an idle file, and holds back the incomplete one', () => {
   const reader = new RecordReader({ ...plain, start: /^\S/u }, 100);
   expect(reader.push(Buffer.from('a\n b\n c'))).toEqual([]);
   expect(reader.flush()).toMatchObject([{ text: 'a\n b', end: 105 }]);
@@ -46,8 +46,8 @@ test('a quiet file gives its whole lines, and keeps the unfinished one', () => {
   expect(reader.push(Buffer.from('c\nd\n'))).toMatchObject([{ text: ' cc', end: 109 }]);
 });
 
-test('UTF-16 is cut at its own line breaks', () => {
-  // U+010A and U+0A00 have a byte 0A that is no line break.
+test('splits UTF-16 text only at UTF-16 line breaks', () => {
+  // U+010A and U+0A00 contain a byte 0A that is not a line break.
   const text = '\uFEFFĊ਀a\nzwei\r\n';
   const little = Buffer.from(text, 'utf16le');
   expect(read(little, { ...plain, encoding: 'utf-16le' }, [3, 4, 2]).map((one) => one.text)).toEqual(['Ċ਀a', 'zwei']);
@@ -60,7 +60,7 @@ test.each([
   ['utf-16le', Buffer.from('\uFEFFeins\nzwei\r\n', 'utf16le')],
   ['utf-16be', Buffer.from('\uFEFFeins\nzwei\r\n', 'utf16le').swap16()],
   ['utf-16le without a mark', Buffer.from('eins\nzwei\r\n', 'utf16le')],
-])('a file in %s tells its encoding, also where reading goes on in its midst', (_, bytes) => {
+])('detects the encoding %s, even when resuming in the middle of the file', (_, bytes) => {
   const all = read(bytes, plain, [1, 1, 1, 5]);
   expect(all.map((one) => one.text)).toEqual(['eins', 'zwei']);
   const first = all[0]?.end ?? 0;
@@ -68,14 +68,14 @@ test.each([
   expect(rest.map((one) => [one.text, one.end])).toEqual([['zwei', bytes.length]]);
 });
 
-test('an offset of earlier releases, which cut UTF-16 behind one byte of its line break, is gone on from', () => {
+test('resumes from an earlier release’s offset in the middle of a UTF-16 line break', () => {
   const bytes = Buffer.from('\uFEFFeins\nzwei\n', 'utf16le');
   const position = bytes.indexOf(10) + 1;
   const reader = new RecordReader(plain, position, bytes.subarray(0, position));
   expect(reader.push(bytes.subarray(position)).map((one) => one.text)).toEqual(['zwei']);
 });
 
-test('text that is not in its encoding keeps its letters and is marked', () => {
+test('preserves and flags text that is not valid in the configured encoding', () => {
   const bytes = Buffer.concat([Buffer.from('plain\ncaf'), Buffer.from([0xe9, 0x20, 0x80]), Buffer.from(' ☃\n')]);
   expect(read(bytes, plain).map((one) => [one.text, one.isDamaged])).toEqual([
     ['plain', false],
@@ -85,7 +85,7 @@ test('text that is not in its encoding keeps its letters and is marked', () => {
   expect(western.map((one) => [one.text, one.isDamaged])).toEqual([['€', false]]);
 });
 
-test('whatever the pieces, records cover the text, and long ones are split between characters', () => {
+test('records cover the whole text for any chunking, and long ones split at character boundaries', () => {
   const texts = fc.array(fc.constantFrom('a', 'é', '€', '😀', '\n', ' '), { maxLength: 60 }).map((one) => one.join(''));
   fc.assert(
     fc.property(

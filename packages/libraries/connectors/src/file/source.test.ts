@@ -39,7 +39,7 @@ class Runtime {
     opened.push(task);
     return {
       stop: () => task.stop(),
-      /** Polls until `count` values have come, of which the first `committed` are in the log. */
+      /** Polls until `count` values have arrived, and commits the first `committed` of them. */
       take: async (count: number, committed = count) => {
         const taken: string[] = [];
         while (taken.length < count) {
@@ -62,7 +62,7 @@ class Runtime {
   }
 }
 
-test('names of rotated files', () => {
+test('recognizes the names of rotated files', () => {
   for (const name of [
     'a.log.1',
     'a.log.2.gz',
@@ -87,7 +87,7 @@ test('names of rotated files', () => {
   expect([0, 1, 2].filter((task) => isShareOf('/l/app.2026-01-31.log', task, 3))).toEqual(tasks);
 });
 
-test('reading goes on in the file that has the position, then in later ones', () => {
+test('resumes in the file that contains the stored position, and then reads newer files', () => {
   const file = (name: string, modifiedMs: number, isMatch = false) => ({
     path: name,
     file: name,
@@ -133,7 +133,7 @@ test.each([1, 2, 3, 4, 5, 6])(
 );
 
 test.each(['beginning', 'end'])(
-  'a log without a record so far is read from its %s, whatever rotates beside it',
+  'reads a log without a stored offset from its %s, even while other files rotate',
   async (start) => {
     const runtime = new Runtime();
     fs.writeFileSync(at('a.log'), start === 'end' ? 'old\n' : '');
@@ -150,7 +150,7 @@ test.each(['beginning', 'end'])(
   },
 );
 
-test('each line comes once through renames, while reading and while stopped', async () => {
+test('reads each line once across renames, both while running and while stopped', async () => {
   const runtime = new Runtime();
   fs.writeFileSync(at('a.log.1'), 'oldest\n');
   fs.utimesSync(at('a.log.1'), 1, 1);
@@ -166,7 +166,7 @@ test('each line comes once through renames, while reading and while stopped', as
   await task.idle();
   await task.stop();
 
-  // Twice rotated, and the last read file compressed, while no task ran.
+  // The log was rotated twice and the last read file was compressed while no task ran.
   fs.appendFileSync(at('a.log'), 'missed 1\n');
   const { mtime } = fs.statSync(at('a.log'));
   fs.writeFileSync(at('a.log.2.gz'), gzipSync(fs.readFileSync(at('a.log'))));
@@ -180,7 +180,7 @@ test('each line comes once through renames, while reading and while stopped', as
   await task.idle();
 });
 
-test('files that are renamed between the plan and their turn are read all the same', async () => {
+test('reads files that are renamed after they are listed and before they are opened', async () => {
   const runtime = new Runtime();
   for (const [age, name] of ['a.log', 'a.log.1', 'a.log.2', 'a.log.3'].entries()) {
     fs.writeFileSync(at(name), `generation ${age}\n`);
@@ -194,7 +194,7 @@ test('files that are renamed between the plan and their turn are read all the sa
   expect(await task.take(4)).toEqual(['generation 2', 'generation 1', 'generation 0', 'new']);
 });
 
-test('copy and truncate: lines written before the copy are read from it', async () => {
+test('after copytruncate, reads the remaining lines from the copy', async () => {
   const runtime = new Runtime();
   fs.writeFileSync(at('a.log'), 'one\ntwo\n');
   const task = await runtime.run({});
@@ -204,13 +204,13 @@ test('copy and truncate: lines written before the copy are read from it', async 
   fs.truncateSync(at('a.log'));
   fs.appendFileSync(at('a.log'), 'four\n');
   expect(await task.take(2)).toEqual(['three', 'four']);
-  // Truncated without a copy, and longer than before when it is looked at again.
+  // The log is truncated without a copy, and is longer than before at the next poll.
   fs.writeFileSync(at('a.log'), 'a longer line\nanother\n');
   expect(await task.take(2)).toEqual(['a longer line', 'another']);
   await task.idle();
 });
 
-test('a long log does not hold up the others', async () => {
+test('a large log does not block other logs', async () => {
   const runtime = new Runtime();
   fs.writeFileSync(at('a.log'), 'long\n'.repeat(30_000));
   for (const name of ['b.log', 'c.log']) fs.writeFileSync(at(name), 'short\n');
@@ -220,7 +220,7 @@ test('a long log does not hold up the others', async () => {
   expect(values.length).toBeLessThan(20_000);
 });
 
-test('a log that cannot be read is told, and does not hold up the others', async () => {
+test('reports an unreadable log without blocking other logs', async () => {
   const runtime = new Runtime();
   fs.writeFileSync(at('a.log'), 'one\ntwo\n');
   fs.writeFileSync(at('b.log.1.gz'), 'no gzip');
@@ -231,7 +231,7 @@ test('a log that cannot be read is told, and does not hold up the others', async
   await expect(alone.take(1)).rejects.toThrow('incorrect header check');
 });
 
-test('that no file matches is told, once, until there is one', async () => {
+test('warns once while no file matches', async () => {
   const runtime = new Runtime();
   const task = await runtime.run({ files: at('*.log') });
   await task.idle();
@@ -240,7 +240,7 @@ test('that no file matches is told, once, until there is one', async () => {
   expect(await task.take(1)).toEqual(['one']);
 });
 
-test('each file has its own encoding, over restarts; one that is not told is warned of, once', async () => {
+test('tracks the encoding of each file across restarts, and warns once if it cannot be detected', async () => {
   const runtime = new Runtime();
   const wide = (text: string) => Buffer.from(text, 'utf16le');
   fs.writeFileSync(at('wide.log'), wide('\uFEFFone\r\n'));
@@ -253,7 +253,7 @@ test('each file has its own encoding, over restarts; one that is not told is war
   expect(await (await runtime.run({})).take(1)).toEqual(['zwölf']);
 });
 
-test('after a kill reading goes on behind the last record that the log has', async () => {
+test('after a crash, resumes after the last record that was written to the topic', async () => {
   const runtime = new Runtime();
   const lines = Array.from({ length: 50 }, (_, index) => `line ${index}${index % 3 === 0 ? '\n  more' : ''}`);
   fs.writeFileSync(at('a.log'), `${lines.join('\n')}\n`);
@@ -266,7 +266,7 @@ test('after a kill reading goes on behind the last record that the log has', asy
   expect(runtime.values).toEqual(lines);
 });
 
-test("FileStreamSource has Kafka's keys, offsets and plain values", async () => {
+test("FileStreamSource uses the same keys, offsets and values as in Kafka", async () => {
   const runtime = new Runtime();
   const partition = JSON.stringify({ filename: at('in.txt') });
   runtime.offsets.set(partition, { position: 4 });
@@ -277,7 +277,7 @@ test("FileStreamSource has Kafka's keys, offsets and plain values", async () => 
   expect(runtime.offsets.get(partition)).toMatchObject({ position: 8 });
 });
 
-test('CSV rows are read once across a restart, with their header and line numbers', async () => {
+test('reads CSV rows once across a restart, with their header and line numbers', async () => {
   fs.writeFileSync(
     at('a.csv'),
     Buffer.from('\ufeffOrders\r\nid;note\r\n1;"two\r\nlines"\r\n2;b\r\n3;c\r\n', 'utf16le'),
@@ -298,7 +298,7 @@ test('CSV rows are read once across a restart, with their header and line number
   ]);
 });
 
-test('a CSV file that is followed from its end still has its header', async () => {
+test('uses the header of a CSV file that is tailed from its end', async () => {
   fs.writeFileSync(at('a.csv'), 'id,note\n1,a\n');
   const task = await new Runtime().run({ format: 'csv', 'multiline.timeout.ms': '1', 'start.position': 'end' });
   await task.idle();
@@ -306,7 +306,7 @@ test('a CSV file that is followed from its end still has its header', async () =
   expect(await task.take(1)).toEqual(['{"id":2,"note":"b"}']);
 });
 
-test('the status names each path that matches no file, until there is one', async () => {
+test('the task status lists each path that matches no file, until a file appears', async () => {
   for (const [connector, config] of [
     [fileSource, { files: `${at('b.json')},${folder}/none*`, format: 'json' }],
     [fileStreamSource, { file: at('b.json'), format: 'json' }],

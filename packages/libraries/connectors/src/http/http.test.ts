@@ -36,7 +36,7 @@ async function serve(reply: Reply): Promise<{ readonly url: string; readonly ask
 
 const context = { signal: new AbortController().signal, log: () => undefined };
 
-test('new records come in the order of their field, each once, also with the same value', () => {
+test('emits new records once, ordered by the offset field, even if values are equal', () => {
   const values = [
     { t: 3, n: 'c' },
     { t: 1, n: 'a' },
@@ -55,7 +55,7 @@ test('new records come in the order of their field, each once, also with the sam
   expect([recordsAt({ a: { b: [1] } }, 'a.b'), recordsAt({}, 'a.b'), recordsAt(5, '')]).toEqual([[1], [], [5]]);
 });
 
-test('times are in the order of their moments, however they are written', () => {
+test('orders timestamp offsets chronologically, regardless of their format', () => {
   const times = [
     ...[
       '2024-10-27T02:30:00+02:00',
@@ -73,12 +73,12 @@ test('times are in the order of their moments, however they are written', () => 
   expect(read.map(({ offset }) => offset.offset)).toEqual(times);
 });
 
-test('staying on the server', () => {
+test('rejects a link to a different server', () => {
   expect(onSameServer('/a?page=2', 'http://h:1/a')).toBe('http://h:1/a?page=2');
   expect(() => onSameServer('http://other/a', 'http://h:1/a')).toThrow('different server');
 });
 
-test('the source reads all pages from its offset on', async () => {
+test('the HTTP source reads all pages from its offset onward', async () => {
   const { url, asked } = await serve((one) =>
     one.url.includes('page=2')
       ? { body: { items: [{ id: 3 }] } }
@@ -108,7 +108,7 @@ test('the source reads all pages from its offset on', async () => {
   ]);
 });
 
-test('the sink tries again what may pass, and finds the record that is refused', async () => {
+test('the HTTP sink retries transient errors, and isolates the rejected record', async () => {
   let failures = 2;
   const { url, asked } = await serve(({ body }) => {
     if (failures-- > 0) return { status: 503 };
@@ -148,7 +148,7 @@ test('the sink tries again what may pass, and finds the record that is refused',
   ]);
 });
 
-test('validators belong to one address, and the pages behind an unchanged one are read', async () => {
+test('sends an ETag only to the URL that returned it, so that later pages are still read', async () => {
   const orders = [1, 2, 3, 4].map((id) => ({ id }));
   const { url, asked } = await serve(({ url: place, headers }) => {
     const after = Number(new URL(place, 'http://h').searchParams.get('after'));
@@ -164,7 +164,7 @@ test('validators belong to one address, and the pages behind an unchanged one ar
   expect(asked.map(({ headers }) => headers['if-none-match'])).toEqual([undefined, undefined, undefined, '"7"']);
 });
 
-test('the header Link leads through the pages, of which only changed ones are sent', async () => {
+test('follows Link headers through the pages, and emits only changed pages', async () => {
   let second = 'b';
   const { url, asked } = await serve(({ url: place, headers }) => {
     const [value, next] = place === '/' ? ['a', '/2'] : [second, '/2'];
@@ -182,7 +182,7 @@ test('the header Link leads through the pages, of which only changed ones are se
   expect(asked).toHaveLength(6);
 });
 
-test('an answer without the place of the records is told, once', async () => {
+test('warns once of a response that lacks the configured records path', async () => {
   const { url } = await serve(() => ({ body: { data: [1] } }));
   const task = httpSource.createTask() as SourceTask;
   const told: string[] = [];
@@ -193,7 +193,7 @@ test('an answer without the place of the records is told, once', async () => {
   expect(told).toEqual([`Read no records from ${url}: the response has nothing at records.path=dta`]);
 });
 
-test('a record without the field of the offset is told once, and the others are written', async () => {
+test('warns once of a record without the offset field, and writes the other records', async () => {
   const { url } = await serve(() => ({ body: [{ id: 1 }, { name: 'x' }, { id: 2 }] }));
   const task = httpSource.createTask() as SourceTask;
   const offsets = () => Promise.resolve([undefined]);
@@ -206,7 +206,7 @@ test('a record without the field of the offset is told once, and the others are 
   ]);
 });
 
-test('answers are read in their encoding, and redirects are followed on the same server', async () => {
+test('decodes responses with their charset, and follows redirects on the same server', async () => {
   const body = Buffer.from('["é"]', 'latin1');
   const server = http.createServer((request, response) => {
     if (request.url === '/') response.writeHead(307, { location: '/new' }).end();
@@ -221,7 +221,7 @@ test('answers are read in their encoding, and redirects are followed on the same
   server.closeAllConnections();
 });
 
-test('a refusal that could be of all records is of one where others are taken', async () => {
+test('treats a 404 as a record error only if the server accepts other records', async () => {
   const put = async (refused: readonly string[]): Promise<readonly unknown[]> => {
     const { url } = await serve(({ body }) => (refused.includes(body) ? { status: 404 } : {}));
     const task = httpSink.createTask() as SinkTask;
@@ -245,7 +245,7 @@ test('a refusal that could be of all records is of one where others are taken', 
   ]);
 });
 
-describe('a server that does not handle one record', () => {
+describe('a server that fails on one record', () => {
   const sent = async (input: readonly string[], isBad: (body: string, times: number) => boolean) => {
     const taken: string[] = [];
     const reported: unknown[] = [];
@@ -286,9 +286,9 @@ describe('a server that does not handle one record', () => {
   };
   const bad = (body: string) => /cut|crash/.test(body);
 
-  test('gets the others, and that one is reported', async () => {
+  test('reports the one record on which the server fails, and delivers the others', async () => {
     expect(await sent(['a', 'cut', 'b', 'c', 'crash'], bad)).toEqual({
-      // The last one comes again, to show that the server works.
+      // The last record is sent again to verify that the server works.
       taken: '["a"] ["b"] ["c"] ["c"]',
       reported: ['cut', 'crash'],
       failure: undefined,
@@ -296,12 +296,12 @@ describe('a server that does not handle one record', () => {
     expect((await sent(['cut', 'crash', 'a'], bad)).reported).toEqual(['cut', 'crash']);
   });
 
-  test('is at fault itself if it handles none', async () => {
+  test('does not blame a record if the server fails on all records', async () => {
     const { taken, reported, failure } = await sent(['crash', 'cut'], bad);
     expect([taken, reported, failure]).toEqual(['', [], 'POST URL failed with status 500 ']);
   });
 
-  test('gets a record later that it could not take for a while, and what is newer once more', async () => {
+  test('retries a temporarily failing record, and then resends the newer records', async () => {
     expect(await sent(['a', 'b', 'c'], (body, times) => body.length > 5 || (body === '["b"]' && times < 4))).toEqual({
       taken: '["a"] ["c"] ["b"] ["c"]',
       reported: [],
@@ -310,7 +310,7 @@ describe('a server that does not handle one record', () => {
   });
 });
 
-test('many records with one value of the offset share their list', () => {
+test('resumes correctly among 20,000 records with the same offset value', () => {
   const values = Array.from({ length: 20_000 }, (_, n) => ({ t: 1, n }));
   const records = newRecords(values, 't', {});
   expect(records.at(-1)?.offset.seen).toHaveLength(20_000);

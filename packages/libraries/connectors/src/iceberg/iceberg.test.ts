@@ -31,16 +31,16 @@ interface Changing {
   metadata: TableMetadata;
 }
 
-/** A REST catalog in memory that checks requirements, and a store. Both can stop answering. */
+/** An in-memory REST catalog that checks commit requirements, and an object store. Both can stop responding. */
 class Lake implements Files {
   readonly objects = new Map<string, Buffer>();
   readonly tables = new Map<string, Changing>();
   readonly #spaces = new Set<string>();
-  /** Requests and writes until the task that makes them is cut off. */
+  /** The number of requests and writes that remain until the task is disconnected. */
   stepsLeft = Infinity;
-  /** Whether the last of them is carried out, without an answer. */
+  /** Whether the last of them takes effect, without a response. */
   isLastDone = false;
-  /** Changes of tables that are made without an answer. */
+  /** Table commits that take effect without a response. */
   answersToLose = 0;
 
   write(location: string, body: Buffer): Promise<void> {
@@ -127,7 +127,7 @@ class Lake implements Files {
     return [200, { metadata: after }];
   }
 
-  /** All rows of a table, as a reader finds them. */
+  /** All rows of a table, as a reader sees them. */
   async rows(name: string): Promise<Readonly<Record<string, unknown>>[]> {
     const { parquetReadObjects } = await import('hyparquet');
     const { metadata } = this.tables.get(name) ?? {};
@@ -221,7 +221,7 @@ async function start(
 
 const PARTITIONS = [0, 1].map((partition) => ({ topic: 't', partition }));
 
-test('Avro files come back as they were written', () => {
+test('round-trips Avro files', () => {
   const schema = {
     type: 'record',
     name: 'r',
@@ -242,7 +242,7 @@ test('Avro files come back as they were written', () => {
   expect(() => readAvro(file.subarray(0, -1))).toThrow('is a corrupt Avro file');
 });
 
-test('a table gets columns for the fields of its records, and more when new ones come', async () => {
+test('creates a column for each record field, and adds columns for new fields', async () => {
   const lake = new Lake();
   const { task, refused } = await start(lake);
   await task.open(PARTITIONS);
@@ -274,13 +274,13 @@ test('a table gets columns for the fields of its records, and more when new ones
   ]);
 });
 
-test('a table that is missing is an error, unless it may be made', async () => {
+test('fails on a missing table unless auto-creation is enabled', async () => {
   await expect(start(new Lake(), { createsTables: false })).rejects.toThrow(
     'Table lake.t does not exist. Create it, or set iceberg.tables.auto-create-enabled=true',
   );
 });
 
-test('of two tasks that have a partition, one writes', async () => {
+test('only one of two tasks with the same partition can commit', async () => {
   const lake = new Lake();
   const { task: suspended } = await start(lake, { commitIntervalMs: 1 });
   await suspended.open(PARTITIONS);
@@ -294,7 +294,7 @@ test('of two tasks that have a partition, one writes', async () => {
   expect(await lake.rows('lake.t')).toEqual([{ id: 0 }, { id: 1 }]);
 });
 
-test('the offsets of a topic that was deleted do not count for another of its name', async () => {
+test('does not apply the offsets of a deleted topic to a recreated topic', async () => {
   const lake = new Lake();
   const begin = async (topicId?: string) => {
     const { task } = await start(lake);
@@ -310,7 +310,7 @@ test('the offsets of a topic that was deleted do not count for another of its na
   expect(await ids()).toEqual([0, 1, 2, 3, 4]);
 });
 
-test('a commit whose answer is lost is not made again', async () => {
+test('does not repeat a table commit whose response was lost', async () => {
   const lake = new Lake();
   const { task } = await start(lake);
   await task.open(PARTITIONS);
@@ -322,7 +322,7 @@ test('a commit whose answer is lost is not made again', async () => {
   expect(lake.tables.get('lake.t')?.metadata.snapshots).toHaveLength(3);
 });
 
-test('small manifests are joined, and files keep the sequence numbers that they came with', async () => {
+test('merges small manifests and preserves the sequence numbers of their files', async () => {
   const lake = new Lake();
   const { task } = await start(lake, { mostManifests: 3 });
   await task.open(PARTITIONS);
@@ -339,7 +339,7 @@ test('small manifests are joined, and files keep the sequence numbers that they 
   expect(joined.map((one) => Number(one.sequence_number)).sort()).toEqual([1, 2, 3, 4, 5]);
 });
 
-test('tables have each record once, wherever a task is cut off', async () => {
+test('writes each record to the table exactly once, wherever a task is interrupted', async () => {
   const tables = ['lake.a', 'lake.b'];
   const run = async (cuts: readonly (readonly [number, boolean])[], size: number, mostBytes: number) => {
     const lake = new Lake();
@@ -381,7 +381,7 @@ test('tables have each record once, wherever a task is cut off', async () => {
   );
 });
 
-test('partitions: fields of the configuration, and the hashes of the specification', () => {
+test('parses partition fields, and hashes buckets as the Iceberg specification requires', () => {
   expect(parsePartitionBy('region, days(at), bucket(id, 16)')).toEqual([
     { column: 'region', transform: 'identity' },
     { column: 'at', transform: 'day' },
@@ -393,7 +393,7 @@ test('partitions: fields of the configuration, and the hashes of the specificati
   expect(murmur3(Buffer.from('2200000000000000', 'hex'))).toBe(2017239379);
 });
 
-test('routes: by topic, by a field, and by a name in a field', () => {
+test('routes records to tables by topic, by field value, and by a table name in a field', () => {
   const to = (options: Partial<RouteOptions>, config = {}) =>
     routesOf({ tables: [], field: undefined, isDynamic: false, ...options }, config).route(
       record(0, { kind: { of: 'Lake.Clicks' } }, { topic: 'shop.orders' }),
@@ -405,7 +405,7 @@ test('routes: by topic, by a field, and by a name in a field', () => {
   expect(to({ tables: ['a.b'], field: 'other' }, patterns)).toEqual([]);
 });
 
-test('a record that names no table is reported, and the others are written', async () => {
+test('reports a record that names no table, and writes the others', async () => {
   const lake = new Lake();
   const { task, refused } = await start(lake, { createsTables: false }, { tables: [], field: 'to', isDynamic: true });
   await task.open(PARTITIONS);
@@ -426,7 +426,7 @@ test('a record that names no table is reported, and the others are written', asy
   expect((await task.flush())[0]?.offset).toBe(2n);
 });
 
-test('seconds since 1970 are times of today, as milliseconds are', () => {
+test('accepts timestamps in both epoch seconds and epoch milliseconds', () => {
   const fields = (['timestamptz', 'date'] as const).map((type, id) => ({ id, name: type, type, required: false }));
   const rowAt = (at: number) => rowFor({ type: 'struct', fields }, { timestamptz: at, date: at });
   const micros = 1_767_225_600_000_000n;

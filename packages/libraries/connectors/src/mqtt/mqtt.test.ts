@@ -15,7 +15,7 @@ import { Deliveries } from './deliveries';
 import { messageOf, mqttSink } from './sink';
 import { mqttSource } from './source';
 
-test('a message that comes again is left out only if no acknowledgement was sent', () => {
+test('drops a redelivered MQTT message only if it was never acknowledged', () => {
   const deliveries = new Deliveries();
   const told = [1, 2, 3].map((id) => deliveries.received(id, false));
   deliveries.stored(2, true);
@@ -27,7 +27,7 @@ test('a message that comes again is left out only if no acknowledgement was sent
   expect(deliveries.received(1, false)).toBe('new');
 });
 
-test('payloads and names', () => {
+test('converts MQTT payloads and topic names', () => {
   const read = (text: string, format = 'json') => readPayload(Buffer.from(text), format).value;
   expect([read('{"t": 21.5}'), read('ON'), read('7', 'text'), read('é', 'bytes')]).toEqual([
     ...[{ t: 21.5 }, 'ON', '7', Buffer.from('é')],
@@ -53,7 +53,7 @@ const record = (key: unknown, value: unknown): SinkRecord => ({
   headers: [{ key: 'unit', value: 'C' }],
 });
 
-test('records as messages', () => {
+test('converts records to MQTT messages', () => {
   const config = { 'mqtt.url': 'mqtt://h', 'mqtt.topic': 'out/${key}', 'mqtt.retain': 'true' };
   const settings = new Settings(mqttSink.config, config);
   expect(messageOf(record('a', null), settings)).toEqual({
@@ -67,12 +67,12 @@ test('records as messages', () => {
   expect(() => messageOf(record(undefined, 1), settings)).toThrow('placeholder ${key}');
 });
 
-/** Accepts one client after the other, keeps what they say, and sends what the test wants. */
+/** Accepts clients one at a time, records their packets, and sends the packets that the test requests. */
 class Broker {
   readonly heard: Packet[] = [];
-  /** What it says of itself when a client connects. */
+  /** The properties that it announces when a client connects. */
   limits: NonNullable<IConnackPacket['properties']> = {};
-  /** Its answer to a message; none: it ends the connection. */
+  /** Its response to a message. If undefined, it closes the connection. */
   confirm: (packet: IPublishPacket) => number | undefined = () => 0;
   #socket: net.Socket | undefined;
   #changed = (): void => undefined;
@@ -128,7 +128,7 @@ class Broker {
   }
 }
 
-test('a message is acknowledged when its record is committed, also over a new connection, and written once', async () => {
+test('writes an MQTT message once and acknowledges it after the commit, even across a reconnect', async () => {
   const broker = new Broker();
   const url = await broker.start();
   const stopped = new AbortController();
@@ -153,7 +153,7 @@ test('a message is acknowledged when its record is committed, also over a new co
   expect(broker.acknowledged()).toEqual([]);
   const subscriptions = (): number => broker.heard.filter(({ cmd }) => cmd === 'subscribe').length;
   broker.drop();
-  // While the record is on its way, the broker sends the message again.
+  // While the record is in flight, the broker redelivers the message.
   const second = next(task);
   await broker.until(() => subscriptions() === 2);
   broker.publish(1, '"first"', true);
@@ -192,7 +192,7 @@ async function startSink(broker: Broker, more: Readonly<Record<string, string>> 
   return { task, reported, logged, published };
 }
 
-test('the sink heeds what the broker says that it takes', async () => {
+test('the MQTT sink respects the limits that the broker announces', async () => {
   const broker = new Broker();
   broker.limits = { maximumPacketSize: 200, maximumQoS: 0, retainAvailable: false, receiveMaximum: 1 };
   const { task, reported, logged, published } = await startSink(broker, { 'mqtt.retain': 'true' });
@@ -205,7 +205,7 @@ test('the sink heeds what the broker says that it takes', async () => {
   await broker.stop();
 });
 
-test('a quota that is exceeded passes, other refusals are the fault of a message, also without a word', async () => {
+test('retries an exceeded MQTT quota, and treats other rejections and disconnects as record errors', async () => {
   const broker = new Broker();
   let isFull = true;
   broker.confirm = ({ payload }) => ({ quota: isFull ? 0x97 : 0, invalid: 0x99, fine: 0 })[payload.toString()];
@@ -232,7 +232,7 @@ test('a quota that is exceeded passes, other refusals are the fault of a message
   await broker.stop();
 });
 
-test('a message without the level that names the topic is an error of its own', async () => {
+test('reports a record error for an MQTT topic that lacks the level used in the topic name', async () => {
   const broker = new Broker();
   const context: SourceTaskContext = {
     signal: new AbortController().signal,

@@ -7,7 +7,7 @@ import { columnType, mysql, quoteName, valueFor } from './sql';
 import { unloggedChange } from './unlogged';
 import { decode } from './values';
 
-test('statements', () => {
+test('generates MySQL statements with quoted identifiers', () => {
   expect(quoteName('a`; DROP TABLE b')).toBe('`a``; DROP TABLE b`');
   const key = { name: 'id', type: 'bigint', isNullable: false };
   const other = { name: 'n', type: 'longtext', isNullable: true };
@@ -21,7 +21,7 @@ test('statements', () => {
   expect(deleteRows(mysql, '`t`', [key], 2)).toBe('DELETE FROM `t` WHERE (`id`) IN ((?), (?))');
 });
 
-test('column types come from schemas; an unknown type name of a record is not taken', () => {
+test('derives MySQL column types from schemas, and ignores unknown type names in records', () => {
   const own = (type: string, isKey = false) =>
     columnType({ type: 'string', parameters: { 'mysql.type': type } }, isKey);
   expect([own('decimal(10,2) unsigned'), own('varchar(20)'), own('tinyint(1)'), own('timestamp(6)')]).toEqual([
@@ -34,7 +34,7 @@ test('column types come from schemas; an unknown type name of a record is not ta
   expect(types.map(plainType)).toEqual(['int unsigned', 'tinyint(1)', 'tinyint', 'enum', 'varchar(20)', 'year']);
 });
 
-test('values as columns take them', () => {
+test('converts values for their MySQL column types', () => {
   expect(valueFor('2026-01-31T10:00:00.123456Z', 'datetime(6)')).toBe('2026-01-31 10:00:00.123456');
   expect(valueFor('2026-01-31 10:00:00.5+02', 'timestamp(6)')).toBe('2026-01-31 08:00:00.5');
   expect(valueFor(new Date(0), 'datetime(6)')).toBe('1970-01-01 00:00:00.000');
@@ -52,7 +52,7 @@ test('values as columns take them', () => {
   ]);
 });
 
-test('texts of the log are read as the server converts them', () => {
+test('decodes binlog strings with the same character sets as the server', () => {
   expect([decode(Buffer.from([0x80, 0xfc, 0x81]), 'latin1'), decode(Buffer.from([0xcf]), 'koi8r')]).toEqual([
     ...['€ü\x81', 'о'],
   ]);
@@ -64,7 +64,7 @@ test('texts of the log are read as the server converts them', () => {
   expect(() => decode(Buffer.from('a'), 'hp8')).toThrow('utf8mb4');
 });
 
-test('addresses', () => {
+test('parses MySQL URLs, TLS modes and table patterns', () => {
   const validate = (url: string) => connectionKeys[0]?.validate?.(url, {});
   expect([validate('jdbc:mariadb://db/shop'), validate('mysql://db'), validate('http://db/shop')]).toEqual([
     ...[undefined, 'must name a database: mysql://HOST:PORT/DATABASE', 'must start with mysql:// or mariadb://'],
@@ -80,7 +80,7 @@ test('addresses', () => {
   expect(matches(tableOf('other', 'orders'), ['other.*'], 'shop')).toBe(true);
 });
 
-test('a statement that changes a table without rows in the log', () => {
+test('detects statements that change a table without row events in the binlog', () => {
   const told = (text: string) => {
     const change = unloggedChange(text, 'shop');
     return change === undefined ? undefined : `${change.table.fullName} ${change.what.slice(0, 13)}`;
@@ -103,7 +103,7 @@ test('a statement that changes a table without rows in the log', () => {
   ]);
 });
 
-test('after a restart only the records that the topic lacks are written', () => {
+test('after a restart, writes only the records that are missing from the topic', () => {
   const start = { file: 'log.000001', position: 100, gtids: '0-1-5' };
   const begun = placeOf(
     JSON.parse(JSON.stringify(offsetOf({ position: start, step: { event: 2, index: 1 }, gtid: '0-1-6' }))),
@@ -113,13 +113,13 @@ test('after a restart only the records that the topic lacks are written', () => 
   expect([done('0-1-6', 1, 9), done('0-1-6', 2, 1), done('0-1-6', 2, 2), done('0-1-6', 3, 0)]).toEqual([
     ...[true, true, false, false],
   ]);
-  // On another server the same transaction is elsewhere, and another one may be there.
+  // On another server, the same transaction has a different position, and this position may hold another one.
   expect([done('0-1-6', 1, 0, 700), done('0-1-7', 1, 0)]).toEqual([true, false]);
   expect([done(undefined, 1, 0), done(undefined, 1, 0, 700)]).toEqual([true, false]);
   expect(() => placeOf({ lsn: '0/1' })).toThrow('not a binary log position');
 });
 
-test('of a system-versioned table, rows of the past are left out', () => {
+test('omits the history rows of a system-versioned table', () => {
   const forever = '2038-01-19 03:14:07.999999';
   const hidden = historyOf(['id', 'row_start', 'row_end'], [0, 2], new Map([['id', { isRowEnd: false }]]));
   expect(hidden).toEqual({ end: 2, shown: 1 });

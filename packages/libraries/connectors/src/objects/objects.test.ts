@@ -27,7 +27,7 @@ const record = (offset: number, value: unknown, more: Partial<SinkRecord> = {}):
   ...more,
 });
 
-test('JSON has dates, bytes and all digits of whole numbers', () => {
+test('JSON output encodes dates and bytes, and preserves large integers', () => {
   const value = {
     small: 5n,
     large: 2n ** 63n - 1n,
@@ -42,7 +42,7 @@ test('JSON has dates, bytes and all digits of whole numbers', () => {
   expect(toJson(undefined)).toBe('null');
 });
 
-test('folders for a time', () => {
+test('formats time-based directory names in the given time zone', () => {
   const timeMs = Date.UTC(2026, 11, 31, 23, 4, 5);
   expect(timeFolders("'year'=YYYY/'month'=MM/'day'=dd/'hour'=HH", 'UTC')(timeMs)).toBe(
     'year=2026/month=12/day=31/hour=23',
@@ -51,20 +51,20 @@ test('folders for a time', () => {
   expect(timeFolders('', 'UTC')(timeMs)).toBe('');
 });
 
-test('a file ends by number, by the time between records, and by age', () => {
+test('rotates a file by record count, by record time and by age', () => {
   const rules = { records: 3, bytes: 1e9, spanMs: 10_000, ageMs: 60_000 };
   const bounds = (cuts: { readonly next: bigint }[]) => cuts.map((cut) => Number(cut.next));
   const cuts = new PartitionCuts(rules);
   expect([0, 1, 2, 3, 20].map((offset) => bounds(cuts.add(record(offset, 'x'), 0)))).toEqual([[], [], [3], [], [20]]);
   expect(bounds(cuts.due(59_999))).toEqual([]);
   expect(bounds(cuts.due(60_000))).toEqual([21]);
-  // A cut that had been begun ends where it ended before, whatever the rules say and though its last record is gone.
+  // A file that was already started keeps its end offset, regardless of the rules and even if its last record is gone.
   const again = new PartitionCuts(rules, 45n);
   expect([40, 41, 42, 43].flatMap((offset) => bounds(again.add(record(offset, 'x'), 0)))).toEqual([]);
   expect(bounds(again.add(record(50, 'x'), 0))).toEqual([45]);
 });
 
-test('Parquet has columns from schemas, or from the values', async () => {
+test('derives Parquet columns from schemas, or infers them from values', async () => {
   const rows = async (records: SinkRecord[], content: 'value' | 'record' = 'value') => {
     const { parquetReadObjects } = await import('hyparquet');
     const file = await parquet.encode(records, content);
@@ -106,7 +106,7 @@ test('Parquet has columns from schemas, or from the values', async () => {
   ]);
 });
 
-test('Parquet keeps all digits of numbers, by the type of the column', async () => {
+test('Parquet output preserves numeric precision according to the column type', async () => {
   const columns = async (values: readonly unknown[]) => {
     const { parquetMetadata, parquetReadObjects } = await import('hyparquet');
     const bytes = await parquet.encode(
@@ -132,7 +132,7 @@ test('Parquet keeps all digits of numbers, by the type of the column', async () 
   );
 });
 
-test('a whole folder', async () => {
+test('the directory store replaces an object without leaving temporary files', async () => {
   const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-objects-'));
   const store = new FolderStore(folder);
   await store.put('a/b.json', Buffer.from('old'));
@@ -142,7 +142,7 @@ test('a whole folder', async () => {
   fs.rmSync(folder, { recursive: true });
 });
 
-test('names that a folder cannot have are shortened, and stay different', async () => {
+test('shortens names that are too long for a directory, and keeps them distinct', async () => {
   const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-objects-'));
   const store = new FolderStore(folder);
   const names = ['a', 'b'].map((end) => `${'t'.repeat(240)}${end}+0+0000000000-0000000009.json`);
@@ -152,7 +152,7 @@ test('names that a folder cannot have are shortened, and stay different', async 
   fs.rmSync(folder, { recursive: true });
 });
 
-test('S3 may answer with 200 and an error, and takes names of 1,024 bytes', async () => {
+test('detects an S3 error in a 200 response, and limits object keys to 1,024 bytes', async () => {
   const answers = [
     '<?xml version="1.0"?>\n<Error><Code>InternalError</Code><Message>try again</Message></Error>',
     '',
@@ -186,7 +186,7 @@ test('S3 may answer with 200 and an error, and takes names of 1,024 bytes', asyn
 
 class Crash extends Error {}
 
-/** A store that stops answering at a given write. */
+/** A store that stops responding at a given write. */
 class FailingStore implements ObjectStore {
   readonly objects = new Map<string, string>();
   writesLeft = Infinity;
@@ -235,7 +235,7 @@ async function started(
   return task;
 }
 
-test('records that a file or its name cannot hold are reported, and the others written', async () => {
+test('reports records that do not fit the file format or name, and writes the others', async () => {
   const store = Object.assign(new FailingStore(), {
     faultOf: (name: string) => (name.includes('long') ? 'the name is too long' : undefined),
   });
@@ -260,7 +260,7 @@ test('records that a file or its name cannot hold are reported, and the others w
   expect((await task.flush())[0]?.offset).toBe(4n);
 });
 
-test('a field that should hold the time and does not is told once', async () => {
+test('warns once of a timestamp field without a valid timestamp', async () => {
   const [store, told] = [new FailingStore(), [] as string[]];
   const task = await started(store, 3, () => {}, { timeField: 'at', log: (text) => void told.push(text) });
   await task.open([{ topic: 't', partition: 0 }]);
@@ -271,7 +271,7 @@ test('a field that should hold the time and does not is told once', async () => 
   ]);
 });
 
-test('a topic that was deleted and made anew does not replace the files of the old one', async () => {
+test('a recreated topic does not overwrite the files of the deleted topic', async () => {
   const store = new FailingStore();
   const begin = async (records: number) => {
     const task = await started(store, records, () => {});
@@ -279,7 +279,7 @@ test('a topic that was deleted and made anew does not replace the files of the o
     return task;
   };
   await (await begin(2)).put([record(0, 'a'), record(1, 'b'), record(2, 'c')]);
-  // `c` is still to be written when the first new record comes.
+  // `c` is still unwritten when the first new record arrives.
   const task = await begin(2);
   await task.put([record(2, 'c')]);
   await task.put([record(0, 'd'), record(1, 'e')]);
@@ -293,7 +293,7 @@ test('a topic that was deleted and made anew does not replace the files of the o
   ]);
 });
 
-test('a topic that was deleted and made anew while no task ran is read from its start, to files of its own', async () => {
+test('reads a topic that was recreated while no task ran from its start, into separate files', async () => {
   const store = new FailingStore();
   const positions: number[] = [];
   const begin = async (topicId?: string) => {
@@ -310,7 +310,7 @@ test('a topic that was deleted and made anew while no task ran is read from its 
   expect(store.objects.get('topics/t/day=0/t+0+g1+0000000000-0000000000.json')).toBe('"c"\n');
 });
 
-test('a task that was suspended while another took its partition writes no more', async () => {
+test('a suspended task stops writing after another task has taken over its partition', async () => {
   const store = new FailingStore();
   const partitions = [{ topic: 't', partition: 0 }];
   const suspended = await started(store, 2, () => {});
@@ -329,13 +329,13 @@ test('a task that was suspended while another took its partition writes no more'
   ]);
 });
 
-test('files hold each record once, wherever a task is killed and whatever ended its files', async () => {
+test('writes each record to exactly one file, for any crash point and any file boundaries', async () => {
   const run = async (crashes: readonly number[], sizes: readonly number[]) => {
     const store = new FailingStore();
     let sizeAt = 0;
     for (const writes of [...crashes, Infinity]) {
       store.writesLeft = writes;
-      // Files end elsewhere with each task, as they do when time ends them.
+      // Each task rotates files at different offsets, as with time-based rotation.
       const records = sizes[sizeAt++ % sizes.length] ?? 1;
       let position = 0;
       const task = await started(store, records, (to) => (position = to));

@@ -18,7 +18,7 @@ import { columnType, postgres, quoteName, quoteTable, quoteText } from './sql';
 import { RowsAhead } from './unchanged';
 import { SOURCE_FIELDS, eventColumn, originOf, valueOf } from './values';
 
-test('names and texts stay names and texts', () => {
+test('quotes PostgreSQL identifiers and strings, and rejects invalid table names', () => {
   expect(quoteName('a"; DROP TABLE b --')).toBe('"a""; DROP TABLE b --"');
   expect(() => quoteName('a\0')).toThrow('not a valid PostgreSQL identifier');
   expect(quoteText("it's \\ here")).toBe("E'it''s \\\\ here'");
@@ -27,7 +27,7 @@ test('names and texts stay names and texts', () => {
   for (const text of ['', 'a.b.c', 'a.', '.b', 'a"b']) expect(() => parseTableName(text)).toThrow('Invalid table name');
 });
 
-test('column types come from schemas; an unknown type name of a record is not taken', () => {
+test('derives PostgreSQL column types from schemas, and ignores unknown type names in records', () => {
   const own = (type: string) => columnType({ type: 'string', parameters: { 'postgres.type': type } });
   expect([own('numeric(10,2)'), own('character varying(5)[]'), own('timestamp(3) without time zone')]).toEqual([
     'numeric(10,2)',
@@ -45,7 +45,7 @@ test('column types come from schemas; an unknown type name of a record is not ta
   );
 });
 
-test('values keep all digits', () => {
+test('preserves the precision of PostgreSQL values', () => {
   expect([valueOf(20, '9007199254740993'), valueOf(20, '5'), valueOf(16, 't'), valueOf(17, '\\xff00')]).toEqual([
     9007199254740993n,
     5,
@@ -56,7 +56,7 @@ test('values keep all digits', () => {
   expect(valueOf(1700, '0.10')).toBe('0.10');
 });
 
-test('a poll goes on behind the last row, also among rows with the same time', () => {
+test('a poll resumes after the last row, even among rows with the same timestamp', () => {
   const columns = { incrementing: 'id', timestamps: [{ name: 'at' }] };
   const { text, values } = pollStatement(
     '"t"',
@@ -69,7 +69,7 @@ test('a poll goes on behind the last row, also among rows with the same time', (
   expect(values).toEqual(['x', '(0,1)', 'now', 5]);
 });
 
-test('what a snapshot has seen, also where transaction ids have begun again from 0', () => {
+test('determines which transactions a snapshot includes, across transaction id wraparound', () => {
   const seen = seenBy('4294967290:4294967300:4294967292,4294967297');
   const ids = [4294967289, 4294967290, 4294967292, 4294967295, 0, 1, 3, 4, 5];
   expect(ids.map((id) => seen(id))).toEqual([true, true, false, true, true, false, true, false, false]);
@@ -95,7 +95,7 @@ describe('pgoutput', () => {
   const tuple = (...values: (string | null | undefined)[]) =>
     Buffer.concat([numbers(2, values.length), ...values.map(column)]);
 
-  test('messages', () => {
+  test('decodes pgoutput messages', () => {
     const relation = Buffer.concat([
       Buffer.from('R'),
       numbers(4, 77),
@@ -131,7 +131,7 @@ describe('pgoutput', () => {
     expect(change('D', 'K', tuple('é', null))).toMatchObject({ kind: 'delete', before: ['é', null] });
   });
 
-  test('places in the log, and status', () => {
+  test('parses LSNs and keepalives, and encodes status updates', () => {
     expect(formatLsn(parseLsn('16/B374D848'))).toBe('16/B374D848');
     const status = statusUpdate(parseLsn('1/2'), Date.UTC(2000, 0, 1, 0, 0, 1));
     expect([status.readBigUInt64BE(9), status.readBigInt64BE(25)]).toEqual([(1n << 32n) + 2n, 1_000_000n]);
@@ -146,7 +146,7 @@ describe('pgoutput', () => {
   });
 });
 
-test("PostgreSQL's log is released up to the first transaction with a record that is not stored", () => {
+test("confirms the WAL only up to the first transaction with an unwritten record", () => {
   const confirmations = new Confirmations();
   confirmations.finished(undefined, 10n);
   expect(confirmations.confirmed).toBe(10n);
@@ -161,7 +161,7 @@ test("PostgreSQL's log is released up to the first transaction with a record tha
   expect(confirmations.confirmed).toBe(40n);
 });
 
-test('a row lacks a large value that nobody knows any more, and so does its schema', () => {
+test('omits an unchanged TOAST value that is unavailable from both the row and its schema', () => {
   const columns = [eventColumn('id', 23, 'integer', true), eventColumn('body', 25, 'text', false)];
   const table = { schema: 'public', name: 't', topic: 't', columns, sourceFields: SOURCE_FIELDS };
   const namesOf = (schema: Schema | undefined) => schema?.fields?.map(({ name }) => name);
@@ -176,7 +176,7 @@ test('a row lacks a large value that nobody knows any more, and so does its sche
   expect(namesOf(change?.valueSchema?.fields?.find(({ name }) => name === 'after')?.schema)).toEqual(['id']);
 });
 
-test('rows that messages change later', () => {
+test('detects rows that later replication messages change again', () => {
   const columns = [eventColumn('id', 23, 'integer', true), eventColumn('n', 25, 'text', false)];
   const table = { schema: 'public', name: 't', topic: 't', columns, sourceFields: SOURCE_FIELDS };
   const update = (id: string, before?: string) => ({
@@ -194,14 +194,14 @@ test('rows that messages change later', () => {
   expect([rows.isChangedAfter(update('2'), 1), rows.isChangedAfter(update('1'), 2)]).toEqual([true, false]);
 });
 
-test('what PostgreSQL says about replication comes with what to do', () => {
+test('adds a remedy to PostgreSQL replication errors', () => {
   const told = (message: string) => withRemedy(new Error(message), 'shop').message;
   expect(told('must be superuser or replication role to start walsender')).toContain('ALTER ROLE "shop" REPLICATION');
   expect(told('logical decoding requires wal_level >= logical')).toContain('SET wal_level = logical');
   expect(told('syntax error')).toBe('syntax error');
 });
 
-test('a row with a new key is a tombstone and a row', () => {
+test('emits a tombstone and a new row when a primary key changes', () => {
   const columns = [eventColumn('id', 23, 'integer', true), eventColumn('n', 25, 'text', false)];
   const table = { schema: 'public', name: 't', topic: 't', columns, sourceFields: SOURCE_FIELDS };
   const rows = new TableEvents(table, 'rows');
@@ -218,7 +218,7 @@ test('a row with a new key is a tombstone and a row', () => {
   expect(tombstone).toEqual({ topic: 't', timestampMs: 5, key: { id: 2 }, keySchema: change?.keySchema });
 });
 
-test('keys are compared with all their digits and bytes', () => {
+test('compares keys without losing digits or bytes', () => {
   expect(identityOf([9007199254740993n])).not.toBe(identityOf([9007199254740992n]));
   expect(identityOf([Buffer.from([0xff])])).not.toBe(identityOf([Buffer.from([0xfe])]));
   expect(identityOf([new Date(1)])).not.toBe(identityOf([new Date(2)]));
@@ -230,7 +230,7 @@ test('keys are compared with all their digits and bytes', () => {
   expect(rows.events('u', one, next, originOf('0/1', 7, 5))).toHaveLength(2);
 });
 
-test('topics are named after tables, and no two tables share one', () => {
+test('names topics after tables, and never maps two tables to one topic', () => {
   expect([topicOf('db.', 'shop.orders'), topicOf('', 'order items'), topicOf('', '订单')]).toEqual([
     ...['db.shop.orders', 'order_u0020items', '_u8ba2_u5355'],
   ]);
@@ -238,7 +238,7 @@ test('topics are named after tables, and no two tables share one', () => {
   expect([long.map(({ length }) => length), new Set(long).size]).toEqual([[249, 249], 2]);
 });
 
-test('changes of one row become a delete and a row at most, in groups of the same columns', () => {
+test('collapses the changes of a row into at most one delete and one write, grouped by column set', () => {
   const options = { keyMode: 'record_key' as const, keyFields: ['id'], deletes: true, fields: [] };
   const change = (key: number, value: unknown) =>
     rowOf(
@@ -277,11 +277,11 @@ test('changes of one row become a delete and a row at most, in groups of the sam
   );
 });
 
-test('a slot has the name of its connector', () => {
+test('names the replication slot after its connector', () => {
   expect(slotOf('My orders-1')).toBe('barnabas_my_orders_1');
 });
 
-test('what a list names and the source cannot see is told', () => {
+test('warns of entries in table.include.list that the source cannot capture', () => {
   const relation = (name: string, more: Partial<Relation> = {}): Relation => ({
     schema: 'public',
     name,
@@ -306,7 +306,7 @@ test('what a list names and the source cannot see is told', () => {
   ]);
 });
 
-test('tables by the patterns of a list', () => {
+test('selects tables by the patterns in the include list', () => {
   const found = ['public.orders', 'public.items', 'shop.orders', 'shop.items'].filter((name) =>
     isListed(name, ['orders', 'shop.i*']),
   );

@@ -1,4 +1,4 @@
-/** The connectors against a server in memory that has the commands they use, as Redis documents them. */
+/** The connectors against an in-memory server that implements the commands they use, as Redis documents them. */
 import net from 'node:net';
 import type { AddressInfo } from 'node:net';
 import type { ConnectorConfig, SinkRecord, SourcePosition, SourceTask } from '@barnabas/connect';
@@ -13,7 +13,7 @@ import { redisStreamSource } from './source';
 
 interface Group {
   last: string;
-  /** The consumer of each entry that is not acknowledged. */
+  /** The consumer of each unacknowledged entry. */
   readonly pending: Map<string, string>;
   readonly consumers: Set<string>;
 }
@@ -34,9 +34,9 @@ const encodeAnswer = (answer: Answer): string => {
 class RedisServer {
   readonly strings = new Map<string, string>();
   readonly streams = new Map<string, Stream>();
-  /** Happens once, between the commands of a transaction and its end. */
+  /** Runs once, between the commands of a transaction and its EXEC. */
   beforeExec: (() => void) | undefined;
-  /** The server refuses the command when it comes, so that a transaction is not run. */
+  /** The server rejects the command when it is queued, so the transaction is not executed. */
   refuse: (command: string) => string | undefined = () => undefined;
   readonly #sockets = new Set<net.Socket>();
   readonly #server = net.createServer((socket) => this.#serve(socket));
@@ -100,7 +100,7 @@ class RedisServer {
       return 'OK';
     };
     socket.on('data', (chunk: Buffer) => {
-      // Commands are arrays of texts, as some replies are.
+      // Commands are arrays of strings, like some replies.
       for (const reply of reader.push(chunk)) {
         socket.write(encodeAnswer(answer((reply as readonly Reply[]).map(String))));
       }
@@ -227,7 +227,7 @@ async function startSink(config: ConnectorConfig, isTolerant = true, topicId?: s
   return { task, sought, reported };
 }
 
-test('the sink goes on from the offset that Redis has, and two tasks cannot both write', async () => {
+test('the Redis sink resumes from the offset stored in Redis, and fences a second task', async () => {
   const { server, uri } = await serve();
   const config = { 'redis.uri': uri };
   const old = await startSink(config);
@@ -245,7 +245,7 @@ test('the sink goes on from the offset that Redis has, and two tasks cannot both
   ]);
 });
 
-test('records of a topic that was deleted and made anew are written, though their offsets begin again', async () => {
+test('writes the records of a recreated topic although its offsets restart', async () => {
   const { server, uri } = await serve();
   const { task } = await startSink({ 'redis.uri': uri });
   await task.put([record(7, 'a', { n: 1 })]);
@@ -257,18 +257,18 @@ test('records of a topic that was deleted and made anew are written, though thei
   expect(server.strings.get(OFFSET)).toBe('1');
 });
 
-test('the offset of a topic that was deleted does not count for another of its name', async () => {
+test('the Redis sink does not apply the offset of a deleted topic to a recreated topic', async () => {
   const { server, uri } = await serve();
   const start = (topicId?: string) => startSink({ 'redis.uri': uri }, true, topicId);
   await (await start()).task.put([record(7, 'a', { n: 1 })]);
-  // The first start that knows which topic it is takes what is there for that topic's.
+  // The first run that knows the topic id attributes the stored offset to that topic.
   const sought = [(await start('one')).sought, (await start('one')).sought, (await start('two')).sought];
   expect(sought).toEqual([[8n], [8n], [0n]]);
   await (await start('two')).task.put([record(0, 'a', { n: 2 })]);
   expect([server.strings.get(OFFSET), (await start('two')).sought]).toEqual(['1', [1n]]);
 });
 
-test('a record that Redis refuses is reported, or the next run begins with it', async () => {
+test('reports a record that Redis rejects, or starts the next run at that record', async () => {
   const { server, uri } = await serve();
   server.strings.set('jobs', 'no stream');
   const config = { 'redis.uri': uri };
@@ -283,7 +283,7 @@ test('a record that Redis refuses is reported, or the next run begins with it', 
 });
 
 test.each(['NOPERM No permissions to access a key', 'ERR Protocol error: invalid bulk length'])(
-  'a record for which a transaction is not run is reported, and the others are written: %s',
+  'reports a record that aborts the Redis transaction, and writes the others: %s',
   async (refusal) => {
     const { server, uri } = await serve();
     const { task, reported } = await startSink({ 'redis.uri': uri, 'redis.type': 'STRING' });
@@ -294,7 +294,7 @@ test.each(['NOPERM No permissions to access a key', 'ERR Protocol error: invalid
   },
 );
 
-test('while the server has no memory nothing is reported, and what it has does not come again', async () => {
+test('retries without duplicates or record errors while Redis is out of memory', async () => {
   const { server, uri } = await serve();
   const { task, reported } = await startSink({ 'redis.uri': uri });
   const records = Array.from({ length: 1_500 }, (_, offset) => record(offset, 'a', { n: offset }));
@@ -308,12 +308,12 @@ test('while the server has no memory nothing is reported, and what it has does n
   expect(server.stream('jobs').entries.map(([, [, n]]) => Number(n))).toEqual(records.map((_, offset) => offset));
 });
 
-test('an entry that is no text has bytes', () => {
+test('reads a binary stream entry as bytes', () => {
   const fields = [Buffer.from('photo'), Buffer.from([0xff, 0xd8])];
   expect(recordOf('s', { id: '1-0', fields }).value).toEqual({ id: '1-0', stream: 's', body: { photo: fields[1] } });
 });
 
-test('values become strings, hashes, JSON or entries', () => {
+test('writes values as Redis strings, hashes, JSON or stream entries', () => {
   const commands = (type: string, value: unknown, more = {}, key: unknown = 'k') =>
     commandsOf(record(0, key, value), new Settings(dataKeys, { 'redis.type': type, ...more })).map((command) =>
       command.map(String).join(' '),
@@ -334,7 +334,7 @@ test('values become strings, hashes, JSON or entries', () => {
   expect(() => commands('STRING', 'text', {}, null)).toThrow('has no key');
 });
 
-/** The topic and the offsets, as a worker keeps them. */
+/** The topic and the offsets, as a worker stores them. */
 class Topic {
   readonly keys: unknown[] = [];
   readonly offsets = new Map<string, SourcePosition>();
@@ -349,7 +349,7 @@ class Topic {
     return task;
   }
 
-  /** Stores what a poll gives; a worker that dies then has told the task nothing of it. */
+  /** Stores the records of one poll. A worker that crashes at this point has not notified the task. */
   async take(task: SourceTask, { tells = true } = {}): Promise<void> {
     for (const one of await task.poll()) {
       this.offsets.set(JSON.stringify(one.sourcePartition), one.sourceOffset);
@@ -359,7 +359,7 @@ class Topic {
   }
 }
 
-test('the source reads each entry once, from the beginning or the end', async () => {
+test('the Redis source reads each entry once, starting from the beginning or the end', async () => {
   const { server, uri } = await serve();
   const config = { 'redis.uri': uri, 'redis.stream.name': 'a,b', 'redis.stream.offset': '$' };
   const topic = new Topic();
@@ -379,7 +379,7 @@ test('the source reads each entry once, from the beginning or the end', async ()
   expect(all.keys).toEqual(['1-0', '2-0']);
 });
 
-test('a group gives each entry once, whatever a run before has left', async () => {
+test('a Redis consumer group delivers each entry once, whatever a previous run left pending', async () => {
   const { server, uri } = await serve();
   const config = {
     'redis.uri': uri,
@@ -398,7 +398,7 @@ test('a group gives each entry once, whatever a run before has left', async () =
   await first.poll();
   const second = await topic.run(config);
   expect(pending()).toEqual(ids.slice(2));
-  // The first run does not know that it is over, and what it reads now is lost with it.
+  // The first run does not know that it was replaced, and the entries that it reads now are lost.
   ids.push(add());
   await first.poll();
   await topic.take(second);
@@ -414,7 +414,7 @@ test('a group gives each entry once, whatever a run before has left', async () =
   expect(pending()).toEqual([]);
 });
 
-test('replies are read from any pieces', () => {
+test('parses Redis replies that arrive in arbitrary chunks', () => {
   const bytes = Buffer.from('+OK\r\n*3\r\n:5\r\n$-1\r\n*2\r\n$4\r\na\r\nb\r\n*0\r\n-ERR no\r\n$0\r\n\r\n');
   const whole = new ReplyReader().push(bytes);
   expect(whole).toEqual(['OK', [5, null, [Buffer.from('a\r\nb'), []]], new Error('ERR no'), Buffer.alloc(0)]);
@@ -430,7 +430,7 @@ test('replies are read from any pieces', () => {
   );
 });
 
-test('addresses', () => {
+test('parses Redis URIs', () => {
   const problem = (value: string) => connectionKeys[0]?.validate?.(value, {});
   expect([problem('redis://h'), problem('rediss://u:p@[::1]:6379/2')]).toEqual([undefined, undefined]);
   expect([problem('h:6379'), problem('redis://h/name')]).toEqual([

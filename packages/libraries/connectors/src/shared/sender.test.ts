@@ -32,7 +32,7 @@ function start(publish: (value: number) => Promise<void>) {
   return { put, reported, sent };
 }
 
-test('a call that is repeated goes on with what the broker does not have', async () => {
+test('a retried call sends only the messages that the broker has not accepted', async () => {
   let room = 2;
   const full = Object.assign(new Error('full'), { retriable: true });
   const { put, reported, sent } = start((value) => {
@@ -41,12 +41,12 @@ test('a call that is repeated goes on with what the broker does not have', async
   });
   expect([await put(), (room = 5) && (await put())]).toEqual(['full', 'done']);
   expect(reported).toEqual([[1, 'too large']]);
-  // There was room for two; the others were on their way.
+  // The broker had capacity for two messages. The others were in flight.
   expect([...sent].sort()).toEqual([0, 1, 2, 3, 3, 4, 4]);
 });
 
 test.each([true, false])(
-  'finds the message for which the broker ends the connection, told or not: %s',
+  'isolates the message that makes the broker disconnect (reason given: %s)',
   async (isTold) => {
     let isBroken = false;
     const { put, reported } = start(async (value) => {

@@ -5,7 +5,7 @@ import { syslogSource } from './source';
 
 const now = new Date(2026, 0, 2);
 
-test('RFC 5424', () => {
+test('parses RFC 5424 messages', () => {
   const text =
     '<165>1 2026-10-11T22:14:15.003Z host.example app 123 ID47 [a@1 x="1 \\"two\\"\\]" y=""][b@1] \uFEFFAn event\nof two lines';
   expect(parseSyslog(text, now)).toEqual({
@@ -22,7 +22,7 @@ test('RFC 5424', () => {
   expect(parseSyslog('<13>1 - - - - - -', now)).toMatchObject({ timestamp: null, host: null, data: null, message: '' });
 });
 
-test('RFC 3164, and what devices send', () => {
+test('parses RFC 3164 messages and common device variants', () => {
   expect(parseSyslog("<34>Dec 31 22:14:15 mymachine su[7]: 'su root' failed", now)).toMatchObject({
     facility: 4,
     severity: 2,
@@ -40,7 +40,7 @@ test('RFC 3164, and what devices send', () => {
   expect(parseSyslog('plain text', now)).toMatchObject({ facility: 1, severity: 5, host: null, message: 'plain text' });
 });
 
-test('messages on a stream have a length or end with a line break', () => {
+test('frames syslog messages by octet count or by line break', () => {
   const frames = new SyslogFrames(100);
   const bytes = Buffer.from('8 <13>é\nx<13>two\r\n11 <13>three 12');
   const messages = [...bytes].flatMap((byte) => frames.push(Buffer.from([byte])));
@@ -48,7 +48,7 @@ test('messages on a stream have a length or end with a line break', () => {
   expect(frames.end()).toEqual(['2']);
 });
 
-test('the beginning of a message that is too long is kept, and the next ones come', () => {
+test('truncates an oversized syslog message and continues with the next ones', () => {
   const text = '<13>0123456789\n<13>next\n20 <13>456789abcdefghij<13>last\n';
   for (const size of [1, 7, text.length]) {
     const frames = new SyslogFrames(10);
@@ -64,7 +64,7 @@ test.each([
   ['2026-01-01T10:00:00.123456+01:00', '2026-01-01T10:00:00.123456+01:00'],
   ['Jan 1 2026 10:00:00.250 UTC:', '2026-01-01T10:00:00.250Z'],
   ['*Jan  1 10:00:00.250:', new Date(2026, 0, 1, 10, 0, 0, 250).toISOString()],
-])('programs and devices write %s', (time, timestamp) => {
+])('parses the syslog timestamp %s', (time, timestamp) => {
   expect(parseSyslog(`<13>${time} box app[1]: text`, now)).toMatchObject({
     timestamp,
     host: 'box',
@@ -74,14 +74,14 @@ test.each([
   });
 });
 
-test('messages in windows-1252 keep their letters', () => {
+test('decodes syslog messages in windows-1252', () => {
   expect(new SyslogFrames(99).push(Buffer.from('<13>caf\xe9\n<13>caf\xc3\xa9\n', 'latin1'))).toEqual([
     '<13>café',
     '<13>café',
   ]);
 });
 
-test('both protocols', async () => {
+test('receives syslog messages over both TCP and UDP', async () => {
   const task = syslogSource.createTask();
   if (!('poll' in task)) throw new Error('a source is expected');
   const abort = new AbortController();

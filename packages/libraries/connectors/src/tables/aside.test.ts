@@ -1,6 +1,6 @@
 import { TablesAside } from './aside';
 
-test('a table that cannot be read rests, and the status says so until it is read', () => {
+test('backs off from an unreadable table, and shows that in the status until it is readable', () => {
   const told: (string | undefined)[] = [];
   const aside = new TablesAside({ log: () => undefined, retrying: (text) => told.push(text) }, 60_000);
   aside.add('shop.a', new Error('denied'));

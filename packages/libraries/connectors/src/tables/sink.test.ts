@@ -14,8 +14,8 @@ const column = (name: string, more: Partial<TableColumn> = {}): TableColumn => (
 });
 
 /**
- * Takes statements whose values have ten letters at most, and refuses the letter `!`; `?` only when it commits, unless told.
- * `#` makes it shut down.
+ * A fake database that accepts statements with at most ten characters of values. It rejects `!` immediately, and `?`
+ * only at commit unless configured otherwise. `#` shuts it down.
  */
 function fakeDatabase(written: string[]): SinkDatabase {
   let checksAtOnce = false;
@@ -57,7 +57,7 @@ function fakeDatabase(written: string[]): SinkDatabase {
   };
 }
 
-test('a batch that is too large is divided, and only what the database refuses is reported', async () => {
+test('splits an oversized batch, and reports only the records that the database rejects', async () => {
   const [written, reported]: [string[], string[]] = [[], []];
   const task = new TableSinkTask(sinkKeys, () => Promise.resolve(fakeDatabase(written)));
   await task.start(
@@ -87,13 +87,13 @@ test('a batch that is too large is divided, and only what the database refuses i
   written.length = 0;
   await task.put(records('a', 'b?', 'c'));
   expect([written.splice(0), reported.splice(0)]).toEqual([['("id", "v") 0 a', '("id", "v") 2 c'], ['1: refused']]);
-  // The next run begins behind what is written and reported.
+  // The next run starts after the records that were written or reported.
   await expect(task.put(records('a', 'b!', 'c', 'd#', 'e'))).rejects.toThrow('shuts down');
   expect([written, reported]).toEqual([['("id", "v") 0 a', '("id", "v") 2 c'], ['1: refused']]);
   expect((await task.flush()).map(({ offset }) => offset)).toEqual([3n]);
 });
 
-test('the offset of a topic that was deleted does not count for another of its name', async () => {
+test('the table sink does not apply the offset of a deleted topic to a recreated topic', async () => {
   const rows = new Map([['t/0', '500']]);
   const database: SinkDatabase = {
     ...fakeDatabase([]),
@@ -128,7 +128,7 @@ test('the offset of a topic that was deleted does not count for another of its n
   expect([...rows.keys()]).toEqual(['t/0', 't/-1']);
 });
 
-test('text that may be bytes is told of, once for each column', async () => {
+test('warns once per binary column of text that looks like base64', async () => {
   const [written, told]: [string[], string[]] = [[], []];
   const task = new TableSinkTask(sinkKeys, () => Promise.resolve(fakeDatabase(written)));
   const log = (text: string) => void told.push(text);
@@ -152,7 +152,7 @@ test('text that may be bytes is told of, once for each column', async () => {
   expect(told).toEqual([expect.stringContaining('Binary column b of "t" received text that looks like base64')]);
 });
 
-test('errors of a record, and those of the database', () => {
+test('distinguishes record errors from database errors by error code', () => {
   const codes = ['22001', '23514', '54000', '44000', 'P0001', 'SHOP1', '42703'];
   expect(codes.map((code) => isOfData({ code }))).toEqual(codes.map(() => true));
   const others = ['42501', '57P01', '53300', '40P01', '08006', 'XX000', '25006', 'ECONNRESET', 'EPIPE', undefined];

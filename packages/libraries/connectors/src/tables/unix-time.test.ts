@@ -7,7 +7,7 @@ test.each([
   [1_712_150_000_000, 'timestamp with time zone'],
   [1_712_150_000_000_000n, 'date'],
   ['1712150000', 'timestamptz'],
-])('%s for %s is a time since 1970', (value, type) => expect(unixTimeFor(value, type)).toEqual(time));
+])('treats %s as Unix time for a column of type %s', (value, type) => expect(unixTimeFor(value, type)).toEqual(time));
 
 test.each([
   [1_712_150_000, 'bigint'],
@@ -16,4 +16,4 @@ test.each([
   ['20260131120000', 'datetime'],
   ['2026-01-31', 'date'],
   [null, 'date'],
-])('%s for %s is left as it is', (value, type) => expect(unixTimeFor(value, type)).toBeUndefined());
+])('does not treat %s as Unix time for a column of type %s', (value, type) => expect(unixTimeFor(value, type)).toBeUndefined());

@@ -1,6 +1,6 @@
 /**
- * Avro's rules. Verdicts of compatibility were compared with those of Apache Avro 1.12 (SchemaCompatibility) over 20,000
- * seeded pairs of schemas; this is the quick part.
+ * Avro's rules. The compatibility results were compared with those of Apache Avro 1.12 (SchemaCompatibility) on 20,000
+ * seeded schema pairs. This file is the fast subset.
  */
 import { Type } from 'avsc';
 import fc from 'fast-check';
@@ -65,13 +65,13 @@ test.each<[what: string, reader: object, writer: object, problem: string | undef
     of({ type: 'map', values: inner() }),
     'field f{}.g of the new',
   ],
-])('%s', (_what, reader, writer, problem) => {
+])('checks Avro compatibility for %s', (_what, reader, writer, problem) => {
   const problems = avro.problems(parse(reader), parse(writer), names);
   if (problem === undefined) expect(problems).toEqual([]);
   else expect(problems).toEqual([expect.stringContaining(problem)]);
 });
 
-test('records may contain themselves', () => {
+test('supports recursive Avro records', () => {
   const list = (value: string) => record({ name: 'value', type: value }, { name: 'next', type: ['null', 'R'] });
   expect(avro.problems(parse(list('long')), parse(list('int')), names)).toEqual([]);
   expect(avro.problems(parse(list('int')), parse(list('long')), names)).toHaveLength(1);
@@ -88,15 +88,15 @@ test.each<[what: string, schema: unknown, why: string]>([
   ['a default value of another type', of('int', { default: 'x' }), 'the default "x", which does not match its type'],
   ['a union in a union', of(['null', ['int']]), 'cannot directly contain another union'],
   ['a branch twice', of(['int', 'int']), 'contains int twice'],
-])('%s is refused', (_what, schema, why) => {
+])('rejects an Avro schema with %s', (_what, schema, why) => {
   expect(() => parse(schema)).toThrow(why);
 });
 
-test('what is stored is read although it breaks a newer rule', () => {
+test('still parses a stored Avro schema that violates a newer rule', () => {
   expect(parse(of('int', { default: 'x' }), false).type).toMatchObject({ kind: 'record' });
 });
 
-test('schemas that say the same have one canonical text, and keep their digits', () => {
+test('equivalent Avro schemas have the same canonical form, which preserves numeric precision', () => {
   const one = { type: 'record', name: 'R', namespace: 'a.b', fields: [{ name: 'f', type: 'S' }] };
   const s = { type: 'record', name: 'S', namespace: 'a.b', fields: [] };
   const other = { fields: [{ type: { type: 'a.b.S' }, name: 'f', order: 'ascending' }], name: 'a.b.R', type: 'record' };
@@ -117,7 +117,7 @@ const schemas = fc.uniqueArray(
   { selector: ({ name }) => name },
 );
 
-test('avsc can read what is said to be compatible', () => {
+test('Avro compatibility results match those of avsc', () => {
   const toSchema = (fields: readonly { name: string; type: string | string[]; hasDefault: boolean }[]) =>
     record(
       ...fields.map(({ name, type, hasDefault }) => {
@@ -140,7 +140,7 @@ test('avsc can read what is said to be compatible', () => {
   );
 });
 
-test('whatever text comes, it is read or refused with an error', () => {
+test('parses arbitrary text as an Avro schema or rejects it with an error', () => {
   const text = fc.oneof(fc.json(), fc.string(), fc.mixedCase(fc.constant('{"type":"record","name":"R","fields":[]}')));
   fc.assert(
     fc.property(text, (given) => {
@@ -174,11 +174,11 @@ test.each<[reader: unknown, writer: unknown, isCompatible: boolean]>([
   [long('local-timestamp-millis'), long('timestamp-millis'), true],
   [long('timestamp-millis'), 'long', true],
   [long('unknown'), long('timestamp-millis'), true],
-])('logical types: %j reads %j: %s', (reader, writer, isCompatible) => {
+])('logical type %j can read %j: %s', (reader, writer, isCompatible) => {
   expect(avro.problems(parse(of(reader)), parse(of(writer)), names)).toHaveLength(isCompatible ? 0 : 1);
 });
 
-test('comments are ignored, except inside of strings', () => {
+test('ignores comments in an Avro schema, except inside strings', () => {
   const text = fc.string({ unit: fc.constantFrom('/', '*', '"', '\\', 'a') });
   const check = fc.property(text, text, (doc, comment) => {
     const [plain, block] = [JSON.stringify(of('int', { doc })), comment.replaceAll('/', '')];

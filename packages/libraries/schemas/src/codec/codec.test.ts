@@ -1,4 +1,4 @@
-/** Values by their schemas: the bytes that others write, what comes back, and what is refused. */
+/** Schema-based value codecs: compatibility with other encoders, round trips, and rejected values. */
 import fc from 'fast-check';
 import { avroCodec } from '../avro/avro-values.js';
 import { jsonCodec } from '../json/json-values.js';
@@ -41,11 +41,11 @@ const json = jsonCodec({
   text: '{"type":"object","properties":{"id":{"$ref":"id.json"}},"required":["id"]}',
 });
 
-test('Avro: a value is the same when it comes back', () => {
+test('round-trips an Avro value', () => {
   const plain = { customer: 'ann', amount: '-12.34', photo: Buffer.from([0, 255]), status: 'PAID' };
   const value = { id: 9007199254740993n, ...plain, at: 1_700_000_000_123, tags: { a: 1, b: 'x' } };
   expect(avro.decode(avro.encode(value))).toEqual(value);
-  // As it is written to JSON and read from it, and with the names of types in unions.
+  // After a round trip through JSON, and with type names in unions.
   const typed = {
     ...value,
     photo: 'AP8=',
@@ -56,13 +56,13 @@ test('Avro: a value is the same when it comes back', () => {
   expect(avro.decode(avro.encode(typed))).toEqual(value);
   const least = { id: 1, customer: null, amount: '1.25', at: 0, photo: Buffer.from(''), status: 'NEW', tags: {} };
   expect(avro.decode(avro.encode({ id: 1, amount: 1.25 }))).toEqual(least);
-  // What fastavro writes for it.
+  // The bytes that fastavro writes for this value.
   expect(avro.encode({ id: 1, customer: 'ann', amount: '1.25' }).toString('hex')).toBe(
     '02' + '0206616e6e' + '027d' + '00000000',
   );
 });
 
-test('Avro: numbers that are times by their schema can be had as dates', () => {
+test('can decode Avro time types as dates', () => {
   const units = { 'timestamp-millis': 1_700_000_000_123, 'timestamp-micros': 1_700_000_000_123_999, date: 19_675 };
   for (const [logicalType, count] of Object.entries(units)) {
     const type = logicalType === 'date' ? 'int' : 'long';
@@ -75,7 +75,7 @@ test('Avro: numbers that are times by their schema can be had as dates', () => {
   }
 });
 
-test('Avro: a map whose only member is called as a type of the union is a map', () => {
+test('treats an Avro map as a map even if its only key is the name of a union branch', () => {
   const map = { type: 'map', values: 'int' };
   const codec = avroCodec({ references: [], text: JSON.stringify(['null', 'string', map]) });
   const same = (value: unknown): unknown => codec.decode(codec.encode(value));
@@ -83,7 +83,7 @@ test('Avro: a map whose only member is called as a type of the union is a map', 
   expect(() => codec.encode({ map: { a: 'x' } })).toThrow('field a must be an integer (int)');
 });
 
-test('Protobuf: a value is the same when it comes back', () => {
+test('round-trips a Protobuf value', () => {
   const value = {
     id: 9007199254740993n,
     items: [{ name: 'bolt' }],
@@ -111,7 +111,7 @@ test('Protobuf: a value is the same when it comes back', () => {
   expect(() => proto('Missing')).toThrow('no message Missing');
 });
 
-test('JSON: numbers keep their digits', () => {
+test('preserves numeric precision in JSON values', () => {
   expect(json.decode(json.encode({ id: 9007199254740993n, more: [1] }))).toEqual({ id: 9007199254740993n, more: [1] });
 });
 
@@ -132,11 +132,11 @@ test.each<[value: unknown, codec: ValueCodec, why: string]>([
   [{ at: 'soon' }, proto('Order'), 'field at must be a time'],
   [{ id: 'x' }, json, 'field /id must be integer'],
   [{}, json, "the record must have required property 'id'"],
-])('%j is refused', (value, codec, why) => {
+])('rejects the value %j, which does not match its schema', (value, codec, why) => {
   expect(() => codec.encode(value)).toThrow(why);
 });
 
-test('the id stands before the value', () => {
+test('writes the schema id before the value', () => {
   const bytes = withHeader(258, writeIndexes([1, 70]), Buffer.from('x'));
   expect(bytes.toString('hex')).toBe('0000000102' + '04028c01' + '78');
   expect(headerOf(bytes)?.id).toBe(258);
@@ -144,7 +144,7 @@ test('the id stands before the value', () => {
   expect([headerOf(Buffer.from('{"id":1}')), headerOf(Buffer.from([0, 1]))]).toEqual([undefined, undefined]);
 });
 
-test('whatever bytes come, they are read or refused with an error', () => {
+test('decodes arbitrary bytes or rejects them with an error', () => {
   const bytes = fc.uint8Array({ maxLength: 40 });
   fc.assert(
     fc.property(bytes, (given) => {
@@ -160,7 +160,7 @@ test('whatever bytes come, they are read or refused with an error', () => {
   );
 });
 
-test('Protobuf: a time without a zone is UTC, and what is none is refused', () => {
+test('treats a Protobuf timestamp without a time zone as UTC, and rejects an invalid one', () => {
   const order = proto('shop.Order');
   const at = (text: string) => (order.decode(order.encode({ at: text })) as { readonly at: unknown }).at;
   const noon = new Date('2026-01-31T12:00:00Z');

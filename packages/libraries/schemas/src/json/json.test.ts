@@ -1,4 +1,4 @@
-/** JSON Schema: what is valid, what is the same, and that a compatible schema allows all that was allowed before. */
+/** JSON Schema: validity, equivalence, and that a compatible schema accepts every previously valid value. */
 import fc from 'fast-check';
 import { runs } from '../../../../../test/support/runs.js';
 import { makeValidator } from './json-document.js';
@@ -73,13 +73,13 @@ test.each<[what: string, reader: unknown, writer: unknown, problem: string | und
     { items: number },
     'property [] is string in the new schema and number in version 1',
   ],
-])('%s', (_what, reader, writer, problem) => {
+])('checks JSON Schema compatibility for %s', (_what, reader, writer, problem) => {
   const problems = json.problems(parse(reader), parse(writer), names);
   if (problem === undefined) expect(problems).toEqual([]);
   else expect(problems).toEqual([expect.stringContaining(problem)]);
 });
 
-test('references are followed, also round and round', () => {
+test('follows JSON Schema references, including cyclic ones', () => {
   const tree = (value: object, more: object = {}) => ({
     $ref: '#/definitions/node',
     definitions: {
@@ -106,17 +106,17 @@ test.each([
     '{"$schema":"http://json-schema.org/draft-04/schema#","exclusiveMinimum":1}',
     'exclusiveMin',
   ],
-])('%s is refused', (_what, given, why) => {
+])('rejects %s as a JSON schema', (_what, given, why) => {
   expect(() => json.parse({ text: given, references: [] }, true)).toThrow(why);
 });
 
-test('patterns may be in the languages of other clients', () => {
+test('accepts patterns in the regular expression dialects of other clients', () => {
   for (const pattern of ['^[\\w\\-]+$', '(?i)abc', '(?P<year>\\d{4})', 'a++', '(?>a|b)c']) {
     expect(json.parse({ text: JSON.stringify({ pattern }), references: [] }, true)).toBeDefined();
   }
 });
 
-test('what would take a node minutes to compare is refused', () => {
+test('rejects JSON schemas that are too expensive to compare', () => {
   const many = (type: string) => {
     const names = Array.from({ length: 1_500 }, (_, at) => `${at}`);
     const patternProperties = Object.fromEntries(names.map((name) => [`^${type}${name}`, { type }]));
@@ -135,14 +135,14 @@ test('what would take a node minutes to compare is refused', () => {
   expect(json.problems(parse(refer('string')), parse(refer('number')), names).length).toBeLessThan(50);
 });
 
-test('the order of members means nothing', () => {
+test('ignores property order when comparing JSON schemas', () => {
   const one = { type: 'object', required: ['a', 'b'], properties: { a: text, b: number } };
   const other = { properties: { b: number, a: text }, required: ['b', 'a'], type: 'object' };
   expect(parse(one).canonical).toBe(parse(other).canonical);
   expect(parse({ ...one, title: 'x' }).canonical).not.toBe(parse(one).canonical);
 });
 
-test('a schema that is said to be compatible allows all that was allowed before', () => {
+test('a compatible JSON schema accepts every value that the previous schema accepted', () => {
   const leaf = fc.constantFrom<unknown>(
     ...[true, {}, text, number, { type: 'integer' }, { type: ['string', 'null'] }, { enum: ['a', 1] }, { const: 'a' }],
     ...[
@@ -174,7 +174,7 @@ test('a schema that is said to be compatible allows all that was allowed before'
       fc.record({ allOf: fc.array(tie('some'), { minLength: 1, maxLength: 2 }) }),
     ),
   }));
-  // Half of them say less than what was there before.
+  // Half of the new schemas are less restrictive than the previous one.
   const pair = fc.oneof(
     fc.tuple(schema, schema),
     schema.chain((writer) =>
@@ -207,7 +207,7 @@ test('a schema that is said to be compatible allows all that was allowed before'
   expect(judged).toBeGreaterThan(runs(50, 0));
 });
 
-test('a record cannot make a pattern of its schema backtrack', () => {
+test('a record cannot cause catastrophic backtracking in a schema pattern', () => {
   const schema = { type: 'string', pattern: '^(a+)+$' };
   const validate = makeValidator(schema).compile(schema);
   expect([validate('aaa'), validate(`${'a'.repeat(200)}!`)]).toEqual([true, false]);

@@ -1,4 +1,4 @@
-/** What protoc refuses, and the reason; protoc 6.33 has judged each of these. */
+/** Schemas that protoc rejects, with the reason. Each case was checked with protoc 6.33. */
 import { parseSchema } from '../languages.js';
 
 const parse = (text: string, syntax = 'proto3') =>
@@ -28,11 +28,11 @@ test.each([
   ['enum E { option allow_alias = true; X = 0; }', 'allow_alias'],
   ['enum E { X = 0; } enum F { X = 0; }', '"X" is already defined in "p"'],
   ['enum E { reserved 1; X = 0; Y = 1; }', 'reserved number 1'],
-])('%s is refused', (text, reason) => {
+])('rejects %s, as protoc does', (text, reason) => {
   expect(() => parse(text)).toThrow(reason);
 });
 
-test('what protoc takes is taken, by the rules of its syntax', () => {
+test('accepts the schemas that protoc accepts for each syntax version', () => {
   const two = 'message M { extensions 100 to max; required E a = 1 [default = Y]; } enum E { X = 1; Y = -1; }';
   parse(`${two} extend M { optional int32 more = 100; }`, 'proto2');
   parse(
@@ -40,7 +40,7 @@ test('what protoc takes is taken, by the rules of its syntax', () => {
   );
 });
 
-test('what was registered before there was a rule is still read', () => {
+test('still parses a Protobuf schema that was registered before a rule existed', () => {
   const text = 'syntax = "proto3"; message M { int32 a = 19000; }';
   expect(parseSchema('PROTOBUF', { text, references: [] }, false)).toBeDefined();
 });

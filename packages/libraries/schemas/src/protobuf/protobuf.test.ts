@@ -1,4 +1,4 @@
-/** Protocol Buffers: the project's own API as text and as compilers describe it, and what may change. */
+/** Protocol Buffers: the project's own API as source and as descriptors, and the compatibility rules. */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { FileDescriptorSet } from 'protobufjs/ext/descriptor';
@@ -11,7 +11,7 @@ const parse = (text: string, references: Readonly<Record<string, string>> = {}, 
   );
 const names = { reader: 'the new schema', writer: 'version 1' };
 
-test('a text and its descriptor are the same schema', () => {
+test('a .proto source and its descriptor are the same schema', () => {
   const packages = path.join(__dirname, '../../../..');
   const generated = readFileSync(path.join(packages, 'core/rpc/src/gen/descriptors.ts'), 'utf8');
   const base64 = Array.from(generated.matchAll(/^ {2}'(.*)',$/gm), ([, line]) => line).join('');
@@ -29,14 +29,14 @@ test('a text and its descriptor are the same schema', () => {
     const descriptor = Buffer.from(file.constructor.encode(file).finish()).toString('base64');
     const [byText, byDescriptor] = [parse(texts[file.name] ?? '', texts), parse(descriptor, texts)];
     expect(byDescriptor.canonical).toBe(byText.canonical);
-    // What is stored for a descriptor is a text that says the same, and so is the descriptor that is made of it.
+    // A descriptor is stored as equivalent source, from which an equivalent descriptor can be generated.
     expect(parse(byDescriptor.text, texts).canonical).toBe(byText.canonical);
     const references = Object.entries(texts).map(([name, text]) => ({ name, text }));
     expect(parse(serializedProto(byText.text, references), texts).canonical).toBe(byText.canonical);
   }
 });
 
-test('proto2, groups of fields and names from outside', () => {
+test('round-trips a proto2 schema with oneofs, maps and imported types through a descriptor', () => {
   const text = `syntax = "proto2"; package a; import "b.proto"; import "google/protobuf/timestamp.proto";
     message M { required string s = 1 [default = "x\\"y"]; optional b.E e = 2 [default = ONE]; oneof o { int32 i = 3; }
       map<string, b.E> m = 4; reserved 7, 9 to max; reserved "old"; optional google.protobuf.Timestamp at = 5; }`;
@@ -52,7 +52,7 @@ test.each([
   ['no descriptor', 'hello', '.proto source or a base64-encoded FileDescriptorProto'],
   ['an unknown type', 'syntax = "proto3"; message M { N n = 1; }', 'undefined type N in M'],
   ['an import without a reference', 'syntax = "proto3"; import "x.proto";', 'import x.proto is not among'],
-])('%s is refused', (_what, text, why) => {
+])('rejects %s as a Protobuf schema', (_what, text, why) => {
   expect(() => parse(text)).toThrow(why);
 });
 
@@ -98,13 +98,13 @@ test.each<[what: string, reader: string, writer: string, problem: string | undef
     message('oneof o { int32 a = 1; int32 b = 2; }'),
     'M.b of',
   ],
-])('%s', (_what, reader, writer, problem) => {
+])('checks Protobuf compatibility for %s', (_what, reader, writer, problem) => {
   const problems = protobuf.problems(parse(reader), parse(writer), names);
   if (problem === undefined) expect(problems).toEqual([]);
   else expect(problems).toEqual([expect.stringContaining(problem)]);
 });
 
-test('imported messages are compared too', () => {
+test('checks the compatibility of imported messages too', () => {
   const text = 'syntax = "proto3"; import "n.proto"; message M { n.N n = 1; }';
   const of = (type: string) => parse(text, { 'n.proto': `syntax = "proto3"; package n; message N { ${type} a = 1; }` });
   expect(protobuf.problems(of('int64'), of('int32'), names)).toEqual([]);

@@ -1,6 +1,6 @@
 /**
  * Runs seeded sequences of operations against the registry and against a simple model, which knows each schema by a name
- * and nothing of texts or records. After each operation both must have the same versions and ids, and so must a node
+ * and has no schema text or records. After each operation both must have the same versions and ids, and so must a node
  * that starts from the compacted log.
  */
 import type { StateDecision } from '@barnabas/client';
@@ -175,12 +175,12 @@ function nextOperation(random: SeededRandom, model: Model): Operation {
   if (choice === 9 || (choice < 18 && model.modes.get(subject) === 'IMPORT')) {
     return { ...base, id: 1 + random.below(8), ...pick([{}, { version }, { version }]) };
   }
-  // An explicit next version gets a metadata property, which the model does not know: registry.test.ts has that case.
+  // An explicit next version gets a metadata property that the model lacks. registry.test.ts covers that case.
   const isTaken = model.versions.some((one) => one.subject === subject && one.version >= version);
   return choice === 10 && isTaken ? { ...base, version } : base;
 }
 
-/** Each version, with the name of the schema that its id stands for. */
+/** Each version, with the name of the schema that its id refers to. */
 function contentsOf(state: RegistryState): string[] {
   const nameOf = (id: number) =>
     Object.keys(SCHEMAS).find((name) => state.withId(id).every(({ text }) => SCHEMAS[name]?.includes(text)));
@@ -189,7 +189,7 @@ function contentsOf(state: RegistryState): string[] {
     .sort();
 }
 
-test('the registry agrees with the model, also after compaction', () => {
+test('the registry matches a reference model, also after compaction', () => {
   let accepted = 0;
   for (let seed = 1; seed <= SEEDS; seed++) {
     const [random, model, registry] = [new SeededRandom(seed), new Model(), new Registry()];

@@ -1,4 +1,4 @@
-/** The registry: a topic as Confluent's writes it, the rules of requests, and nodes that write at once. */
+/** The registry: Confluent's topic format, request rules, and concurrent writes from several nodes. */
 import type { StateDecision } from '@barnabas/client';
 import { Harness } from '@barnabas/client/testing';
 import { BarnabasError } from '@barnabas/protocol';
@@ -21,14 +21,14 @@ const schema = (text: string, more: Partial<Registration> = {}): Registration =>
   ...more,
 });
 
-/** What a decision appends is applied at once. */
+/** Immediately applies the records that an operation appends. */
 function apply<T>(state: RegistryState, { records, answer }: StateDecision<T>): T {
   for (const { key, value } of records) state.apply(Buffer.from(key), value === null ? null : Buffer.from(value));
   return answer;
 }
 const registered = (state: RegistryState, given: Registration) => apply(state, register(state, given));
 
-/** The number of Confluent's registry. */
+/** The error code that Confluent's registry uses. */
 function codeOf(work: () => unknown): unknown {
   try {
     work();
@@ -39,7 +39,7 @@ function codeOf(work: () => unknown): unknown {
   return undefined;
 }
 
-describe('a topic of Confluent’s registry', () => {
+describe('a topic written by Confluent Schema Registry', () => {
   const log: readonly (readonly [key: string, value: string | null])[] = [
     ['{"keytype":"NOOP","magic":0}', null],
     ['{"keytype":"CONFIG","subject":null,"magic":0}', '{"compatibilityLevel":"FULL"}'],
@@ -57,7 +57,7 @@ describe('a topic of Confluent’s registry', () => {
       '{"subject":"b-value","version":2,"id":8,"schema":"\\"long\\"","deleted":false}',
     ],
     ['{"keytype":"DELETE_SUBJECT","subject":"b-value","magic":0}', '{"subject":"b-value","version":1}'],
-    // An id that stands for another schema already.
+    // An id that already refers to another schema.
     [
       '{"keytype":"SCHEMA","subject":"c-value","version":1,"magic":1}',
       '{"subject":"c-value","version":1,"id":7,"schema":"\\"int\\"","deleted":false}',
@@ -71,7 +71,7 @@ describe('a topic of Confluent’s registry', () => {
     for (const [key, value] of log) state.apply(Buffer.from(key), value === null ? null : Buffer.from(value));
   });
 
-  test('has its schemas, ids and settings', () => {
+  test('loads the schemas, ids and settings from a Confluent topic', () => {
     expect(state.subjects).toEqual(['a-value', 'b-value']);
     expect(state.withId(7).map(({ subject }) => subject)).toEqual(['a-value']);
     expect(state.versions('b-value').map(({ version }) => version)).toEqual([2]);
@@ -83,12 +83,12 @@ describe('a topic of Confluent’s registry', () => {
     ]);
   });
 
-  test('goes on with the same ids', () => {
+  test('continues the id sequence of a Confluent topic', () => {
     expect(registered(state, schema(' "string" ', { subject: 'new' }))).toMatchObject({ id: 7, version: 1 });
     expect(registered(state, schema('"double"', { subject: 'new2' }))).toMatchObject({ id: 100_002 });
   });
 
-  test('a setting is changed under the key that it has', () => {
+  test('updates a setting under its existing record key', () => {
     const { records } = configure(state, undefined, { compatibility: 'NONE' });
     expect(records).toEqual([
       { key: '{"keytype":"CONFIG","subject":null,"magic":0}', value: '{"compatibilityLevel":"NONE"}' },
@@ -96,7 +96,7 @@ describe('a topic of Confluent’s registry', () => {
   });
 });
 
-test('records are written as Confluent’s registry writes them', () => {
+test('writes records in the format of Confluent Schema Registry', () => {
   const { records } = register(new RegistryState(), schema('"int"', { subject: 'a-value' }));
   expect(records).toEqual([
     {
@@ -106,7 +106,7 @@ test('records are written as Confluent’s registry writes them', () => {
   ]);
 });
 
-test('a schema is registered once, and has one id under all subjects', () => {
+test('registers a schema once, with the same id under all subjects', () => {
   const state = new RegistryState();
   expect(registered(state, schema(recordOf()))).toMatchObject({ id: 1, version: 1 });
   expect(register(state, schema(recordOf())).records).toEqual([]);
@@ -123,7 +123,7 @@ test.each([
   ['BACKWARD', undefined],
   ['BACKWARD_TRANSITIVE', 409],
   ['NONE', undefined],
-])('%s compares with the right versions', (level, code) => {
+])('compatibility level %s checks against the right versions', (level, code) => {
   const state = new RegistryState();
   apply(state, configure(state, undefined, { compatibility: 'NONE' }));
   for (const text of ['"string"', '"int"']) registered(state, schema(text));
@@ -131,7 +131,7 @@ test.each([
   expect(codeOf(() => register(state, schema('"long"')))).toBe(code);
 });
 
-test('deleting is soft, then for good; an id is never given again', () => {
+test('deletes a schema softly and then permanently, and never reuses its id', () => {
   const state = new RegistryState();
   registered(state, schema('"int"'));
   registered(state, schema('"long"'));
@@ -140,7 +140,7 @@ test('deleting is soft, then for good; an id is never given again', () => {
   expect(codeOf(() => remove(state, 's', 1, false))).toBe(40406);
   expect(codeOf(() => remove(state, 's', 2, true))).toBe(40407);
   expect(codeOf(() => versionOf(state, 's', 1, false))).toBe(40402);
-  // Its id still reads records; registered again, the schema keeps it.
+  // The id can still decode records, and the schema keeps it when it is registered again.
   expect(state.withId(1)).toHaveLength(1);
   expect(apply(state, remove(state, 's', undefined, false))).toEqual([2]);
   expect(codeOf(() => remove(state, 's', undefined, false))).toBe(40404);
@@ -149,13 +149,13 @@ test('deleting is soft, then for good; an id is never given again', () => {
   const { records } = remove(state, 's', undefined, true);
   apply(state, { records, answer: undefined });
   expect(codeOf(() => versionOf(state, 's', -1, true))).toBe(40401);
-  // Another node, which sees only what compaction leaves.
+  // Another node, which sees only the compacted log.
   const later = new RegistryState();
   for (const { key, value } of records) if (value !== null) later.apply(Buffer.from(key), Buffer.from(value));
   expect(registered(later, schema('"double"'))).toMatchObject({ id: 3, version: 1 });
 });
 
-test('references are resolved, and hold what they refer to', () => {
+test('resolves schema references, and prevents deletion of a referenced schema', () => {
   const state = new RegistryState();
   registered(state, schema('{"type":"enum","name":"E","symbols":["A"]}', { subject: 'e' }));
   const references = [{ name: 'E', subject: 'e', version: -1 }];
@@ -166,7 +166,7 @@ test('references are resolved, and hold what they refer to', () => {
   expect(registered(state, { ...user, subject: 'copy' }).id).toBe(2);
 });
 
-test('modes', () => {
+test('enforces the registry modes', () => {
   const state = new RegistryState();
   apply(state, configure(state, undefined, { mode: 'READONLY' }));
   expect(codeOf(() => register(state, schema('"int"')))).toBe(42205);
@@ -181,7 +181,7 @@ test('modes', () => {
   expect(codeOf(() => configure(state, ':.x:s', { compatibility: 'NONE' }))).toBe(42208);
 });
 
-test('a version outside of mode IMPORT must be the next one', () => {
+test('requires an explicit version to be the next version, except in IMPORT mode', () => {
   const state = new RegistryState();
   registered(state, schema('"int"'));
   for (const version of [1, 3]) expect(codeOf(() => register(state, schema('"long"', { version })))).toBe(42201);
@@ -194,7 +194,7 @@ test('a version outside of mode IMPORT must be the next one', () => {
   expect(registered(state, schema('"int"', { version: -1 }))).toMatchObject({ version: 3 });
 });
 
-test('a known schema gets its id in every mode, and settings are frozen in the read-only ones', () => {
+test('returns the id of a known schema in every mode, and freezes settings in read-only modes', () => {
   const state = new RegistryState();
   registered(state, schema('"int"'));
   for (const mode of ['IMPORT', 'READONLY', 'READONLY_OVERRIDE']) {
@@ -204,7 +204,7 @@ test('a known schema gets its id in every mode, and settings are frozen in the r
   expect(codeOf(() => configure(state, 's', { compatibility: 'NONE' }))).toBe(42205);
 });
 
-test('versions that an earlier release stored with another spelling of their id are recovered', () => {
+test('recovers versions that an earlier release stored with another spelling of their id', () => {
   const state = new RegistryState();
   const first = registered(state, schema('{"type":"array","items":"int"}'));
   apply(state, {
@@ -235,7 +235,7 @@ describe('data contracts', () => {
     registered(state, schema('"int"', { ruleSet, metadata }));
   });
 
-  test('are inherited, unless a registration has its own', () => {
+  test('a new version inherits the data contract unless it specifies its own', () => {
     expect(register(state, schema('"int"'))).toMatchObject({ records: [], answer: { id: 1 } });
     expect(lookup(state, 's', schema('"int"'), false)).toMatchObject({ id: 1 });
     expect(registered(state, schema('"long"'))).toMatchObject({ version: 2, ruleSet, metadata });
@@ -243,12 +243,12 @@ describe('data contracts', () => {
     expect([changed.version, changed.text, changed.ruleSet, changed.metadata]).toEqual([3, '"long"', {}, metadata]);
   });
 
-  test('are equal whatever the order of their keys, and with empty members', () => {
+  test('compares data contracts regardless of key order and empty members', () => {
     const spelled = { tags: null, properties: { major: '1', owner: 'ann' }, sensitive: [] };
     expect(register(state, schema('"int"', { ruleSet, metadata: spelled })).records).toEqual([]);
   });
 
-  test('lie between the defaults and the overrides of the subject', () => {
+  test('merges a data contract with the defaults and overrides of its subject', () => {
     const options = {
       defaultMetadata: { properties: { owner: 'nobody', tier: 'low' } },
       overrideRuleSet: { domainRules: [rule('a', 'forced'), rule('b')] },
@@ -262,13 +262,13 @@ describe('data contracts', () => {
     expect(register(state, schema('"int"')).records).toEqual([]);
   });
 
-  test('divide versions into compatibility groups', () => {
+  test('a metadata property divides versions into compatibility groups', () => {
     apply(state, configure(state, undefined, { options: { compatibilityGroup: 'major' } }));
     expect(codeOf(() => register(state, schema('"string"')))).toBe(409);
     expect(registered(state, schema('"string"', { metadata: { properties: { major: '2' } } })).version).toBe(2);
   });
 
-  test('are validated, as are the settings', () => {
+  test('validates data contracts and their settings', () => {
     for (const domainRules of [[rule('a'), rule('a')], [rule('1')], [{ ...rule('a'), mode: 'UPGRADE' }]]) {
       expect(codeOf(() => register(state, schema('"long"', { ruleSet: { domainRules } })))).toBe(42210);
     }
@@ -278,7 +278,7 @@ describe('data contracts', () => {
   });
 });
 
-test('an Avro schema with its references inlined is the registered one, and deleted references are rejected', () => {
+test('matches an Avro schema with inlined references to the registered one, and rejects deleted references', () => {
   const state = new RegistryState();
   const choice = { type: 'enum', name: 'E', namespace: 'n', symbols: ['A'] };
   const using = (...types: unknown[]) =>
@@ -304,7 +304,7 @@ test.each([
   expect(texts.map((text) => registered(state, schema(text, { type: 'PROTOBUF' })).version)).toEqual([1, 2]);
 });
 
-describe('several nodes', () => {
+describe('several registry nodes', () => {
   let harness: Harness;
   let nodes: readonly SchemaRegistry[];
   beforeEach(async () => {
@@ -318,9 +318,9 @@ describe('several nodes', () => {
     await harness.close();
   });
 
-  test('never give an id twice, nor break compatibility, when they register at once', async () => {
+  test('concurrent registrations never share an id or break compatibility', async () => {
     const subjects = Array.from({ length: 10 }, (_, at) => `s${at}`);
-    // Neither can follow the other, and no two are the same.
+    // The schemas are all different and mutually incompatible.
     const registering = nodes.flatMap((node, at) =>
       subjects.map((subject) => {
         const given = schema(recordOf(`${subject}from${at}`), { subject });
@@ -342,14 +342,14 @@ describe('several nodes', () => {
     }
   });
 
-  test('one registers again what the other has just deleted', async () => {
+  test('a node can register a schema that another node has just deleted', async () => {
     const [one, other] = nodes as [SchemaRegistry, SchemaRegistry];
     await harness.run(other.ensure((state) => register(state, schema('"int"'))));
     await harness.run(one.change((state) => remove(state, 's', 1, false)));
     expect(await harness.run(other.ensure((state) => register(state, schema('"int"'))))).toMatchObject({ version: 2 });
   });
 
-  test('one finds what the other has just registered', async () => {
+  test('a node finds a schema that another node has just registered', async () => {
     const [one, other] = nodes as [SchemaRegistry, SchemaRegistry];
     await harness.run(other.read((state) => state.subjects));
     await harness.run(one.change((state) => register(state, schema('"int"'))));

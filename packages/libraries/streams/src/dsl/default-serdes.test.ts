@@ -1,4 +1,4 @@
-/** What is written where no serdes are given: text as it is, also in topics and stores that the application keeps for itself. */
+/** Serialization without explicit serdes: strings are written unchanged, also in internal topics and stores. */
 import { partitionForKey } from '@barnabas/client';
 import { Serdes, formerBytes, formerSerde, internalSerde, outsideSerde } from '../serdes.js';
 import { StateBuffer } from '../state/state-buffer.js';
@@ -19,15 +19,15 @@ test.each([
   ['{a', '{a'],
   ['42', 42],
   ['{"a":1}', { a: 1 }],
-])('%s is read back as it was given', (written, value) => {
+])('the default serde round-trips the value stored as %s', (written, value) => {
   const bytes = Buffer.from(internalSerde.serialize(value));
   expect(bytes.toString()).toBe(written === 'text' ? value : written);
   expect(internalSerde.deserialize(bytes)).toEqual(value);
-  // As earlier releases wrote it.
+  // The format of earlier releases.
   expect(internalSerde.deserialize(Buffer.from(formerSerde.serialize(value)))).toEqual(value);
 });
 
-test('keys of counts and windows leave as text, whatever they look like', () => {
+test('writes count and window keys as plain text, whatever their content', () => {
   const builder = new StreamsBuilder();
   const words = builder.stream('lines').flatMapValues((line) => line.split(' '));
   const grouped = words.groupBy((_key, word) => word);
@@ -44,7 +44,7 @@ test('keys of counts and windows leave as text, whatever they look like', () => 
   expect(keys).toEqual(['to', '42'].map((key) => `${key}${'\0'.repeat(8)}`));
 });
 
-test('stores go on with entries whose keys an earlier release has written', async () => {
+test('stores still read entries whose keys an earlier release wrote', async () => {
   const buffer = new StateBuffer(NOTHING);
   const before = new KeyValueStore('counts', buffer, formerSerde, Serdes.long);
   before.put('to', 3);
@@ -74,7 +74,7 @@ test('stores go on with entries whose keys an earlier release has written', asyn
   expect(later.fetch('to', 0, 20)).toEqual([{ start: 10, value: 4, timestamp: 13 }]);
 });
 
-test('windowed keys know their earlier form, and topics that others read a form of their own', () => {
+test('windowed key serdes support the legacy format, and a separate format for output topics', () => {
   const serde = Serdes.timeWindowed(internalSerde, 10);
   const bytes = (text: string) => Buffer.concat([Buffer.from(text), Buffer.alloc(8)]);
   expect(formerBytes(serde, bytes('to'))).toEqual(bytes('"to"'));
@@ -82,7 +82,7 @@ test('windowed keys know their earlier form, and topics that others read a form 
   expect(outsideSerde(Serdes.string)).toBe(Serdes.string);
 });
 
-test('a key stays in the partition of its state, and goes to that of the table it is joined with', () => {
+test('keeps a key in the partition of its state, and co-partitions it with the joined table', () => {
   const builder = new StreamsBuilder();
   const lines = builder.stream('lines');
   lines.groupBy((_key, word) => word).count({ name: 'counts' });
@@ -98,7 +98,7 @@ test('a key stays in the partition of its state, and goes to that of the table i
   expect(of(joined)).toEqual(keys.map((key) => partitionForKey(Buffer.from(key), 16)));
 });
 
-test('stores are read by texts, whether they read as JSON or not', async () => {
+test('looks up store entries by string key, whether or not the key is valid JSON', async () => {
   const store = new KeyValueStore<unknown, number>('counts', new StateBuffer(NOTHING), internalSerde, Serdes.long);
   for (const key of ['true', '5', '4x', '42', ' 7', 'ab', '1a', '!', 'é']) store.put(key, 1);
   const keysOf = async (entries: AsyncIterable<[unknown, number]>) => {
@@ -123,7 +123,7 @@ test('stores are read by texts, whether they read as JSON or not', async () => {
   ]);
 });
 
-test('keys without serdes go to the partitions of those with serdes that they are joined with', () => {
+test('co-partitions keys without serdes with the keys with serdes that they join', () => {
   const builder = new StreamsBuilder();
   const words = builder.stream('lines');
   const given = words.groupBy((_key, word) => word, { key: Serdes.string, value: Serdes.string }).count();
@@ -137,7 +137,7 @@ test('keys without serdes go to the partitions of those with serdes that they ar
   }
 });
 
-test('a dead letter of an internal topic has its key as text', () => {
+test('a dead letter from an internal topic has its key as plain text', () => {
   const builder = new StreamsBuilder();
   builder
     .stream('lines')
@@ -156,13 +156,13 @@ test('a dead letter of an internal topic has its key as text', () => {
 test.each([
   ['Serdes.long', Serdes.long, Buffer.from('0020000000000001', 'hex')],
   ['no serde', internalSerde, Buffer.from('{"id":9007199254740993}')],
-])('a large number keeps its digits on its way through, with %s', (_name, serde, bytes) => {
+])('preserves the precision of a large number with %s', (_name, serde, bytes) => {
   const value = serde.deserialize(bytes) as never;
   expect(Buffer.from(serde.serialize(value))).toEqual(bytes);
   expect(Number((value as { readonly id?: number }).id ?? value)).toBe(2 ** 53);
 });
 
-test('a map is refused, of which JSON would make an empty object', () => {
+test('rejects a Map, which JSON would serialize as an empty object', () => {
   expect(() => Serdes.json().serialize(new Map([['a', 1]]))).toThrow('Object.fromEntries');
   expect(() => Serdes.json().serialize(new Set([1]))).toThrow('a Set. Convert it to an array');
 });

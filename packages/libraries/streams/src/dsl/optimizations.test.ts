@@ -14,7 +14,7 @@ const RECORDS = ['ann tea', 'bob rye', 'ann rye', 'eve tea', 'ann tea', 'bob -',
   (line, index) => [String(index), line, index * 400] as const,
 );
 
-/** Three operators by the same new key, behind different steps. */
+/** Three operators on the same new key, after different steps. */
 function byCustomer(options?: StreamsBuilderOptions): Topology {
   const builder = new StreamsBuilder(options);
   const orders = builder.stream('orders', text).selectKey((_key, line) => line.slice(0, 3));
@@ -34,20 +34,20 @@ function byCustomer(options?: StreamsBuilderOptions): Topology {
   return builder.build();
 }
 
-test('operators behind steps that keep the key share a repartition topic, and give the same results', () => {
+test('operators after key-preserving steps share a repartition topic, with the same results', () => {
   const topologyOptimization = ['merge.repartition.topics.across.steps'] as const;
   const outputs = ['counts', 'goods', 'latest', 'priced'];
   const [plain, merged] = [byCustomer(), byCustomer({ topologyOptimization })];
   const names = (topology: Topology) => topology.internalTopics.map(({ name }) => name);
   expect([names(plain).length, names(merged)]).toEqual([3, ['goods-repartition']]);
   expect(results(merged, RECORDS, ...outputs)).toEqual(results(plain, RECORDS, ...outputs));
-  // What is joined has as many partitions as the one topic.
+  // The joined input has as many partitions as the shared topic.
   expect(merged.copartitionedTopics).toContainEqual(['goods-repartition', 'prices']);
   // Running applications keep their topics.
   expect(names(byCustomer({ topologyOptimization: 'all' }))).toEqual(names(plain));
 });
 
-test('values that only a later step can write are not written before it', () => {
+test('does not move a repartition before the step that makes its values serializable', () => {
   const build = () => {
     const builder = new StreamsBuilder({ topologyOptimization: ['merge.repartition.topics.across.steps'] });
     const dates = builder.stream('orders', text).map((_key, line) => [line, new Date(line.length)]);
@@ -61,7 +61,7 @@ test('values that only a later step can write are not written before it', () => 
   expect(results(build(), [['k', 'abc', 0]], 'one', 'two')).toEqual([[['abc', '1']], [['abc', '1']]]);
 });
 
-test('a stream that is joined with itself keeps one store, and gives the same results', () => {
+test('a stream self-join uses one store, with the same results', () => {
   const build = (options?: StreamsBuilderOptions) => {
     const builder = new StreamsBuilder(options);
     const orders = builder.stream('orders', text);

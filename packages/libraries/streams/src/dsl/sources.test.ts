@@ -45,7 +45,7 @@ test('overlapping topics and conflicting reset policies are rejected', () => {
   expect(() => builder.stream('orders', { offsetReset: 'earliest' })).toThrow('offsetReset latest and earliest');
 });
 
-test('tables take a missing serde from their store, or read text', () => {
+test('a table takes a missing serde from its store, or defaults to strings', () => {
   const builder = new StreamsBuilder();
   const prices = builder.globalTable('prices', { value: Serdes.long });
   const stock = builder.table('stock', {}, { value: Serdes.long });

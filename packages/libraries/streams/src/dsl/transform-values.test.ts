@@ -9,7 +9,7 @@ const UPDATES = [
   ['ann', null],
 ] as const;
 
-/** Says how often a key has had a value, and keeps a row for those that have none any more. */
+/** Counts the values of each key, and keeps a row for keys that were deleted. */
 class Counted implements ValueTransformerWithKey<string, string, string> {
   #counts: KeyValueStore<string, number> | undefined;
 
@@ -44,7 +44,7 @@ function results(
   return driver.createOutputTopic('out', text).readKeyValuesToList();
 }
 
-test('makes the values of a table with the help of a store, also where a row is deleted', () => {
+test('transforms table values with a state store, including deleted rows', () => {
   expect(results((table) => table.toStream().to('out', text))).toEqual([
     ['ann', 'tea 1'],
     ['ann', 'rye 2'],
@@ -54,10 +54,10 @@ test('makes the values of a table with the help of a store, also where a row is 
 });
 
 test.each([
-  // Looked up, the values are made again; eve has never had one.
+  // A lookup transforms the values again. eve never had a value.
   [undefined, ['none after 2', 'tea 2', 'none after 0']],
   [{ name: 'kept', ...text }, ['none after 2', 'tea 1', 'null']],
-])('a join sees what is kept in a store, or else transforms again: %j', (materialized, found) => {
+])('a join reads materialized values from the store, and otherwise transforms them again: %j', (materialized, found) => {
   const join = (table: KTable<string, string>, builder: StreamsBuilder) =>
     builder
       .stream('visits', text)
@@ -66,7 +66,7 @@ test.each([
   expect(results(join, materialized, ['ann', 'bob', 'eve']).map(([, value]) => value)).toEqual(found);
 });
 
-test('an aggregation takes the values back that it has added', () => {
+test('an aggregation subtracts the transformed values that it added earlier', () => {
   const count = (table: KTable<string, string>) =>
     table
       .groupBy((_key, value) => [value.slice(0, 3), value], text)

@@ -1,4 +1,4 @@
-/** What later operators see of a table that is held back. */
+/** How downstream operators see a suppressed table. */
 import { StreamsBuilder } from '../dsl/builder.js';
 import { Suppressed } from '../dsl/options.js';
 import type { KStream } from '../dsl/stream.js';
@@ -7,7 +7,7 @@ import { TopologyTestDriver } from '../test-driver.js';
 
 const text = { key: Serdes.string, value: Serdes.string };
 
-test('updates take back what was let out before, and lookups find it meanwhile', () => {
+test('lookups see the last emitted value of a suppressed table, and the next update retracts it', () => {
   const builder = new StreamsBuilder();
   const users = builder.table('users').suppress(Suppressed.untilTimeLimit(10));
   const cities = users.groupBy((user, city) => [city, user], text).count();
@@ -40,10 +40,10 @@ test('updates take back what was let out before, and lookups find it meanwhile',
   ]);
 });
 
-/** The compiler accepts only the answer that is true of the type. */
+/** The compiler accepts only the boolean that matches the type. */
 const says = <V>(_stream: KStream<string, V>, mayBeNull: null extends V ? true : false): boolean => mayBeNull;
 
-test('the types of streams of tables say where a row may go', () => {
+test('the value type of a table’s stream is nullable only if rows can be deleted', () => {
   const builder = new StreamsBuilder();
   const [rows, counts] = [builder.table('rows'), builder.stream('lines').groupByKey().count()];
   const filtered = counts.filter((_key, count) => count > 1);

@@ -2,7 +2,7 @@ import type { TopicPartition } from '@barnabas/client';
 import { PartitionGroup } from '../topology/partition-group.js';
 import { IdleInputs } from './idle-inputs.js';
 
-test('a task waits for an input that has more to read, and then takes the earlier record', () => {
+test('a task waits for a lagging input, and then processes the earlier record first', () => {
   const lags: Record<string, number | undefined> = { left: 0, right: 7 };
   const inputs = new IdleInputs({ currentLag: ({ topic }: TopicPartition) => lags[topic] }, 0, () => 0);
   const next = () => group.next((topic) => inputs.has({ topic, partition: 0 }));
@@ -16,7 +16,7 @@ test('a task waits for an input that has more to read, and then takes the earlie
   expect(next()).toEqual({ timestamp: 5 });
 });
 
-test('waits for new records as long as it is told to, and with -1 for none', () => {
+test('waits max.task.idle.ms for new records, and does not wait if it is -1', () => {
   let now = 0;
   const partition = { topic: 'in', partition: 0 };
   const inputs = new IdleInputs({ currentLag: () => 0 }, 100, () => now);

@@ -1,4 +1,4 @@
-/** Queries of the copies that standby replicas keep. */
+/** Interactive queries on standby replicas. */
 import http from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { BarnabasClient } from '@barnabas/client';
@@ -32,7 +32,7 @@ async function get(url: string): Promise<{ readonly status: number | undefined; 
   });
 }
 
-test('an instance answers from its copies of what another one has, if it is asked to', async () => {
+test('an instance serves queries from its standby stores on request', async () => {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'streams-copies-'));
   const cluster = new FakeCluster({ topics: { words: 2 } });
   const connection = { bootstrap: cluster.bootstrap, connector: cluster.connector };
@@ -57,14 +57,14 @@ test('an instance answers from its copies of what another one has, if it is aske
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const address = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   try {
-    // Each has one partition, and copies both stores of the other.
+    // Each instance has one partition, and standby copies of both stores of the other.
     const isCopied = async (streams: Streams) => {
       const copies = await streams.localCopies();
       return copies.length === 2 && copies.every(({ offset, endOffset }) => endOffset > 0 && offset === endOffset);
     };
     await until(async () => (await isCopied(instances[0])) && (await isCopied(instances[1])));
     const [one, two] = instances;
-    // What the group says is used for a moment.
+    // The group description is cached briefly.
     const isSettled = async () => {
       const found = await Promise.all(WORDS.map((word) => one.queryMetadataForKey('counts', word)));
       return found.every(({ standbyServers }) => standbyServers?.length === 1);

@@ -3,7 +3,7 @@ import { committedOffsets } from './member-life.js';
 
 const CLICKS = { topic: 'clicks', partition: 0 };
 
-/** Answers in turn; each answer may come to another life of the member than the one that asked. */
+/** Returns the responses in order. The member may have rejoined between a request and its response. */
 function consumerWith(answers: readonly (number | BarnabasError | 'rejoins')[]) {
   const left = [...answers];
   let incarnation = 1;
@@ -19,18 +19,18 @@ function consumerWith(answers: readonly (number | BarnabasError | 'rejoins')[]) 
 }
 
 test.each(['UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH', 'STALE_MEMBER_EPOCH', 'UNSTABLE_OFFSET_COMMIT'] as const)(
-  'committed offsets are asked for again after %s',
+  'refetches committed offsets after %s',
   async (name) => {
     const consumer = consumerWith([new BarnabasError(name, 'not now'), 5]);
     expect(await committedOffsets(consumer, [CLICKS])).toMatchObject([{ offset: 5 }]);
   },
 );
 
-test('committed offsets are asked for again if the group has dropped the member before the answer came', async () => {
+test('refetches committed offsets if the member was removed before the response arrived', async () => {
   expect(await committedOffsets(consumerWith(['rejoins', 5]), [CLICKS])).toMatchObject([{ offset: 5 }]);
 });
 
-test('committed offsets are not asked for again after an error that does not pass', async () => {
+test('does not refetch committed offsets after a non-retriable error', async () => {
   const consumer = consumerWith([new BarnabasError('GROUP_AUTHORIZATION_FAILED', 'never'), 5]);
   await expect(committedOffsets(consumer, [CLICKS])).rejects.toThrow('never');
 });

@@ -1,6 +1,6 @@
 import { MovedState } from './moved-state.js';
 
-test('deletes the state of a task once it has been away for the delay, and not before', async () => {
+test('deletes the state of a migrated task after the cleanup delay, and not earlier', async () => {
   const destroyed: string[] = [];
   const stores = { destroy: async (location: string) => void destroyed.push(location) };
   const tasks = ['0_0', '0_1'].map((taskId) => ({ taskId, locations: [`app/${taskId}/counts`] }));
@@ -11,7 +11,7 @@ test('deletes the state of a task once it has been away for the delay, and not b
   await moved.clean(new Set(['0_0']), 190);
   await moved.clean(new Set(['0_0']), 500);
   expect(destroyed).toEqual(['app/0_1/counts']);
-  // It came back, and went again.
+  // The task returned and then migrated again.
   await moved.clean(new Set(['0_0', '0_1']), 600);
   await moved.clean(new Set(['0_0']), 700);
   expect(destroyed).toEqual(['app/0_1/counts', 'app/0_1/counts']);

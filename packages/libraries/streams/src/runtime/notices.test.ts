@@ -1,4 +1,4 @@
-/** What an application says when nobody asks it. */
+/** The messages that an application logs by default. */
 import type { GroupDescription } from '@barnabas/client';
 import { silentLogger } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
@@ -14,7 +14,7 @@ beforeEach(() => {
   said.length = 0;
 });
 
-test('a failure is told, and the process does not end with 0', () => {
+test('logs a failure and sets a non-zero exit status', () => {
   const before = process.exitCode;
   tellOfFailure(notices, 'shouts', new Error('a step threw'));
   const code = process.exitCode;
@@ -22,14 +22,14 @@ test('a failure is told, and the process does not end with 0', () => {
   expect([code, said]).toEqual([1, ['shouts has stopped: a step threw']]);
 });
 
-test('notices go to the logger of the application, where it has one', () => {
+test('sends notices to the application’s logger if it has one', () => {
   const logger = { ...silentLogger, warn: (text: string) => void said.push(text) };
   const environment = { logger } as never;
   noticesOf({ client: { environment } }).warn('one', 'two');
   expect(said).toEqual(['one']);
 });
 
-test('a program with other topics under the same application id is told of once', async () => {
+test('warns once of another program with the same application id and different topics', async () => {
   const member = (...topics: string[]) => ({
     clientId: 'shop',
     clientHost: 'here',
@@ -48,7 +48,7 @@ test('a program with other topics under the same application id is told of once'
   ]);
 });
 
-test('a topic that is gone is told once, until it is there again', async () => {
+test('warns once of a deleted topic until it exists again', async () => {
   let topics: readonly string[] = ['apples'];
   const gone = new GoneInputs('shop', () => Promise.resolve(topics), notices);
   for (const now of [['apples'], [], [], ['apples'], []]) {
@@ -59,7 +59,7 @@ test('a topic that is gone is told once, until it is there again', async () => {
   expect(said).toEqual([text, text]);
 });
 
-test('a cluster that does not answer is told by its address', async () => {
+test('warns of an unresponsive cluster with its address', async () => {
   const describeCluster = () => Promise.reject(new BarnabasError('NETWORK_EXCEPTION', 'refused'));
   const reaching = reachCluster({ describeCluster }, { bootstrap: ['a:1', 'b:2'] });
   await expect(reaching).rejects.toMatchObject({
@@ -68,7 +68,7 @@ test('a cluster that does not answer is told by its address', async () => {
   });
 });
 
-test('a refused login is told as that', async () => {
+test('reports rejected credentials as an authentication failure', async () => {
   const describeCluster = () => Promise.reject(new BarnabasError('SASL_AUTHENTICATION_FAILED', 'wrong password'));
   await expect(reachCluster({ describeCluster }, { bootstrap: 'a:1' })).rejects.toThrow(
     'a:1: wrong password. Set sasl.username and sasl.password in client.security',

@@ -2,7 +2,7 @@ import type { ConsumerGroupMetadata, Producer } from '@barnabas/client';
 import { deferred } from '@barnabas/common';
 import { Outputs } from './outputs.js';
 
-test('positions join a transaction when its records are acknowledged, so that no restoration can miss them', async () => {
+test('adds offsets to a transaction only after its records are acknowledged, so restoration sees them', async () => {
   const steps: string[] = [];
   const acknowledged = deferred<{ offset: number }>();
   const step = (name: string) => async () => void steps.push(name);

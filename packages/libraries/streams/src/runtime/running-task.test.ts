@@ -7,7 +7,7 @@ import { DiskState } from './disk-state.js';
 import { RunningTask } from './running-task.js';
 import type { RunningTaskParts } from './running-task.js';
 
-test('a task that is closed while it starts leaves no store open', async () => {
+test('a task that is closed during startup leaves no store open', async () => {
   const late = deferred<void>();
   const open = new Set<string>();
   const stores = {
@@ -35,7 +35,7 @@ test('a task that is closed while it starts leaves no store open', async () => {
   expect(open.size).toBe(0);
 });
 
-test('a commit has what processors have held back, also behind asynchronous steps', async () => {
+test('a commit includes the records that processors have buffered, even after asynchronous steps', async () => {
   class Newest implements Processor<string, string, string, string> {
     #context: ProcessorContext<string, string> | undefined;
     #held: StreamRecord<string, string> | undefined;
@@ -100,7 +100,7 @@ test('a commit has what processors have held back, also behind asynchronous step
   await task.close();
 });
 
-test('a store that is restored from its topic is written once the offsets are committed', async () => {
+test('flushes a store that restores from its source topic only after the offsets are committed', async () => {
   const builder = new StreamsBuilder({ topologyOptimization: 'all' });
   builder.table('in', { key: Serdes.string, value: Serdes.string }, { name: 'table' });
   const reader = {

@@ -72,7 +72,7 @@ async function untilHas(streams: Streams, store: string, key: string, value: unk
 const ownTopics = async () =>
   (await client.admin().listTopics()).map(({ name }) => name).filter((name) => name.startsWith('app-'));
 
-/** Orders get the price of their article. */
+/** Enriches orders with the price of their article. */
 function pricing(onPrice: (price: string) => void = () => undefined, writes = false): Topology {
   const builder = new StreamsBuilder();
   const prices = Stores.keyValueStore('prices', Serdes.string, Serdes.string);
@@ -108,7 +108,7 @@ function pricing(onPrice: (price: string) => void = () => undefined, writes = fa
 }
 
 test.each(['at_least_once', 'exactly_once_v2'] as const)(
-  'a store that is only read comes back from its topic, up to what was committed (%s)',
+  'restores a read-only store from its source topic, up to the committed offset (%s)',
   async (processingGuarantee) => {
     const first = await start(pricing(), 'a', { processingGuarantee });
     await send('prices', 'tea', '5');
@@ -142,7 +142,7 @@ test.each(['at_least_once', 'exactly_once_v2'] as const)(
   },
 );
 
-test('another instance keeps a copy of a store that is filled from a topic', async () => {
+test('another instance keeps a standby copy of a store that is fed by a source topic', async () => {
   const copied = deferred<RestoreProgress>();
   const onRestore = (progress: RestoreProgress) => {
     if (progress.isStandby && progress.offset === 1) copied.resolve(progress);
@@ -157,7 +157,7 @@ test('another instance keeps a copy of a store that is filled from a topic', asy
   expect(await copied.promise).toMatchObject({ store: 'prices', startOffset: 0, endOffset: 1 });
 });
 
-test('other processors cannot write to a store that is only read', () => {
+test('other processors cannot write to a read-only store', () => {
   const driver = new TopologyTestDriver(pricing(undefined, true));
   driver.createInputTopic('prices').pipeInput('tea', '5');
   expect(() => driver.createInputTopic('orders').pipeInput('tea', 'one')).toThrow('read-only');
@@ -173,7 +173,7 @@ function optimized(options?: StreamsBuilderOptions): Topology {
   return builder.build();
 }
 
-test('an application that does not ask for optimization keeps its topics and its state, and another saves some', async () => {
+test('keeps existing topics and state without optimization, and uses fewer topics with it', async () => {
   const always = [
     'app-KSTREAM-JOIN-0000000009-repartition',
     'app-counts-changelog',
@@ -195,7 +195,7 @@ test('an application that does not ask for optimization keeps its topics and its
   expect(await ownTopics()).toEqual(always);
 
   await client.admin().deleteTopics(always);
-  // The state on the disk follows a changelog that is not used any more.
+  // The state on disk belongs to a changelog that is no longer used.
   const third = await start(optimized({ topologyOptimization: 'all' }), 'a');
   await send('orders', 'x', 'tea');
   expect(await read('out', 3)).toEqual(['tea 5', 'tea 5', 'tea 5']);
@@ -203,7 +203,7 @@ test('an application that does not ask for optimization keeps its topics and its
   expect(await ownTopics()).toEqual(['app-counts-changelog', 'app-counts-repartition']);
 });
 
-test('optimizations that do not exist are refused', () => {
+test('rejects unknown optimizations', () => {
   const topologyOptimization = ['merge'] as never;
   expect(() => new StreamsBuilder({ topologyOptimization })).toThrow(
     'topologyOptimization must be none, all, or a list of',

@@ -58,7 +58,7 @@ function wordCount(): Topology {
   return builder.build();
 }
 
-/** Reads a topic until the newest values are as wanted. */
+/** Reads a topic until the latest values satisfy the condition. */
 async function newest(
   topic: string,
   isSo: (values: ReadonlyMap<string, number>) => boolean,
@@ -80,10 +80,10 @@ async function say(...lines: string[]): Promise<void> {
   await producer.close();
 }
 
-test('counts words across a repartition topic, and goes on after a restart', async () => {
+test('counts words across a repartition topic, and resumes after a restart', async () => {
   const first = await start(wordCount());
   await say('to be or not', 'to be');
-  // All six words are counted: what the first instance leaves undone the second would process.
+  // Wait for all six words, or the second instance would process the remainder.
   await newest('words', (values) => [...values.values()].reduce((sum, count) => sum + count, 0) === 6);
   await first.close(5_000);
   expect(first.state).toBe('NOT_RUNNING');
@@ -94,7 +94,7 @@ test('counts words across a repartition topic, and goes on after a restart', asy
   ).toEqual({ to: 3, be: 2, or: 1, not: 1, go: 1 });
   const counts = second.keyValueStore<string, number>('counts').map((store) => store.get('be'));
   expect(counts.filter((count) => count !== null)).toEqual([2]);
-  // A line, and its two words behind the repartition topic.
+  // One line, plus its two words from the repartition topic.
   expect(second.metrics()).toMatchObject({
     recordsProcessedTotal: 3,
     recordsFailedTotal: 0,
@@ -103,7 +103,7 @@ test('counts words across a repartition topic, and goes on after a restart', asy
   });
 });
 
-test('makes no topic that it writes to, if it is told so', async () => {
+test('does not create output topics if that is disabled', async () => {
   cluster.close();
   cluster = new FakeCluster({ brokers: 1, autoCreateTopics: true, topics: { lines: 1 } });
   await client.close(1_000);
@@ -122,7 +122,7 @@ test('makes no topic that it writes to, if it is told so', async () => {
   expect([await sees('made', true), await sees('gone', false)]).toEqual([true, false]);
 });
 
-test('restores a lost disk from the changelog', async () => {
+test('restores state from the changelog after a disk is lost', async () => {
   const first = await start(wordCount());
   await say('a a a b');
   await newest('words', (values) => values.get('a') === 3 && values.get('b') === 1);
@@ -135,7 +135,7 @@ test('restores a lost disk from the changelog', async () => {
   expect(restored.at(-1)).toBe(0);
 });
 
-test('rebuilds local state that the changelog can no longer complete', async () => {
+test('rebuilds local state that is too old to catch up from the changelog', async () => {
   const changelog = 'app-counts-changelog';
   let runs = 0;
   const startOf = async () => {
@@ -152,14 +152,14 @@ test('rebuilds local state that the changelog can no longer complete', async () 
   const resource = { type: 'topic', name: changelog } as const;
   const ops = [{ op: 'set', key: 'delete.retention.ms', value: '0' } as const];
   await client.admin().incrementalAlterConfigs([{ resource, ops }]);
-  // Tombstones may be gone that the state does not know.
+  // Compaction may have removed tombstones that the local state has not applied.
   expect(await startOf()).toBe(0);
 });
 
 test('restores every batch of a changelog', async () => {
   const first = await start(wordCount());
   const words = Array.from({ length: 12 }, (_, index) => `w${index}`);
-  // Each word is committed, and so is a batch of its own.
+  // Each word is committed separately, so it has its own batch.
   for (const word of words) {
     await say(word);
     await newest('words', (values) => values.has(word));
@@ -171,7 +171,7 @@ test('restores every batch of a changelog', async () => {
   expect(found).toEqual(words.map(() => 1));
 });
 
-test('a record that cannot be processed stops the application, or goes to the dead-letter topic', async () => {
+test('a processing error stops the application, or sends the record to the dead-letter topic', async () => {
   const topology = () => {
     const builder = new StreamsBuilder();
     builder
@@ -200,7 +200,7 @@ test('a record that cannot be processed stops the application, or goes to the de
   }
 });
 
-test('joins tables by a foreign key whatever their partitions', async () => {
+test('joins tables by a foreign key regardless of their partitioning', async () => {
   const builder = new StreamsBuilder();
   builder
     .table('orders')
@@ -250,7 +250,7 @@ test('a paused application processes nothing until it is resumed', async () => {
   expect(seen).toEqual(['other a', 'paused a']);
 });
 
-test('a processor asks for a commit', async () => {
+test('a processor can request a commit', async () => {
   const builder = new StreamsBuilder();
   builder.stream('words').process(() => {
     let commit = (): void => undefined;
@@ -263,7 +263,7 @@ test('a processor asks for a commit', async () => {
   await until(async () => (await committed())[0] === 1);
 });
 
-test('the instance that has a key answers queries, others say who does', async () => {
+test('the instance that owns a key serves queries for it, and other instances name the owner', async () => {
   const instances: Streams[] = [];
   const servers = await Promise.all(
     ['a', 'b'].map(async (instance) => {
@@ -303,7 +303,7 @@ test('the instance that has a key answers queries, others say who does', async (
   for (const { server } of servers) server.close();
 });
 
-test('a static member keeps its tasks while it is restarted', async () => {
+test('a static member keeps its tasks across a restart', async () => {
   const options = { groupInstanceId: 'one', commitIntervalMs: 30_000 };
   const first = await start(wordCount(), 'a', options);
   await say('a b');
@@ -323,7 +323,7 @@ test('a static member keeps its tasks while it is restarted', async () => {
   expect(Math.max(...starts)).toBe(0);
 });
 
-test('a static member that closes for good leaves its tasks to others', async () => {
+test('a static member that leaves permanently hands its tasks to other instances', async () => {
   const first = await start(wordCount(), 'a', { groupInstanceId: 'one' });
   await say('a');
   await newest('words', (values) => values.get('a') === 1);
@@ -335,7 +335,7 @@ test('a static member that closes for good leaves its tasks to others', async ()
   expect(group?.members.map(({ instanceId }) => instanceId)).toEqual(['two']);
 });
 
-test('a task goes on from its standby replica when its instance has left', async () => {
+test('a task resumes from its standby replica after its instance leaves', async () => {
   const first = await start(wordCount(), 'a');
   await say('a a b c d e');
   await newest('words', (values) => values.get('a') === 2 && values.size === 5);
@@ -354,11 +354,11 @@ test('a task goes on from its standby replica when its instance has left', async
   expect([copied.size > 0, missing]).toEqual([true, before]);
 });
 
-test('goes on as a new member after the group has removed it', async () => {
+test('rejoins as a new member after the group removes it', async () => {
   const streams = await start(wordCount());
   await say('a');
   await newest('words', (values) => values.get('a') === 1);
-  // The next commit is the first to hear of it.
+  // The next commit is the first request to detect the removal.
   for (const id of [...cluster.groups.group('app').members.keys()]) cluster.groups.group('app').remove(id);
   await say('a');
   await newest('words', (values) => values.get('a') === 2);
@@ -372,7 +372,7 @@ test.each([
   ['has dropped the instance', undefined],
   ['has moved past its epoch', 'FENCED_MEMBER_EPOCH'],
   ['is in another generation', 'ILLEGAL_GENERATION'],
-] as const)('a transaction is taken back while the group %s', async (_, error) => {
+] as const)('recovers from an aborted transaction when the group %s', async (_, error) => {
   const builder = new StreamsBuilder();
   builder.stream('lines').to('words');
   const streams = await start(builder.build(), 'a', { processingGuarantee: 'exactly_once_v2' });
@@ -395,7 +395,7 @@ test.each([
   expect(new Set(cluster.records('words').map(({ value }) => String(value)))).toEqual(new Set(['a', 'b']));
 });
 
-test('a global table that cannot be read on stops the application', async () => {
+test('stops the application when a global table can no longer be read', async () => {
   const builder = new StreamsBuilder();
   builder.globalTable('words', long);
   const streams = await start(builder.build());
@@ -405,7 +405,7 @@ test('a global table that cannot be read on stops the application', async () => 
   await expect(streams.failed).rejects.toThrow(StreamsError);
 });
 
-test('reads what waits in a repartition topic, and a source from where it says, whatever the application begins with', async () => {
+test('reads repartition topics from the start, and lets a source override auto.offset.reset', async () => {
   const builder = new StreamsBuilder();
   builder
     .stream('lines', { key: Serdes.string, value: Serdes.string, offsetReset: 'earliest' })
@@ -418,7 +418,7 @@ test('reads what waits in a repartition topic, and a source from where it says, 
   await newest('words', (values) => values.get('a') === 2 && values.get('b') === 1);
 });
 
-test('reads all topics that match a pattern, also those that are made later', async () => {
+test('reads all topics that match a pattern, including topics created later', async () => {
   const build = () => {
     const builder = new StreamsBuilder();
     builder
@@ -438,7 +438,7 @@ test('reads all topics that match a pattern, also those that are made later', as
   expect(streams.metrics().tasks).toBe(2);
 });
 
-test('a pattern that matches nothing is told at once', async () => {
+test('immediately reports a pattern that matches no topic', async () => {
   const builder = new StreamsBuilder();
   builder.stream(/nothing-.*/).to('words');
   expect(String(builder.build().describe())).toContain('(topics: nothing-.*)');
@@ -446,7 +446,7 @@ test('a pattern that matches nothing is told at once', async () => {
 });
 
 test.each(['at_least_once', 'exactly_once_v2'] as const)(
-  'a record that the cluster refuses is left out, and what it was made of is a dead letter: %s',
+  'skips an output record that the cluster rejects, and dead-letters its input record: %s',
   async (processingGuarantee) => {
     cluster.close();
     cluster = new FakeCluster({ topics: { lines: 1, words: 1, bad: 1 }, maxMessageBytes: 2_000 });
@@ -475,7 +475,7 @@ test.each(['at_least_once', 'exactly_once_v2'] as const)(
   },
 );
 
-test('names that change with the topology are refused where all must be explicit', () => {
+test('rejects generated names when explicit names are required', () => {
   const build = (name?: string) => {
     const builder = new StreamsBuilder();
     const named = (suffix: string) => (name === undefined ? {} : { name: `${name}-${suffix}` });
@@ -516,7 +516,7 @@ test('an instance whose state was deleted restores it from the changelogs', asyn
   await newest('words', (values) => values.get('a') === 3);
 });
 
-test('new internal topics have the configuration that they are given', async () => {
+test('creates internal topics with the given configuration', async () => {
   const builder = new StreamsBuilder();
   const grouped = builder.stream('lines').groupBy((_key, line) => line, { key: Serdes.string, value: Serdes.string });
   grouped.count({ name: 'counts', logging: { 'segment.ms': '5' } });

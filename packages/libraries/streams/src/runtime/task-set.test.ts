@@ -3,7 +3,7 @@ import { TaskSet } from './task-set.js';
 
 const CLICKS = { topic: 'clicks', partition: 2 };
 
-/** A consumer that refuses, as the real one does, what is said of partitions that it has lost. */
+/** A consumer that, like the real one, rejects calls for partitions that it has lost. */
 class LosingConsumer {
   owned = [CLICKS];
   incarnation = 1;
@@ -22,7 +22,7 @@ class LosingConsumer {
 test.each([
   ['before its task is made', true, ['pause 0', 'resume 0']],
   ['while its task starts', false, ['pause 1', 'resume 0']],
-])('a partition may be lost %s', async (_, isEarly, calls) => {
+])('handles a partition that is lost %s', async (_, isEarly, calls) => {
   const consumer = new LosingConsumer();
   let started = () => {};
   const task = { start: () => new Promise<void>((resolve) => (started = resolve)), close: async () => {} };
@@ -46,7 +46,7 @@ test.each([
   expect([tasks.all, failures]).toEqual([[], []]);
 });
 
-test('a transaction that is taken back ends all tasks, also those whose partitions were lost meanwhile', async () => {
+test('aborting a transaction closes all tasks, including those whose partitions were lost', async () => {
   const consumer = Object.assign(new LosingConsumer(), { committed: async () => [], seek: () => {} });
   const closed: string[] = [];
   const tasks = new TaskSet({
@@ -63,7 +63,7 @@ test('a transaction that is taken back ends all tasks, also those whose partitio
   expect([closed, tasks.all]).toEqual([['closed', 'aborted'], []]);
 });
 
-test('a transaction is not committed in the name of a later life of the member', async () => {
+test('does not commit a transaction under a membership that started after it', async () => {
   const consumer = new LosingConsumer();
   const committed: number[] = [];
   const tasks = new TaskSet({
@@ -86,13 +86,13 @@ test('a transaction is not committed in the name of a later life of the member',
   } as never);
   tasks.assigned([CLICKS]);
   await tasks.commit();
-  // The group has dropped it, and it has the partition again, before `lost` has its turn.
+  // The member is removed and is assigned the partition again before `lost` runs.
   consumer.incarnation = 2;
   await expect(tasks.commit()).rejects.toThrow('was removed from group');
   expect(committed).toEqual([1]);
 });
 
-test('a task that is closed while it is restored is no failure of the application', async () => {
+test('closing a task during restoration does not fail the application', async () => {
   const consumer = Object.assign(new LosingConsumer(), { committed: async () => [], seek: () => {} });
   const failures: unknown[] = [];
   const makeTask = () => {

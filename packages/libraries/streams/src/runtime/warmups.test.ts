@@ -3,15 +3,15 @@ import { Warmups } from './warmups.js';
 const SETTINGS = { maxWarmupReplicas: 2, acceptableRecoveryLag: 10, probingRebalanceIntervalMs: 60_000 };
 const tasks = (...lags: number[]) => lags.map((lag, index) => ({ taskId: `0_${index}`, lag }));
 
-test('copies so many tasks at a time, and takes over those that have caught up', () => {
+test('limits concurrent warmup replicas, and claims the tasks that have caught up', () => {
   const warmups = new Warmups(SETTINGS);
   const coming = tasks(500, 10, 400, 300, 0);
-  // 1 follows until it is here; 4 has no state.
+  // Task 1 keeps replicating until it migrates here. Task 4 has no state.
   expect([...warmups.seen(3, coming, 0)]).toEqual(['0_0', '0_2', '0_1']);
   expect([...warmups.toSay(['1_0'], coming, ['a', 'b'], 0)]).toEqual(['1_0', '0_1', '0_4']);
 });
 
-test('says so once, and again when the members have changed or the interval is over', () => {
+test('reports a caught-up task once, and again after a membership change or the probing interval', () => {
   const warmups = new Warmups(SETTINGS);
   const say = (now: number, ...members: string[]) => warmups.toSay([], tasks(3), members, now).size;
   expect([say(0, 'a', 'b'), say(2_000, 'a', 'b'), say(4_000, 'a', 'b', 'c'), say(6_000, 'a', 'b', 'c')]).toEqual([
@@ -20,14 +20,14 @@ test('says so once, and again when the members have changed or the interval is o
   expect(say(64_000, 'a', 'b', 'c')).toBe(1);
 });
 
-test('a task that runs here is told of once, unless it was as the instance joined', () => {
+test('reports a running task once, unless it was already reported when the instance joined', () => {
   const warmups = new Warmups(SETTINGS);
   warmups.said(['0_0', '0_1'], [], 0);
   const say = (...running: string[]) => [...warmups.toSay(running, [], [], 0)];
   expect([say('0_0'), say('0_0', '0_2'), say('0_2')]).toEqual([[], ['0_0', '0_2'], []]);
 });
 
-test('looks at the group in a new epoch, while tasks are on their way, and after the interval', () => {
+test('checks the group on a new epoch, while tasks are migrating, and after the probing interval', () => {
   const warmups = new Warmups(SETTINGS);
   expect(warmups.isDue(1, 0)).toBe(true);
   warmups.seen(1, tasks(500), 0);
@@ -37,6 +37,6 @@ test('looks at the group in a new epoch, while tasks are on their way, and after
 });
 
 test.each([{ maxWarmupReplicas: 0 }, { acceptableRecoveryLag: -1 }, { probingRebalanceIntervalMs: 1_000 }])(
-  'refuses %j',
+  'rejects the warmup options %j',
   (wrong) => expect(() => new Warmups({ ...SETTINGS, ...wrong })).toThrow(Object.keys(wrong)[0]),
 );

@@ -2,7 +2,7 @@ import { SeededRandom } from '@barnabas/common';
 import { StateBuffer } from './state-buffer.js';
 import { SubscriptionStore } from './subscription-store.js';
 
-test('keeps the subscriptions of each foreign key, however many come and go', () => {
+test('tracks the subscriptions of each foreign key through many additions and removals', () => {
   const stored = new Map<string, Buffer>();
   const buffer = new StateBuffer({
     get: (key) => stored.get(Buffer.from(key).toString('latin1')),
@@ -20,7 +20,7 @@ test('keeps the subscriptions of each foreign key, however many come and go', ()
     }
     store.committed();
   };
-  // More come than go, then more go than come.
+  // Additions dominate at first, and removals later.
   for (let step = 0; step < 6_000; step++) {
     const foreignKey = random.below(5) === 0 ? 'a' : 'b';
     const primaryKey = `row ${random.below(900)}`;

@@ -5,7 +5,7 @@ import { VersionedKeyValueStore } from './versioned-store.js';
 
 const HISTORY_MS = 40;
 
-test('knows the value of each time within its history, in whatever order updates come', () => {
+test('returns the value at any time within the history retention, for any order of updates', () => {
   for (let seed = 1; seed <= 6; seed++) {
     const random = new SeededRandom(seed);
     const stored = new Map<string, Buffer>();
@@ -19,7 +19,7 @@ test('knows the value of each time within its history, in whatever order updates
       return new VersionedKeyValueStore('s', buffer, Serdes.string, Serdes.string, HISTORY_MS);
     };
     let store = open();
-    /** Every change of each key by its time. */
+    /** Every change of each key, by timestamp. */
     const model = new Map([...'ab'].map((key) => [key, new Map<number, string | null>()]));
     let streamTime = -1;
     for (let step = 0; step < 80; step++) {
@@ -30,7 +30,7 @@ test('knows the value of each time within its history, in whatever order updates
       streamTime = Math.max(streamTime, time);
       const isLatest = [...changes.keys()].every((other) => other <= time);
       const placement = store.put(key, value, time);
-      // The time of an old deletion is forgotten: a value before it may count as the newest.
+      // The timestamp of an old deletion expires, so an earlier value may count as the latest.
       if (isExpired) expect(placement).toBe('expired');
       else if (isLatest) expect(placement).toBe('latest');
       if (!isExpired) changes.set(time, value);

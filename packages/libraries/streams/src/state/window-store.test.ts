@@ -1,9 +1,9 @@
-/** What a window store holds when stream time passes its retention, before and after commits. */
+/** The contents of a window store when stream time passes its retention, before and after commits. */
 import { Serdes } from '../serdes.js';
 import { StateBuffer } from './state-buffer.js';
 import { WindowStore } from './stores.js';
 
-/** A store over a map, as a task commits it. */
+/** A store backed by a map, committed as a task would commit it. */
 function opened() {
   const stored = new Map<string, Buffer>();
   const reads: string[] = [];
@@ -36,7 +36,7 @@ function opened() {
   return { store, commit, all, reads };
 }
 
-test('what expires before the commit is written nowhere, and nothing older takes its place', async () => {
+test('does not write windows that expire before the commit, or resurrect their older values', async () => {
   const { store, commit, all } = opened();
   store.put('a', 'first', 10, 10);
   commit();
@@ -51,7 +51,7 @@ test('what expires before the commit is written nowhere, and nothing older takes
   expect(store.fetch('a', 0, 1_000)).toEqual([]);
 });
 
-test('windows that only memory can have are not looked for on the disk', () => {
+test('does not read the disk for windows that can only be in memory', () => {
   const { store, commit, reads } = opened();
   store.put('a', 'v', 10, 10);
   commit();

@@ -1,4 +1,4 @@
-/** A task that is made again from what was committed, as after a restart or a move. */
+/** A task that is recreated from its committed state, as after a restart or a migration. */
 import { JoinWindows, SessionWindows, StreamsBuilder, TimeWindows, TopologyTestDriver } from '../index.js';
 import type { Topology } from '../index.js';
 import type { StateReader } from '../state/state-buffer.js';
@@ -11,7 +11,7 @@ class Application {
 
   constructor(private readonly topology: Topology) {}
 
-  /** Each element is what a record says, with its time; the key is always `k`. */
+  /** Each element is a record's value and timestamp. The key is always `k`. */
   pipe(...records: readonly (readonly [value: string, timestamp: number])[]): void {
     this.#task ??= this.#make();
     for (const [value, timestamp] of records) {
@@ -65,7 +65,7 @@ class Application {
   }
 }
 
-test('windows that were open before a restart still have their final result, and closed ones take nothing more', () => {
+test('after a restart, open windows still emit their final result and closed windows accept no records', () => {
   const builder = new StreamsBuilder();
   const windows = builder.stream('in').groupByKey().windowedBy(TimeWindows.ofSizeWithNoGrace(10));
   windows
@@ -82,7 +82,7 @@ test('windows that were open before a restart still have their final result, and
   expect(application.output).toEqual(['1', '2']);
 });
 
-test('a session that closed before a restart takes nothing more', () => {
+test('a session that closed before a restart accepts no more records', () => {
   const builder = new StreamsBuilder();
   const windows = builder.stream('in').groupByKey().windowedBy(SessionWindows.ofInactivityGapWithNoGrace(10));
   windows
@@ -97,7 +97,7 @@ test('a session that closed before a restart takes nothing more', () => {
   expect(application.output).toEqual(['1', '1', 'null', '2']);
 });
 
-test('a join begins with the time of its state, not with that of the task before', () => {
+test('a join takes its stream time from its own state, not from a previous task', () => {
   const builder = new StreamsBuilder();
   const left = builder.stream('left');
   left.leftJoin(builder.stream('right'), (a, b) => `${a}+${b}`, JoinWindows.ofTimeDifferenceWithNoGrace(10)).to('out');

@@ -1,4 +1,4 @@
-/** DescribeReplicas over a network in the process: a gateway, two brokers that lead, one that is down. */
+/** DescribeReplicas on an in-process network with a gateway, two leaders, and one broker that is down. */
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
 import { broker, ScriptedSource, TestNetwork, topic } from '@barnabas/metadata/testing';
@@ -10,7 +10,7 @@ const { ErrorCode } = v1;
 
 let network: TestNetwork;
 let source: ScriptedSource;
-/** Which partitions each broker was asked about. */
+/** The partitions that were requested from each broker. */
 let asked: string[];
 
 beforeEach(() => {
@@ -70,13 +70,13 @@ const short = ({ topic: name, partition, leader, error }: v1.DescribeReplicasRes
 test.each([
   ['a gateway', 'node:1', undefined],
   ['a broker, for its own', 'broker-1:7701', 1],
-])('%s asks each leader once for its partitions', async (_, address, own) => {
+])('%s queries each leader once for its partitions', async (_, address, own) => {
   if (own === undefined) serve('broker-1:7701', 1);
   serve('broker-2:7701', 2);
   const { results } = await serve(address, own).describeReplicas({ topics: [] });
   expect(results.map(short)).toEqual(['a-0 told by 1', 'a-1 told by 2', 'a-2 LEADER_NOT_AVAILABLE', 'b-0 told by 2']);
   expect(asked.sort()).toEqual(['a-0@1', 'a-1@2', 'b-0@2']);
-  // Without a leader the result still has what the metadata log says.
+  // Without a leader, the result still has the information from the metadata log.
   expect(results[2]).toMatchObject({
     leader: -1,
     replicas: [
@@ -86,7 +86,7 @@ test.each([
   });
 });
 
-test('each partition has its own failure', async () => {
+test('reports a separate error for each partition', async () => {
   serve('broker-2:7701', 2);
   const topics = [
     { topic: 'a', partitions: [1, 0, 9, 1] },
@@ -104,8 +104,8 @@ test('each partition has its own failure', async () => {
   ]);
 });
 
-test('a leader that has just changed is not asked by way of another', async () => {
-  // This node still takes 1 for the leader; broker 1 knows better, and does not pass the call on.
+test('does not forward DescribeReplicas a second time after a leader change', async () => {
+  // This node still considers broker 1 the leader. Broker 1 has newer metadata, and does not forward the call.
   serve('broker-2:7701', 2);
   const brokerOne = serve('broker-1:7701', 1);
   const headers = { 'barnabas-forwarded': '1' };
@@ -113,7 +113,7 @@ test('a leader that has just changed is not asked by way of another', async () =
   expect([results.map(short), asked]).toEqual([['b-0 NOT_LEADER_OR_FOLLOWER'], ['b-0@1']]);
 });
 
-test('what a leader leaves out is an error, not nothing', async () => {
+test('reports an error for a partition that the leader omits', async () => {
   serve('broker-1:7701', 1);
   const silent = adminForwarder({
     source,
@@ -126,7 +126,7 @@ test('what a leader leaves out is an error, not nothing', async () => {
   expect(results.map(short)).toEqual(['b-0 UNKNOWN_SERVER_ERROR']);
 });
 
-test('too many topics, and a node without metadata', async () => {
+test('rejects DescribeReplicas for too many topics, or on a node without metadata', async () => {
   const client = serve('node:1');
   const topics = Array.from({ length: 10_001 }, () => ({ topic: 'a', partitions: [] }));
   await expect(client.describeReplicas({ topics })).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });

@@ -1,4 +1,4 @@
-/** Histories over a network in the process: a gateway, two brokers, one that is down. */
+/** Histories on an in-process network with a gateway, two brokers, and one broker that is down. */
 import { v1 } from '@barnabas/protocol';
 import { broker, ScriptedSource, TestNetwork } from '@barnabas/metadata/testing';
 import { historyService } from './history.js';
@@ -30,7 +30,7 @@ function serve(address: string, brokerId?: number) {
 test.each([
   ['a gateway', 'node:1', undefined],
   ['a broker', 'broker-1:7701', 1],
-])('%s asks each broker, and says which has not answered', async (_, address, own) => {
+])('%s collects the history of each broker, and reports brokers that do not respond', async (_, address, own) => {
   if (own === undefined) serve('broker-1:7701', 1);
   serve('broker-2:7701', 2);
   const client = serve(address, own);

@@ -1,4 +1,4 @@
-/** Log directories over a network in the process: a gateway, two brokers, one that is down. */
+/** Log directories on an in-process network with a gateway, two brokers, and one broker that is down. */
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { broker, ScriptedSource, TestNetwork, topic } from '@barnabas/metadata/testing';
 import type { AdminController } from '@barnabas/metadata/follower';
@@ -47,7 +47,7 @@ const codeOf = (error?: v1.Error) => error && v1.ErrorCode[error.code];
 test.each([
   ['a gateway', 'node:1', undefined],
   ['a broker', 'broker-1:7701', 1],
-])('%s asks each broker, and says which has not answered', async (_, address, own) => {
+])('%s collects the log directories of each broker, and reports brokers that do not respond', async (_, address, own) => {
   if (own === undefined) serve('broker-1:7701', 1);
   serve('broker-2:7701', 2);
   const client = serve(address, own);
@@ -64,7 +64,7 @@ test.each([
   ]);
 });
 
-test('each move goes to the broker of the replica, and fails alone', async () => {
+test('sends each replica move to its broker, and reports failures separately', async () => {
   serve('broker-1:7701', 1);
   serve('broker-2:7701', 2);
   const wanted = [

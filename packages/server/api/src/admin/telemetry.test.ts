@@ -1,4 +1,4 @@
-/** Clients' metrics: what is wanted of whom, and what a node shows of it. */
+/** Client metrics: which metrics a node requests from which clients, and what it exposes. */
 import type { Sample } from '@barnabas/common';
 import { noMetrics } from '@barnabas/common';
 import { internal, v1 } from '@barnabas/protocol';
@@ -43,12 +43,12 @@ function push(clientInstanceId = 'one', more: Partial<v1.PushTelemetryRequest> =
 
 const shown = () => [...samples()].map(({ labels, value }) => `${labels['instance']} ${labels['metric']} ${value}`);
 
-test('nothing is wanted, and nothing shown, without a subscription', async () => {
+test('requests and exposes no client metrics without a subscription', async () => {
   await expect(push()).resolves.toEqual({ pushIntervalMs: 60_000, requestedMetrics: [] });
   expect(shown()).toEqual([]);
 });
 
-test('subscriptions that match a client are put together', async () => {
+test('merges the subscriptions that match a client', async () => {
   subscription('lag', { metrics: 'org.apache.kafka.consumer.', 'interval.ms': '1000' });
   subscription('old', { metrics: 'producer.', 'interval.ms': '200', match: 'client_software_version=1|2' });
   subscription('other', {
@@ -65,7 +65,7 @@ test('subscriptions that match a client are put together', async () => {
   await expect(push('x')).resolves.toEqual({ pushIntervalMs: 100, requestedMetrics: ['*'] });
 });
 
-test('a client that ends or stays away is forgotten', async () => {
+test('drops the metrics of a client that terminates or stops pushing', async () => {
   subscription('all', { metrics: '*', 'interval.ms': '1000' });
   await push('one');
   await push('two');
@@ -77,7 +77,7 @@ test('a client that ends or stays away is forgotten', async () => {
   expect(shown()).toEqual([]);
 });
 
-test("another user's values are neither replaced nor forgotten", async () => {
+test("a user cannot replace or delete the metrics of another user", async () => {
   subscription('all', { metrics: 'producer.', 'interval.ms': '1000' });
   await push();
   const refusal = { errorName: 'INVALID_REQUEST', message: expect.stringContaining('belongs to another client') };
@@ -95,14 +95,14 @@ test.each<[string, string, Partial<v1.PushTelemetryRequest>]>([
   ['1 to 64 characters', 'x'.repeat(65), {}],
   ['at most 100 metrics', 'one', { metrics: Array.from({ length: 101 }, (_, at) => ({ name: `m${at}`, value: 1 })) }],
   ['is not a valid metric name', 'one', { metrics: [{ name: 'a"} 1\nb', value: 1 }] }],
-])('refused: %s', async (message, id, more) => {
+])('rejects an invalid telemetry push: %s', async (message, id, more) => {
   await expect(push(id, more)).rejects.toMatchObject({
     errorName: 'INVALID_REQUEST',
     message: expect.stringContaining(message),
   });
 });
 
-test('what finds no room is left out until others are gone', () => {
+test('drops new client metrics at capacity, until others expire', () => {
   const kept = new ClientValues();
   const all = new Map(Array.from({ length: MAX_VALUES / 2 }, (_, at) => [`m${at}`, at]));
   const client = (untilMs: number) => ({ principal: 'User:ada', clientId: 'c', values: all, untilMs });

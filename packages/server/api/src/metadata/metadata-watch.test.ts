@@ -6,7 +6,7 @@ import { MetadataWatches } from './metadata-watch.js';
 
 type Response = v1.WatchMetadataResponse;
 
-/** Takes messages until it is told to be full. */
+/** Accepts messages until the test marks it as full. */
 class Watching implements ResponseStream<Response> {
   readonly bufferedBytes = 0;
   written: Response[] = [];
@@ -58,7 +58,7 @@ function watch(...names: string[]): Watching {
 
 const topicNames = (message: Response | undefined) => message?.topics.map(({ name }) => name);
 
-test('the state comes first, then each change', () => {
+test('sends the full metadata first, and then each change', () => {
   const stream = watch();
   expect(stream.take()).toMatchObject([
     {
@@ -85,19 +85,19 @@ test('the state comes first, then each change', () => {
   ]);
 });
 
-test('only changes of watched topics are sent', () => {
+test('sends only the changes of watched topics', () => {
   const stream = watch('b', 'later');
   expect(topicNames(stream.take()[0])).toEqual(['b']);
   source.write(...topic('c', 1));
   source.write({ $case: 'removeTopic', removeTopic: { topicId: 'id of a' } });
   source.write({ $case: 'config', config: { resourceType: 1, resourceName: 'b', key: 'retention.ms', value: '1' } });
-  // Configurations are no part of this stream.
+  // This stream does not include configurations.
   expect(stream.take()).toEqual([]);
   source.write(...topic('later', 1));
   expect(topicNames(stream.take()[0])).toEqual(['later']);
 });
 
-test('a topic that is deleted and created again at once has changed, not gone', () => {
+test('reports a topic that is deleted and immediately recreated as changed, not deleted', () => {
   const stream = watch();
   stream.take();
   const created = topic('a', 1).map((record) =>
@@ -116,7 +116,7 @@ function never(): never {
   throw new Error('only topics and partitions here');
 }
 
-test('a watcher that reads slowly is sent nothing meanwhile, and the whole state then', () => {
+test('sends nothing to a blocked watcher, and the full metadata once it drains', () => {
   const stream = watch();
   stream.full = true;
   stream.take();
@@ -133,14 +133,14 @@ test('a watcher that reads slowly is sent nothing meanwhile, and the whole state
   expect(stream.take()).toMatchObject([{ full: false, topics: [{ name: 'e' }] }]);
 });
 
-test('a watcher that has drained and missed nothing is sent nothing', () => {
+test('sends nothing to a drained watcher that missed no changes', () => {
   const stream = watch();
   stream.take();
   stream.drain();
   expect(stream.take()).toEqual([]);
 });
 
-test('a change of the active controller is told with the next change, whatever it is', () => {
+test('reports a new active controller with the next metadata change', () => {
   const stream = watch('nothing');
   stream.take();
   source.controllerId = 2;
@@ -148,7 +148,7 @@ test('a change of the active controller is told with the next change, whatever i
   expect(stream.take()).toMatchObject([{ controllerId: 2, topics: [] }]);
 });
 
-test('watchers that watch everything share what is sent; one that is gone is forgotten', () => {
+test('shares messages among watchers of all topics, and removes closed watchers', () => {
   const [one, two] = [watch(), watch()];
   one.take();
   two.take();
@@ -158,6 +158,6 @@ test('watchers that watch everything share what is sent; one that is gone is for
   expect(watches.size).toBe(1);
   watches.stop();
   expect([one.ended, two.ended, watches.size]).toEqual([false, true, 0]);
-  // One that comes back to the node that stops would hold it up.
+  // A watcher that reconnected to the stopping node would delay the shutdown.
   expect(() => watch()).toThrow(expect.objectContaining({ errorName: 'BROKER_NOT_AVAILABLE' }));
 });

@@ -16,7 +16,7 @@ function fetched(topic: string, values: readonly string[], from = 5): FetchedBat
   return new FetchedBatches(headingOf({ topic, topicId: 'id', partition: 300 }), data, from, 900);
 }
 
-/** The length that a message states, and the bytes that follow. */
+/** The declared length of a message, and the bytes that follow. */
 function framed(bytes: Buffer): { readonly stated: number; readonly there: number } {
   let at = 1;
   let stated = 0;
@@ -28,7 +28,7 @@ function framed(bytes: Buffer): { readonly stated: number; readonly there: numbe
   return { stated, there: bytes.length - at };
 }
 
-test.each([1, 10, 200, 5_000])('%i records are one whole message', (count) => {
+test.each([1, 10, 200, 5_000])('encodes %i records as one complete message', (count) => {
   const values = Array.from({ length: count }, (_, index) => `value ${index}`);
   for (const topic of ['t', 'x'.repeat(249)]) {
     const { payload, ...parcel } = fetched(topic, values).take(NO_LIMITS);
@@ -50,7 +50,7 @@ test.each([1, 10, 200, 5_000])('%i records are one whole message', (count) => {
   }
 });
 
-test('a message without records moves the position', () => {
+test('a message without records advances the position', () => {
   const records = fetched('t', ['a'], 6);
   const { payload, records: count } = records.take(NO_LIMITS);
   expect(count).toBe(0);

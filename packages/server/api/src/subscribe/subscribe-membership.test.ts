@@ -1,4 +1,4 @@
-/** A Subscribe stream as the life of a member: silence, breaks and resumptions, revocations, static members. */
+/** Group membership over a Subscribe stream: silent clients, broken and resumed streams, revocations, static members. */
 import { errorNameOf, v1 } from '@barnabas/protocol';
 import { FAKE_SESSION_MS } from '@barnabas/client/testing';
 import { Nodes, positionOf } from './test-kit/test-member.js';
@@ -13,8 +13,8 @@ function numbers(from: number, count: number): string[] {
   return Array.from({ length: count }, (_, index) => String(from + index));
 }
 
-describe('a client that falls silent while its connection stands', () => {
-  test('is spoken for no more, until it is heard of again', async () => {
+describe('a silent client with an open connection', () => {
+  test('stops sending heartbeats for a client that does not respond to pings, until it responds again', async () => {
     let isSilent = false;
     const waiting: (() => void)[] = [];
     nodes.onPing = () => (isSilent ? new Promise((resolve) => waiting.push(resolve)) : Promise.resolve());
@@ -28,7 +28,7 @@ describe('a client that falls silent while its connection stands', () => {
     await nodes.pass(FAKE_SESSION_MS);
     expect(heartbeats).toBeGreaterThan(5);
     isSilent = true;
-    // The one that is on its way when the client falls silent.
+    // Lets the heartbeat complete that is in flight when the client falls silent.
     await nodes.pass(6_000);
     const before = heartbeats;
     await nodes.pass(FAKE_SESSION_MS);
@@ -43,7 +43,7 @@ describe('a client that falls silent while its connection stands', () => {
     expect(nodes.memberCount()).toBe(0);
   });
 
-  test('need not be asked while it speaks', async () => {
+  test('does not ping a client that keeps sending messages', async () => {
     let pings = 0;
     nodes.onPing = () => {
       pings += 1;
@@ -60,8 +60,8 @@ describe('a client that falls silent while its connection stands', () => {
   });
 });
 
-describe('a stream that breaks', () => {
-  test('is resumed at another node, and nothing moves', async () => {
+describe('a broken stream', () => {
+  test('resumes a broken stream on another node without a rebalance', async () => {
     const [one, two] = [nodes.open(), nodes.open({}, 2)];
     await nodes.until(() => one.positions.size === 2 && two.positions.size === 2);
     const before = nodes.owners();
@@ -69,7 +69,7 @@ describe('a stream that breaks', () => {
     const [partition = -1] = [...one.positions.keys()];
     nodes.produce(partition, numbers(0, 5));
     await nodes.until(() => one.values.length === 5);
-    // Done with three of them, uncommitted.
+    // Three of the records are processed, but not committed.
     one.positions.set(partition, positionOf(partition, 3));
     one.stream.cancel();
     await nodes.pass(FAKE_SESSION_MS / 2);
@@ -83,7 +83,7 @@ describe('a stream that breaks', () => {
     await nodes.leave(again, two);
   });
 
-  test('and had read a topic that was recreated meanwhile begins the new one at its start', async () => {
+  test('a resumed stream reads a topic that was recreated in the meantime from its start', async () => {
     nodes.produce(0, numbers(0, 5));
     const one = nodes.open({ autoCommitIntervalMs: 1_000 });
     one.acknowledges = true;
@@ -96,7 +96,7 @@ describe('a stream that breaks', () => {
     await nodes.until(() => again.values.length === 7);
     expect(again.values).toEqual(numbers(10, 7));
     expect(again.of('revoked')[0]?.revoked.partitions).toHaveLength(4);
-    // What is late says nothing of the new topic.
+    // A late message does not apply to the new topic.
     const old = one.positions.get(0);
     const positions = old === undefined ? [] : [old];
     again.say({ $case: 'ack', ack: { positions } });
@@ -108,7 +108,7 @@ describe('a stream that breaks', () => {
     await nodes.leave(again);
   });
 
-  test('before `joined` is replaced by the next stream with the same member id', async () => {
+  test('a stream that breaks before `joined` is replaced by the next stream with the same member id', async () => {
     const one = nodes.open({ memberId: 'chosen' });
     await nodes.joined(one);
     one.stream.cancel();
@@ -118,7 +118,7 @@ describe('a stream that breaks', () => {
     await nodes.leave(again);
   });
 
-  test('unnoticed by its node ends there when it is resumed, and takes no partitions from its own client', async () => {
+  test('resuming fences the old stream that its node still considers open, and keeps all partitions', async () => {
     const one = nodes.open();
     await nodes.joined(one);
     const again = nodes.open({ resume: one.resumption() }, 2);
@@ -128,7 +128,7 @@ describe('a stream that breaks', () => {
     await nodes.leave(again);
   });
 
-  test('says nothing to the coordinator', async () => {
+  test('does not leave the group when a stream breaks', async () => {
     const member = nodes.open();
     await nodes.joined(member);
     member.stream.cancel();
@@ -136,7 +136,7 @@ describe('a stream that breaks', () => {
     expect(nodes.memberCount()).toBe(1);
   });
 
-  test('is not taken up with an incarnation that has been used', async () => {
+  test('rejects a resume with an incarnation that was already used', async () => {
     const one = nodes.open();
     await nodes.joined(one);
     one.stream.cancel();
@@ -149,7 +149,7 @@ describe('a stream that breaks', () => {
     await nodes.leave(two);
   });
 
-  test('gives positions back as they came, also of what is read from nowhere yet', async () => {
+  test('accepts the positions that it reported on resume, including partitions without a position', async () => {
     nodes.produce(0, numbers(0, 2));
     const start = { autoOffsetReset: v1.AutoOffsetReset.NONE };
     const one = nodes.open(start);
@@ -165,7 +165,7 @@ describe('a stream that breaks', () => {
     await nodes.leave(two);
   });
 
-  test('and was forgotten meanwhile joins as a new member: all is lost, and comes again', async () => {
+  test('a stream that resumes after its member expired loses its partitions and rejoins', async () => {
     const one = nodes.open();
     await nodes.joined(one);
     one.stream.cancel();
@@ -181,8 +181,8 @@ describe('a stream that breaks', () => {
   });
 });
 
-describe('a revocation', () => {
-  test('waits for the client, commits what it acknowledged, and gives it to the other', async () => {
+describe('partition revocation', () => {
+  test('a revocation waits for the client, commits its acknowledgements, and moves the partition', async () => {
     const one = nodes.open({ autoCommitIntervalMs: 60_000 });
     one.releases = false;
     await nodes.joined(one);
@@ -196,7 +196,7 @@ describe('a revocation', () => {
     expect(revoked?.graceMs).toBeGreaterThan(200_000);
     for (const partition of given) nodes.produce(partition, ['late']);
     await nodes.pass(30_000);
-    // Whatever is produced now is the other's.
+    // Records produced from now on go to the other member.
     expect(one.values).not.toContain('late');
     expect(two.positions.size).toBe(0);
     for (const partition of given) one.ack(partition, 2);
@@ -206,7 +206,7 @@ describe('a revocation', () => {
     await nodes.leave(one, two);
   });
 
-  test('of what is all acknowledged needs no word of the client', async () => {
+  test('revokes a fully acknowledged partition without waiting for the client', async () => {
     const one = nodes.open();
     one.releases = false;
     one.acknowledges = true;
@@ -218,7 +218,7 @@ describe('a revocation', () => {
     await nodes.leave(one, two);
   });
 
-  test('does not wait for ever', async () => {
+  test('a revocation times out if the client does not respond', async () => {
     const one = nodes.open({ maxPollIntervalMs: 20_000, autoCommitIntervalMs: -1 });
     one.releases = false;
     await nodes.joined(one);
@@ -229,7 +229,7 @@ describe('a revocation', () => {
   });
 });
 
-test('a node that stops ends its streams at once, and their members live on', async () => {
+test('a stopping node ends its streams immediately, and their members stay in the group', async () => {
   const member = nodes.open();
   await nodes.joined(member);
   nodes.stop(1);
@@ -245,7 +245,7 @@ test('a node that stops ends its streams at once, and their members live on', as
   await nodes.leave(again);
 });
 
-test('a subscribed topic that does not exist is reported once, also after a change', async () => {
+test('reports a missing subscribed topic once, also after a subscription change', async () => {
   const member = nodes.open({ topics: ['t', 'typo'] });
   await nodes.pass(20_000);
   member.say({ $case: 'change', change: { topics: ['t', 'typo', 'later'], pattern: '' } });
@@ -259,7 +259,7 @@ test('a subscribed topic that does not exist is reported once, also after a chan
   await nodes.leave(member);
 });
 
-test('a static member leaves for a moment only', async () => {
+test('a static member leaves the group only temporarily', async () => {
   const one = nodes.open({ instanceId: 'i' });
   await nodes.joined(one);
   await nodes.leave(one);
@@ -271,7 +271,7 @@ test('a static member leaves for a moment only', async () => {
   await nodes.leave(two);
 });
 
-test('a static member that is started twice hears what it waits for', async () => {
+test('tells a duplicate static member why it is waiting', async () => {
   const one = nodes.open({ instanceId: 'i' });
   await nodes.joined(one);
   const two = nodes.open({ instanceId: 'i' });
@@ -286,7 +286,7 @@ test('a static member that is started twice hears what it waits for', async () =
   await nodes.leave(two);
 });
 
-test('a client that makes no progress leaves, and hears why', async () => {
+test('removes a client that makes no progress from the group, and reports the reason', async () => {
   nodes.produce(0, numbers(0, 2));
   const member = nodes.open({ maxPollIntervalMs: 10_000 });
   await nodes.until(() => member.values.length === 2);
@@ -300,7 +300,7 @@ test('a client that makes no progress leaves, and hears why', async () => {
   expect(nodes.memberCount()).toBe(0);
 });
 
-test('a client without records may be silent for as long as it likes', async () => {
+test('a client without outstanding records may stay idle indefinitely', async () => {
   const member = nodes.open({ maxPollIntervalMs: 10_000 });
   await nodes.joined(member);
   await nodes.pass(60_000);

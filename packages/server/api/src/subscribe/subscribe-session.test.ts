@@ -1,4 +1,4 @@
-/** What a Subscribe stream reads, pushes and commits, in front of a cluster in memory: real fetches, virtual time. */
+/** Reads, pushes and commits of a Subscribe stream on an in-memory cluster, with real fetches and virtual time. */
 import type { ErrorName } from '@barnabas/protocol';
 import { errorNameOf, v1 } from '@barnabas/protocol';
 import { FAKE_SESSION_MS } from '@barnabas/client/testing';
@@ -15,7 +15,7 @@ function numbers(from: number, count: number): string[] {
   return Array.from({ length: count }, (_, index) => String(from + index));
 }
 
-test('a member joins, reads, acknowledges, and leaves with all of it committed', async () => {
+test('a member joins, reads, acknowledges, and leaves with all records committed', async () => {
   nodes.produce(0, numbers(0, 3));
   nodes.produce(1, numbers(10, 2));
   const member = nodes.open();
@@ -41,7 +41,7 @@ test('a member joins, reads, acknowledges, and leaves with all of it committed',
   expect(nodes.memberCount()).toBe(0);
 });
 
-test('a partition without a leader is named once, holds up no other, and is read when it has one again', async () => {
+test('reports a leaderless partition once, keeps reading the others, and resumes it when it has a leader', async () => {
   const { cluster } = nodes.harness;
   nodes.produce(0, ['first']);
   nodes.produce(1, ['later']);
@@ -59,7 +59,7 @@ test('a partition without a leader is named once, holds up no other, and is read
   await nodes.leave(member);
 });
 
-test('what is acknowledged is committed from time to time', async () => {
+test('commits acknowledged records periodically', async () => {
   const member = nodes.open({ autoCommitIntervalMs: 1_000 });
   await nodes.joined(member);
   nodes.produce(2, numbers(0, 4));
@@ -69,7 +69,7 @@ test('what is acknowledged is committed from time to time', async () => {
   expect(ms).toBeLessThanOrEqual(1_500);
 });
 
-test('a group that begins at the end skips nothing when its first member is gone at once', async () => {
+test('a group that starts at the log end skips no records if its first member fails immediately', async () => {
   const start = { autoOffsetReset: v1.AutoOffsetReset.LATEST };
   nodes.produce(0, numbers(0, 2));
   const one = nodes.open(start);
@@ -84,7 +84,7 @@ test('a group that begins at the end skips nothing when its first member is gone
   await nodes.leave(two);
 });
 
-test('a client that commits itself is answered, and nothing else commits', async () => {
+test('responds to manual commits, and does not auto-commit in manual mode', async () => {
   nodes.produce(0, numbers(0, 4));
   const member = nodes.open({ autoCommitIntervalMs: -1 });
   await nodes.until(() => member.values.length === 4);
@@ -102,7 +102,7 @@ test('a client that commits itself is answered, and nothing else commits', async
       results.map(({ partition, error }) => [partition?.topic, partition?.partition, error && errorNameOf(error.code)]),
     ]);
   expect(outcomes).toEqual([
-    // Those that nothing was read of are committed where reading began.
+    // Partitions with no consumed records are committed at their start position.
     [7, [0, 1, 2, 3].map((partition) => ['t', partition, undefined])],
     [
       8,
@@ -116,7 +116,7 @@ test('a client that commits itself is answered, and nothing else commits', async
   await nodes.leave(member);
 });
 
-test('at most once: what is pushed has been committed, and is not pushed again', async () => {
+test('with at-most-once delivery, commits records before pushing them and never redelivers them', async () => {
   nodes.produce(0, numbers(0, 3));
   const member = nodes.open({ delivery: v1.DeliveryMode.AT_MOST_ONCE });
   let committedFirst = true;
@@ -128,7 +128,7 @@ test('at most once: what is pushed has been committed, and is not pushed again',
   check();
   expect(committedFirst).toBe(true);
   expect(nodes.committed(0)).toBe(3);
-  // It dies without a word about them.
+  // The client crashes without acknowledging the records.
   member.stream.cancel();
   nodes.harness.cluster.groups.remove('g', member.joined?.memberId ?? '');
   const next = nodes.open({ delivery: v1.DeliveryMode.AT_MOST_ONCE });
@@ -140,7 +140,7 @@ test('at most once: what is pushed has been committed, and is not pushed again',
 });
 
 describe('credit', () => {
-  test('by acknowledgement is a window', async () => {
+  test('acknowledgements replenish credit, like a sliding window', async () => {
     nodes.produce(0, numbers(0, 10));
     const member = nodes.open({ credit: { records: 3, bytes: 1_000 } });
     await nodes.until(() => member.values.length === 3);
@@ -153,7 +153,7 @@ describe('credit', () => {
     await nodes.leave(member);
   });
 
-  test('may be given in plenty, again and again', async () => {
+  test('accepts repeated large credit grants', async () => {
     nodes.produce(0, numbers(0, 4));
     const member = nodes.open({ creditMode: v1.CreditMode.EXPLICIT });
     for (let given = 1; given <= 3; given += 1) {
@@ -165,7 +165,7 @@ describe('credit', () => {
     await nodes.leave(member);
   });
 
-  test('that is explicit is all that counts', async () => {
+  test('in explicit credit mode, acknowledgements do not add credit', async () => {
     nodes.produce(0, numbers(0, 10));
     const member = nodes.open({ creditMode: v1.CreditMode.EXPLICIT });
     await nodes.joined(member);
@@ -180,7 +180,7 @@ describe('credit', () => {
   });
 });
 
-test('a seek goes on elsewhere: what comes behind sought is new', async () => {
+test('after the sought response, pushes only records from the new position', async () => {
   nodes.produce(0, numbers(0, 5));
   const member = nodes.open();
   await nodes.until(() => member.values.length === 5);
@@ -207,7 +207,7 @@ test('a seek goes on elsewhere: what comes behind sought is new', async () => {
   await nodes.leave(member);
 });
 
-test('a pause holds a partition back, and the others go on', async () => {
+test('pausing a partition does not stop the other partitions', async () => {
   const member = nodes.open();
   await nodes.joined(member);
   const paused = [{ topic: 't', topicId: '', partition: 0 }];
@@ -224,7 +224,7 @@ test('a pause holds a partition back, and the others go on', async () => {
   await nodes.leave(member);
 });
 
-test('a pattern, and another subscription later', async () => {
+test('subscribes by pattern, and changes the subscription later', async () => {
   nodes.harness.cluster.createTopic('u1', 1);
   nodes.harness.cluster.createTopic('v', 1);
   const member = nodes.open({ topics: [], pattern: 'u.*' });
@@ -238,7 +238,7 @@ test('a pattern, and another subscription later', async () => {
   await nodes.leave(member);
 });
 
-test('a change that the group refuses leaves everything as it was', async () => {
+test('a subscription change that the group rejects has no effect', async () => {
   const member = nodes.open();
   await nodes.joined(member);
   member.say({ $case: 'change', change: { topics: [], pattern: '(' } });
@@ -253,7 +253,7 @@ test('a change that the group refuses leaves everything as it was', async () => 
 });
 
 describe('a client that does not read', () => {
-  /** One that has been pushed all that its transport takes: of partition 0, ten records and more. */
+  /** A client whose transport buffer is full, with at least ten records of partition 0. */
   async function notReading(start: Partial<v1.SubscribeStart> = {}): Promise<TestMember> {
     const value = Buffer.alloc(100_000, 1);
     const credit = { records: 1_000_000, bytes: 1_000_000_000 };
@@ -265,13 +265,13 @@ describe('a client that does not read', () => {
     return member;
   }
 
-  test('costs what the transport holds', async () => {
+  test('pushes no more than the transport can buffer to a client that does not read', async () => {
     const member = await notReading();
     const pushed = nodes.counted('pushed_bytes_total');
     // The transport's buffer, and a message.
     expect(pushed).toBeGreaterThanOrEqual(1024 * 1024);
     expect(pushed).toBeLessThan(1024 * 1024 + 400_000);
-    // Its machine is heard, and its member lives.
+    // The client's host still responds, so the member stays in the group.
     await nodes.pass(FAKE_SESSION_MS * 2);
     expect(nodes.memberCount()).toBe(1);
     expect(nodes.counted('pushed_bytes_total')).toBe(pushed);
@@ -280,7 +280,7 @@ describe('a client that does not read', () => {
     await nodes.leave(member);
   });
 
-  test('and works on what it has is heard', async () => {
+  test('processes acknowledgements from a client that does not read', async () => {
     const member = await notReading({ maxPollIntervalMs: 2_000, autoCommitIntervalMs: 1_000 });
     for (let done = 1; done <= 10; done += 1) {
       member.ack(0, done);
@@ -293,7 +293,7 @@ describe('a client that does not read', () => {
     await nodes.leave(member);
   });
 
-  test('and asks for ever more answers is heard once it has read them', async () => {
+  test('pauses requests from a client that does not read its responses, until it reads them', async () => {
     const member = await notReading({ autoCommitIntervalMs: -1 });
     const asked = 5_000;
     for (let correlationId = 1; correlationId <= asked; correlationId += 1) {
@@ -308,7 +308,7 @@ describe('a client that does not read', () => {
   });
 });
 
-test('a leader that is away holds up its own partitions and no others', async () => {
+test('an unavailable leader blocks only its own partitions', async () => {
   for (const partition of [0, 1, 2, 3]) nodes.produce(partition, [String(partition)]);
   const { cluster } = nodes.harness;
   const answerAgain = cluster.intercept(({ nodeId, method }) =>
@@ -324,8 +324,8 @@ test('a leader that is away holds up its own partitions and no others', async ()
   await nodes.leave(member);
 });
 
-describe('a log', () => {
-  test('that has no more what was committed is read from where the client says', async () => {
+describe('log changes', () => {
+  test('if the committed offset was deleted, reads from the position that the client chooses', async () => {
     nodes.produce(0, numbers(0, 5));
     const one = nodes.open();
     await nodes.until(() => one.values.length === 5);
@@ -348,7 +348,7 @@ describe('a log', () => {
   test.each([
     ['UNSPECIFIED', 'the oldest that is left', ['3', '4']],
     ['LATEST', 'what comes next', ['5']],
-  ] as const)('that has no more what was committed is read from %s on: %s', async (reset, _where, expected) => {
+  ] as const)('if the committed offset was deleted, reset policy %s starts at %s', async (reset, _where, expected) => {
     nodes.produce(0, numbers(0, 5));
     const one = nodes.open();
     await nodes.until(() => one.values.length === 5);
@@ -363,7 +363,7 @@ describe('a log', () => {
     await nodes.leave(two);
   });
 
-  test('of a topic that was made anew is read from its first record by a group that had read the deleted one', async () => {
+  test('a group that consumed a deleted topic reads the recreated topic from its first record', async () => {
     nodes.produce(0, numbers(0, 5));
     const one = nodes.open({ autoOffsetReset: v1.AutoOffsetReset.EARLIEST });
     await nodes.until(() => one.values.length === 5);
@@ -378,7 +378,7 @@ describe('a log', () => {
     await nodes.leave(two);
   });
 
-  test('that moves to another leader is read on', async () => {
+  test('keeps reading a partition after a leader change', async () => {
     nodes.produce(0, numbers(0, 2));
     const member = nodes.open();
     await nodes.until(() => member.values.length === 2);
@@ -390,7 +390,7 @@ describe('a log', () => {
   });
 });
 
-describe('bad input', () => {
+describe('invalid input', () => {
   const start = (fields: Partial<v1.SubscribeStart>): Partial<v1.SubscribeStart> => fields;
   const long = 'x'.repeat(256);
   const resume = { memberId: 'm', memberEpoch: 1, incarnation: 2, owned: [] };
@@ -435,7 +435,7 @@ describe('bad input', () => {
       't-0 at offset -2',
     ],
     ['resuming in the first life', start({ resume: { ...resume, incarnation: 1 } }), 'INVALID_REQUEST', 'incarnation'],
-  ])('%s', async (_name, fields, errorName, text) => {
+  ])('rejects a start message with %s', async (_name, fields, errorName, text) => {
     const member = nodes.open(fields);
     await nodes.until(() => member.isOver, 1_000);
     expect(member.error?.errorName).toBe(errorName);
@@ -454,7 +454,7 @@ describe('bad input', () => {
       { $case: 'seek', seek: { correlationId: 0, positions: [] } },
       'correlation_id',
     ],
-  ])('%s ends the stream', async (_name, request, text) => {
+  ])('ends the stream on %s', async (_name, request, text) => {
     const member = nodes.open();
     await nodes.joined(member);
     member.say(request);
@@ -463,7 +463,7 @@ describe('bad input', () => {
     expect(member.error?.message).toContain(text);
   });
 
-  test('a position that was not pushed is refused, and the stream goes on', async () => {
+  test('rejects a position that was never pushed, and keeps the stream open', async () => {
     nodes.produce(0, numbers(0, 2));
     const member = nodes.open();
     await nodes.until(() => member.values.length === 2);

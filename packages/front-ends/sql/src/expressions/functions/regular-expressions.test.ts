@@ -16,7 +16,7 @@ test.each([
   ['ab', 'a(?=b)', true],
   ['ab', '(a)\\1', false],
   ['😀', '^.$', true],
-])('%j ~ %j', (text, pattern, expected) => {
+])('evaluates %j ~ %j as PostgreSQL does', (text, pattern, expected) => {
   expect(matches(text, pattern)).toBe(expected);
 });
 
@@ -30,7 +30,7 @@ test.each([
   ['^', '[^a]', true],
   ['b', '[a_]', false],
   ['50%', '[0-9]+\\%', true],
-])('%j SIMILAR TO %j', (text, pattern, expected) => {
+])('evaluates %j SIMILAR TO %j as PostgreSQL does', (text, pattern, expected) => {
   expect(isSimilar(text, pattern)).toBe(expected);
 });
 
@@ -42,11 +42,11 @@ test.each([
   ['Aa', 'a', '<\\&>', 'gi', '<A><a>'],
   ['ac', 'a(b)?', '[\\1]', '', '[]c'],
   ['abab', 'a(?=b)', 'x', 'g', 'xbxb'],
-])('regexp_replace(%j, %j, %j, %j)', (text, pattern, by, flags, expected) => {
+])('evaluates regexp_replace(%j, %j, %j, %j) as PostgreSQL does', (text, pattern, by, flags, expected) => {
   expect(replacedByPattern(text, pattern, by, flags)).toBe(expected);
 });
 
-test('nested repetitions and long texts are matched', () => {
+test('matches nested repetitions and long strings', () => {
   expect(matches(`${'a'.repeat(50_000)}!`, '(a+)+$')).toBe(false);
 });
 

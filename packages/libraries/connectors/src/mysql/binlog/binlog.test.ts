@@ -1,4 +1,4 @@
-/** `mariadb-events.json` is what MariaDB 10.11 sends for a row with a column of each type: its insert, update and delete. */
+/** `mariadb-events.json` holds the events of MariaDB 10.11 for an insert, update and delete with every column type. */
 import fs from 'node:fs';
 import path from 'node:path';
 import zlib from 'node:zlib';
@@ -38,7 +38,7 @@ const read = (): LoggedEvent[] => {
   return packets.map((packet) => reader.read(packet));
 };
 
-test('values of all types', () => {
+test('decodes binlog values of all column types', () => {
   const [inserted, updated, deleted] = changesOf(read());
   if (inserted === undefined) throw new Error('no row was inserted');
   const { table, change } = inserted;
@@ -104,7 +104,7 @@ test('values of all types', () => {
   expect([deleted?.change.before?.[at('vc')], deleted?.change.after]).toEqual([null, undefined]);
 });
 
-test('a row that is read has the types of one from the log', () => {
+test('snapshot rows have the same types as binlog rows', () => {
   const column = (type: string, text: string) => readColumn('a', type, false).valueOf(Buffer.from(text));
   expect([
     column('tinyint(1)', '1'),
@@ -122,7 +122,7 @@ test('a row that is read has the types of one from the log', () => {
   ]);
 });
 
-test('a TINYINT(1) is a boolean, and as a key the number that it is; other numbers are told', () => {
+test('maps TINYINT(1) to a boolean, except in keys, and warns of values other than 0 and 1', () => {
   const told: string[] = [];
   const read = (isKey: boolean) => readColumn('a', 'tinyint(1)', isKey, (name) => void told.push(name));
   const tiny = { type: TYPE.tiny, size: 0, scale: 0, isUnsigned: false, collation: 0, values: [] };
@@ -136,7 +136,7 @@ test('a TINYINT(1) is a boolean, and as a key the number that it is; other numbe
   expect(told).toEqual(['a', 'b']);
 });
 
-test('transactions, and where the log is read on', () => {
+test('tracks transactions and the binlog position to resume from', () => {
   const transactions = new Transactions({ file: 'a', position: 4, gtids: '0-7-6' }, true);
   const seen = read().flatMap((event) => {
     transactions.next(event);
@@ -160,12 +160,12 @@ test('transactions, and where the log is read on', () => {
   expect(places.map((place) => transactions.isBefore(one, place))).toEqual([true, false]);
 });
 
-describe('transactions that end in other ways', () => {
+describe('transactions without an ordinary commit', () => {
   const uuid = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
   const rows = (table: number): BinlogEvent => ({ kind: 'rows', change: 'insert', table, body: Buffer.alloc(0) });
   const statement = (text: string): BinlogEvent => ({ kind: 'statement', schema: 'shop', text });
 
-  /** The numbers of the tables whose rows were kept, each behind the events after which that was certain. */
+  /** The table numbers of the emitted rows, each after the event that confirmed them. */
   function follow(...events: readonly BinlogEvent[]) {
     const transactions = new Transactions({ file: 'log.000001', position: 4, gtids: `${uuid}:1-5` }, false);
     const kept = new KeptRows((text) => warnings.push(text), 10);
@@ -184,7 +184,7 @@ describe('transactions that end in other ways', () => {
   const begin = statement('BEGIN');
   const commit: BinlogEvent = { kind: 'commit' };
 
-  test('CREATE TABLE ... SELECT is one transaction', () => {
+  test('treats CREATE TABLE ... SELECT as one transaction', () => {
     const create = statement('CREATE TABLE `report` (\n  `id` int DEFAULT NULL\n) START TRANSACTION');
     const open = follow(gtid, create, rows(1));
     expect([open.found, open.transactions.current?.events]).toEqual([[], 1]);
@@ -192,20 +192,20 @@ describe('transactions that end in other ways', () => {
     expect(follow(gtid, statement('CREATE TABLE a (id int)')).transactions.current).toBeUndefined();
   });
 
-  test('rows that were undone are left out', () => {
+  test('omits rows that were rolled back', () => {
     expect(follow(gtid, begin, rows(1), statement('ROLLBACK')).found).toEqual([]);
     const back = [statement('SAVEPOINT `a`'), rows(2), statement('ROLLBACK TO `a`'), rows(3)];
     expect(follow(gtid, begin, rows(1), ...back, commit).found).toEqual([1, 3]);
     expect(follow(gtid, begin, rows(1), ...back, statement('ROLLBACK TO `a`'), statement('COMMIT')).found).toEqual([1]);
   });
 
-  test('of a transaction that is too large to be held, it is said that some are in the topic', () => {
+  test('warns when a transaction that was too large to buffer is rolled back', () => {
     const large: BinlogEvent = { kind: 'rows', change: 'insert', table: 1, body: Buffer.alloc(11) };
     const { found, warnings } = follow(gtid, begin, large, rows(2), statement('ROLLBACK'));
     expect([found, warnings.length]).toEqual([[1], 1]);
   });
 
-  test('a prepared XA transaction has no rows until it is committed, and its place is kept until then', () => {
+  test('emits the rows of a prepared XA transaction only on commit, and holds its position until then', () => {
     const prepared = [gtid, statement("XA START X'61',X'',1"), rows(1), statement("XA END X'61',X'',1")];
     const { found, transactions } = follow(...prepared, { kind: 'prepare' });
     expect(found).toEqual([]);
@@ -221,7 +221,7 @@ describe('transactions that end in other ways', () => {
   });
 });
 
-test('compressed events and columns of MariaDB', () => {
+test('decodes MariaDB’s compressed events and columns', () => {
   const packed = zlib.deflateSync(Buffer.from('a'.repeat(300)));
   const event = Buffer.concat([Buffer.from([0x82, 1, 44]), packed]);
   expect(eventContent(event).toString()).toBe('a'.repeat(300));
@@ -230,7 +230,7 @@ test('compressed events and columns of MariaDB', () => {
   expect(() => columnContent(Buffer.from([0x90]))).toThrow(BinlogError);
 });
 
-test('the events of a compressed transaction', () => {
+test('decodes the events of a compressed transaction', () => {
   const xid = Buffer.alloc(27);
   xid.writeUInt8(16, 4);
   xid.writeUInt32LE(27, 9);
@@ -251,7 +251,7 @@ test('the events of a compressed transaction', () => {
   expect(payload([0], compress('zstd', both))).toMatchObject(expected);
 });
 
-test('sets of GTIDs, and the request for what follows them', () => {
+test('parses GTID sets and encodes the request for later transactions', () => {
   const server = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
   const gtids = new MysqlGtids(`${server.toUpperCase()}:1-5:7`);
   gtids.add(`${server}:6`);
@@ -269,10 +269,10 @@ test('sets of GTIDs, and the request for what follows them', () => {
   ]);
 });
 
-test("MySQL's JSON", () => {
+test("decodes MySQL's binary JSON", () => {
   const json = (hex: string): string => jsonText(Buffer.from(hex.replaceAll(' ', ''), 'hex'));
   expect(json('00 0100 0c00 0b00 0100 05 0100 61')).toBe('{"a": 1}');
-  // An array of null, true, -2, a text, 1.0, an empty object and the decimal 12.50.
+  // An array of null, true, -2, a string, 1.0, an empty object and the decimal 12.50.
   const array =
     '02 0700 2e00 04 0000 04 0100 05 feff 0c 1900 0b 1c00 00 2400 0f 2800' +
     '02 c3bc' +
@@ -286,13 +286,13 @@ test("MySQL's JSON", () => {
     bytes.writeDoubleLE(number, 1);
     return jsonText(bytes);
   };
-  // What MySQL 9.6 shows.
+  // The output of MySQL 9.6.
   expect([1e15, 1e14, 1234567890123456.5, 5e-324, -1e-15, -0, 0.000011].map(double)).toEqual([
     ...['1e15', '100000000000000.0', '1234567890123456.5', '5e-324', '-0.000000000000001', '-0.0', '0.000011'],
   ]);
 });
 
-test('changes of JSON values', () => {
+test('applies partial JSON updates', () => {
   // {"a": 1}
   const before = Buffer.from('0001000c000b00010005010061', 'hex');
   const change = (operation: number, path: string, value = '') => {
@@ -310,14 +310,14 @@ test('changes of JSON values', () => {
   expect(changed(change(0, '$', '0401'))).toBe('true');
 });
 
-test('damaged events are errors, and end', () => {
+test('fails on corrupt binlog events instead of hanging', () => {
   const positions = fc.array(fc.tuple(fc.nat(1e6), fc.nat(255)), { minLength: 1, maxLength: 4 });
   fc.assert(
     fc.property(fc.nat(packets.length - 1), positions, (index, changes) => {
       const reader = new EventReader();
       const events = packets.map((packet, at) => {
         const damaged = Buffer.from(packet);
-        // The header's size is checked first, and would hide the rest.
+        // The size in the header is checked first, and would mask the other errors.
         if (at === index) for (const [place, byte] of changes) damaged[13 + (place % (packet.length - 13))] = byte;
         return damaged;
       });

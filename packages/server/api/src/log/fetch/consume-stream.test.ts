@@ -1,4 +1,4 @@
-/** Consume over a log whose partitions can be taken away. */
+/** Consume on a log whose partitions can become unavailable. */
 import { VirtualTime } from '@barnabas/common';
 import { BarnabasError, BatchBuilder, ERRORS, errorToProto, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
@@ -12,7 +12,7 @@ interface Reader {
   readonly request: v1.FetchSubscribe;
 }
 
-/** Partitions of one topic: a record is a batch. A partition with an outage answers nothing, or ends its readers. */
+/** Partitions of one topic, with one record per batch. An unavailable partition does not respond, or ends its readers. */
 class FakeLog implements LogReads {
   readonly time = new VirtualTime();
   readonly clock = this.time;
@@ -23,7 +23,7 @@ class FakeLog implements LogReads {
   readonly #outages = new Map<number, BarnabasError>();
   readonly #readers = new Set<Reader>();
   readonly #listeners = new Set<() => void>();
-  /** Look-ups that wait for a leader. */
+  /** Lookups that wait for a leader. */
   #waiting: (() => void)[] = [];
 
   constructor(
@@ -43,7 +43,7 @@ class FakeLog implements LogReads {
     for (const reader of this.#readers) if (reader.request.partition === partition) this.#push(reader, baseOffset);
   }
 
-  /** As a routed log a node waits for the next leader; otherwise its readers are told. */
+  /** With a routed log, a node waits for the next leader. Otherwise its readers get an error. */
   takeAway(partition: number, name: ErrorName = 'LEADER_NOT_AVAILABLE'): void {
     const error = new BarnabasError(name, `${name} of ${partition}`);
     this.#outages.set(partition, error);
@@ -55,7 +55,7 @@ class FakeLog implements LogReads {
     this.#changed();
   }
 
-  /** Takes an offset and holds no record. */
+  /** Occupies an offset without a record. */
   writeMarker(partition: number): void {
     const baseOffset = this.#end(partition);
     this.#batches[partition]?.push(Buffer.alloc(0));
@@ -161,10 +161,10 @@ class FakeLog implements LogReads {
 
 type Answer = (index: number, result: v1.ListOffsetsResult) => void;
 
-/** A client that has called, and what it has heard. */
+/** A client with an open call, and the messages that it has received. */
 class Client {
   readonly heard: string[] = [];
-  /** Kept as log_service.proto tells a client to. */
+  /** Maintained as log_service.proto specifies for clients. */
   readonly offsets = new Map<number, number>();
   messages = 0;
   closed: string | undefined;
@@ -222,7 +222,7 @@ const earliest: v1.StartPosition = { position: { $case: 'earliest', earliest: tr
 describe.each([
   ['at a node that follows leaders', true],
   ['at a broker', false],
-])('%s', (_, isRouted) => {
+])('Consume %s', (_, isRouted) => {
   let log: FakeLog;
 
   beforeEach(() => {
@@ -230,7 +230,7 @@ describe.each([
     for (const partition of [0, 1, 2]) log.write(partition, 'old');
   });
 
-  test('a partition without a leader is named, the others are read, and its records follow', async () => {
+  test('reports a partition without a leader, reads the others, and delivers its records later', async () => {
     log.takeAway(2);
     const client = new Client(log, { start: earliest });
     await settled();
@@ -241,7 +241,7 @@ describe.each([
     expect(client.closed).toBeUndefined();
   });
 
-  test('one that loses its leader goes on where it was', async () => {
+  test('resumes a partition at the same position after it loses its leader', async () => {
     const client = new Client(log, { start: earliest });
     await settled();
     log.takeAway(1);
@@ -252,7 +252,7 @@ describe.each([
     expect(client.heard.slice(3)).toEqual(['1 LEADER_NOT_AVAILABLE', '0:beside', '1 is back', '1:new']);
   });
 
-  test('what is written as a leader comes back is not missed by a reader that begins at the end', async () => {
+  test('a reader that starts at the end does not miss records written as the leader returns', async () => {
     log.takeAway(2);
     log.time.advance(5);
     const client = new Client(log, {});
@@ -264,7 +264,7 @@ describe.each([
     expect(client.heard.sort()).toEqual(['2 LEADER_NOT_AVAILABLE', '2 is back', '2:first']);
   });
 
-  test('the end is not claimed while a partition cannot be read: the call fails after a while', async () => {
+  test('fails the call instead of reporting the end while a partition stays unreadable', async () => {
     log.takeAway(2);
     const client = new Client(log, { start: earliest, stopAtEnd: true });
     await settled();
@@ -278,7 +278,7 @@ describe.each([
     expect(log.failures).toEqual(['LEADER_NOT_AVAILABLE']);
   });
 
-  test('the end is reached when the partition is back in time', async () => {
+  test('reaches the end if an unreadable partition recovers in time', async () => {
     log.takeAway(2);
     const client = new Client(log, { start: earliest, stopAtEnd: true });
     await settled();
@@ -289,7 +289,7 @@ describe.each([
     expect(client.heard).toContain('2:old');
   });
 
-  test('a broken log silences its partition alone, and fails a call that reads nothing else', async () => {
+  test('a failed log stops only its partition, and fails a call that reads no other partition', async () => {
     const [all, one] = [new Client(log, {}), new Client(log, { partitions: [1] })];
     await settled();
     log.takeAway(1, 'KAFKA_STORAGE_ERROR');
@@ -300,7 +300,7 @@ describe.each([
   });
 });
 
-test('a broker that can read nothing sends its client elsewhere, a gateway waits', async () => {
+test('a broker fails the call if no partition is readable, whereas a gateway waits', async () => {
   const outcomes = [];
   for (const isRouted of [true, false]) {
     const log = new FakeLog(1, isRouted);
@@ -327,7 +327,7 @@ describe('resuming', () => {
     log.time.advance(5);
   });
 
-  test('a reader from the end gets its positions at once, and misses nothing between two calls', async () => {
+  test('a reader from the end gets its positions immediately, and misses nothing between two calls', async () => {
     const first = await connect({});
     expect(Object.fromEntries(first.offsets)).toEqual({ 0: 2, 1: 1 });
     log.write(0, 'seen');
@@ -337,7 +337,7 @@ describe('resuming', () => {
     expect((await connect({ positions })).heard).toEqual(['0:gap', '1:gap']);
   });
 
-  test('records of several partitions share a message, and unsent ones are not skipped by a resume', async () => {
+  test('combines records of several partitions in one message, and a resume does not skip unsent ones', async () => {
     const first = await connect({});
     const before = first.messages;
     for (const partition of [0, 1]) log.write(partition, 'together');
@@ -347,7 +347,7 @@ describe('resuming', () => {
     expect((await connect({ positions: first.disconnect() })).heard).toEqual(['0:unsent']);
   });
 
-  test('a partition that had no leader, and so no position, is resumed from the time of the first call', async () => {
+  test('resumes a partition that had no leader and no position from the time of the first call', async () => {
     log.takeAway(1);
     const positions = (await connect({})).disconnect();
     log.giveBack(1);
@@ -357,7 +357,7 @@ describe('resuming', () => {
     expect([again, (await connect({ positions })).heard]).toEqual([['1:gap'], ['1:gap']]);
   });
 
-  test('added partitions are read from their start, during a call and after it', async () => {
+  test('reads added partitions from their start, both during a call and after a resume', async () => {
     const first = await connect({});
     log.addPartition();
     log.write(2, 'during');
@@ -369,14 +369,14 @@ describe('resuming', () => {
     expect((await connect({ positions })).heard).toEqual(['3:after']);
   });
 
-  test('a position moves past offsets without records', async () => {
+  test('advances the position past offsets without records', async () => {
     const client = await connect({});
     log.writeMarker(1);
     log.time.advance(1_000);
     expect(client.offsets.get(1)).toBe(2);
   });
 
-  test('max_records and stop_at_end leave positions from which the rest is read', async () => {
+  test('max_records and stop_at_end return positions from which the rest can be read', async () => {
     const first = await connect({ start: earliest, maxRecords: 1 });
     // The positions came with the record.
     expect([first.heard, first.messages, first.closed]).toEqual([['0:old'], 1, 'OK']);
@@ -395,7 +395,7 @@ describe('resuming', () => {
     ['INVALID_REQUEST', { partitions: at([0, 1]) }, [1]],
     ['OFFSET_OUT_OF_RANGE', { partitions: at([0, -1]) }, []],
     ['UNKNOWN_TOPIC_OR_PARTITION', { partitions: at([2, 0]) }, []],
-  ])('%s for the positions %j', async (name, positions, partitions) => {
+  ])('fails with %s for the positions %j', async (name, positions, partitions) => {
     expect((await connect({ partitions, positions: v1.ConsumePositions.create(positions) })).closed).toBe(name);
   });
 });

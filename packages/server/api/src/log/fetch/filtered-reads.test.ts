@@ -1,4 +1,4 @@
-/** The pace of filtered reads, on a log that delivers whenever it has credit and is not blocked. */
+/** Flow control of filtered reads, on a log that delivers whenever it has credit and is not blocked. */
 import { VirtualTime } from '@barnabas/common';
 import { BatchBuilder, patchBatch, v1 } from '@barnabas/protocol';
 import { FilteredReads } from './filtered-reads.js';
@@ -34,7 +34,7 @@ function start(valueBytes: number, batches: number) {
   return { timers, state, received, reads };
 }
 
-test('a filter that matches nothing yields to the event loop, and costs only the credit of what is sent', () => {
+test('a filter that matches nothing yields to the event loop, and uses credit only for sent data', () => {
   const { timers, state, received, reads } = start(100_000, 50);
   reads.grant(50_000_000);
   expect(state.delivered).toBe(3);
@@ -43,7 +43,7 @@ test('a filter that matches nothing yields to the event loop, and costs only the
   expect(state.credit).toBe(50_000_000 - received.reduce((sum, { batches }) => sum + batches.length, 0));
 });
 
-test('the positions after small skipped writes share one message', () => {
+test('coalesces the position updates for small filtered-out writes into one message', () => {
   const { timers, received, reads } = start(10, 100);
   reads.grant(1_000_000);
   expect(received).toEqual([]);

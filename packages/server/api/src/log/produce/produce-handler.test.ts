@@ -22,7 +22,7 @@ function request(entries: v1.ProduceEntry[]): v1.ProduceRequest {
   return { acks: v1.Acks.ALL, timeoutMs: 0, entries };
 }
 
-/** A handler whose port keeps what it is given. */
+/** A handler whose write port records its input. */
 class Rig implements Writer {
   readonly time = new VirtualTime();
   readonly terms: WriteTerms[] = [];
@@ -51,8 +51,8 @@ class Rig implements Writer {
   }
 }
 
-describe('the buffer of a request may be kept', () => {
-  /** Batches as they are received: views of one message with `around` bytes of something else. */
+describe('retaining the request buffer', () => {
+  /** Batches as received: views of one message that has `around` bytes of other data. */
   function received(around: number): v1.ProduceEntry[] {
     const message = Buffer.alloc(around + 2_000);
     return [0, 1_000].map((at) => batchEntry(message.subarray(around + at, around + at + 1_000)));
@@ -71,11 +71,11 @@ describe('the buffer of a request may be kept', () => {
   });
 });
 
-describe('the answer to a request', () => {
+describe('produce responses', () => {
   let rig: Rig;
   let answers: string[];
 
-  /** Four entries; `answers` names what came as early and as last answers, by entry. */
+  /** Four entries. `answers` lists the entries in the partial responses and in the final response. */
   function submit(isEarly: boolean): void {
     rig = new Rig();
     answers = [];
@@ -92,7 +92,7 @@ describe('the answer to a request', () => {
     });
   }
 
-  it('is one, in the order of the entries, when all are done before long', () => {
+  it('sends one response, in entry order, when all entries complete quickly', () => {
     submit(true);
     rig.answer(2, 0);
     rig.time.advance(19);
@@ -101,7 +101,7 @@ describe('the answer to a request', () => {
     expect(answers).toEqual(['last 0,1,2,3']);
   });
 
-  it('comes in parts when some take long: what was done early, and what is done in a turn later on', () => {
+  it('sends partial responses when some entries are slow', () => {
     submit(true);
     rig.answer(3);
     rig.time.advance(19);
@@ -116,7 +116,7 @@ describe('the answer to a request', () => {
     expect(answers).toEqual(['early 3', 'early 0,2', 'last 1']);
   });
 
-  it('is one, however long it takes, for a client that does not take parts', () => {
+  it('sends one response to a client that does not accept partial responses, however long it takes', () => {
     submit(false);
     rig.answer(0, 1, 2);
     rig.time.advance(1_000);
@@ -126,11 +126,11 @@ describe('the answer to a request', () => {
   });
 });
 
-describe('the memory of an entry', () => {
+describe('memory accounting of entries', () => {
   const produce = (rig: Rig) =>
     rig.handler.produce(request([batchEntry(Buffer.alloc(100))]), { caller: CALLER, peer: 'local' });
 
-  it('is given back with its answer', async () => {
+  it('releases the memory of an entry with its response', async () => {
     const rig = new Rig();
     const answer = produce(rig);
     expect(rig.budget.usedBytes).toBe(100);
@@ -139,7 +139,7 @@ describe('the memory of an entry', () => {
     expect(rig.budget.usedBytes).toBe(0);
   });
 
-  it('is given back when it is written, where it is kept beyond the answer', async () => {
+  it('releases the memory of an entry that outlives its response once it is written', async () => {
     const rig = new Rig();
     const answer = produce(rig);
     rig.receipts[0]?.appended();
@@ -150,7 +150,7 @@ describe('the memory of an entry', () => {
     expect(rig.budget.usedBytes).toBe(0);
   });
 
-  it('is not taken by records of nothing for free', () => {
+  it('charges memory for empty records too', () => {
     const rig = new Rig();
     const records = Array.from({ length: 10 }, () => v1.Record.create());
     const entry = { topic: 'orders', partition: 0, payload: { $case: 'records' as const, records: { records } } };
@@ -159,11 +159,11 @@ describe('the memory of an entry', () => {
   });
 });
 
-describe('a request that has waited in line for all of its time', () => {
+describe('a request that times out in the queue', () => {
   const large = (rig: Rig) =>
     rig.handler.produce(request([batchEntry(Buffer.alloc(600_000))]), { caller: CALLER, peer: 'local' });
 
-  it('is refused at once', async () => {
+  it('rejects a queued request as soon as its timeout expires', async () => {
     const rig = new Rig();
     const first = large(rig);
     const late = large(rig);
@@ -175,7 +175,7 @@ describe('a request that has waited in line for all of its time', () => {
     expect(rig.budget.usedBytes).toBe(0);
   });
 
-  it('is not written when its turn comes just then', async () => {
+  it('does not write a queued request that is admitted just as its timeout expires', async () => {
     const rig = new Rig();
     const first = large(rig);
     rig.time.after(30_000, () => rig.answer(0));
@@ -188,7 +188,7 @@ describe('a request that has waited in line for all of its time', () => {
   });
 });
 
-it('refuses entries of internal topics, and the others go on', async () => {
+it('rejects entries for internal topics, and writes the other entries', async () => {
   const rig = new Rig();
   const answer = rig.handler.produce(
     request([{ ...batchEntry(Buffer.alloc(1)), topic: '__consumer_offsets' }, batchEntry(Buffer.alloc(1))]),
@@ -202,7 +202,7 @@ it('refuses entries of internal topics, and the others go on', async () => {
   ]);
 });
 
-it('refuses records in a transaction, which only batches can be part of', async () => {
+it('rejects transactional records that are not sent as batches', async () => {
   const rig = new Rig();
   const records = {
     topic: 'orders',

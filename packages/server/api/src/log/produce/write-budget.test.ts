@@ -22,14 +22,14 @@ const throttled = expect.objectContaining({
 
 const left = new BarnabasError('THROTTLING_QUOTA_EXCEEDED', 'left the line');
 
-/** A budget of 1,000 bytes, and a caller of it. */
+/** A budget of 1,000 bytes, and a factory for its callers. */
 function thousand(more: { readonly streamBytes?: number; readonly callerBytes?: number } = {}) {
   const budget = new WriteBudget({ totalBytes: 1_000, streamBytes: 1_000, ...more });
   return { budget, caller: () => budget.of({}) };
 }
 
-describe('a caller', () => {
-  it('that cannot write gets two thirds, the next two thirds of the rest, and room is left for others', () => {
+describe('per-caller limits', () => {
+  it('a stalled caller gets two thirds of the budget and the next two thirds of the rest, leaving some free', () => {
     const { budget, caller } = thousand();
     const fill = () => {
       const greedy = caller();
@@ -42,14 +42,14 @@ describe('a caller', () => {
     expect(caller().admit(100)).toBeUndefined();
   });
 
-  it('has no more than its own limit, however much is free', () => {
+  it('a caller cannot exceed its own limit, however much memory is free', () => {
     const { caller } = thousand({ callerBytes: 100 });
     const greedy = caller();
     greedy.take(95);
     expect(greedy.admit(10)).toBeDefined();
   });
 
-  it('waits in a line of its own, in order, and is refused what the line has no room for', async () => {
+  it('queues the requests of each caller in order, and rejects them when the queue is full', async () => {
     const { budget, caller } = thousand();
     const [greedy, modest] = [caller(), caller()];
     greedy.take(700);
@@ -67,7 +67,7 @@ describe('a caller', () => {
     expect(budget.usedBytes).toBe(0);
   });
 
-  it('with one request larger than the budget is let in when no other request is being written', () => {
+  it('admits a request larger than the budget when no other request is being written', () => {
     const { caller } = thousand();
     const [large, other] = [caller(), caller()];
     expect(large.admit(5_000)).toBeUndefined();
@@ -75,7 +75,7 @@ describe('a caller', () => {
     expect(() => other.admit(5_000)).toThrow(throttled);
   });
 
-  it('that leaves the line makes room for those behind it', async () => {
+  it('a request that leaves the queue frees capacity for later requests', async () => {
     const { budget, caller } = thousand();
     const greedy = caller();
     greedy.take(600);
@@ -88,7 +88,7 @@ describe('a caller', () => {
     expect(budget.usedBytes).toBe(610);
   });
 
-  it('fails in line when the node stops', async () => {
+  it('fails queued requests when the node stops', async () => {
     const { budget, caller } = thousand();
     const greedy = caller();
     greedy.take(1_000);
@@ -98,8 +98,8 @@ describe('a caller', () => {
   });
 });
 
-describe('a stream', () => {
-  it('is paused beyond its own share, and resumed at half', () => {
+describe('per-stream limits', () => {
+  it('pauses a stream that exceeds its share, and resumes it at half of the share', () => {
     const { caller } = thousand({ streamBytes: 100 });
     const [greedy, modest] = [new Stream(), new Stream()];
     const owner = caller();
@@ -113,7 +113,7 @@ describe('a stream', () => {
     expect(greedy.paused).toBe(false);
   });
 
-  it('is paused when its caller is beyond its share, also one that is opened then; those of others go on', () => {
+  it('pauses all streams of a caller that exceeds its share, including new ones, but no others', () => {
     const { caller } = thousand();
     const [early, late, other] = [new Stream(), new Stream(), new Stream()];
     const greedy = caller();
@@ -126,7 +126,7 @@ describe('a stream', () => {
     expect([early.paused, late.paused]).toEqual([false, false]);
   });
 
-  it('goes on when others give back what kept it waiting', () => {
+  it('resumes a paused stream when other callers release memory', () => {
     const { caller } = thousand();
     const [first, second] = [caller(), caller()];
     const paused = new Stream();
@@ -139,8 +139,8 @@ describe('a stream', () => {
   });
 });
 
-describe('the budget', () => {
-  it('tells once when all is given back, of requests that weigh nothing too', () => {
+describe('the total budget', () => {
+  it('notifies once when the budget is empty, counting zero-byte requests too', () => {
     const { budget, caller } = thousand();
     let told = 0;
     budget.whenEmpty(() => (told += 1));
@@ -159,7 +159,7 @@ describe('the budget', () => {
     expect(told).toBe(2);
   });
 
-  it('does not tell who no longer wants to know', () => {
+  it('does not notify a listener that has unsubscribed', () => {
     const { budget, caller } = thousand();
     const account = caller();
     account.take(1);
@@ -171,7 +171,7 @@ describe('the budget', () => {
     expect(budget.usedBytes).toBe(0);
   });
 
-  it('finds out when more is given back than was taken (B1)', () => {
+  it('detects that more memory is released than was acquired (B1)', () => {
     const account = thousand().caller();
     account.take(2);
     expect(() => account.give(3)).toThrow('B1');
@@ -181,7 +181,7 @@ describe('the budget', () => {
     expect(() => weightless.give(0)).toThrow('B1');
   });
 
-  it('is kept, and leaves no stream paused and no call in line once everything is given back (B3)', async () => {
+  it('stays within the budget, and leaves no paused stream or queued call after all is released (B3)', async () => {
     const step = fc.record({
       caller: fc.nat(2),
       bytes: fc.integer({ min: 0, max: 400 }),
@@ -220,7 +220,7 @@ describe('the budget', () => {
           if (kind === 'leave') turns.pop()?.refuse(left);
           const oldest = kind === 'give' ? held.shift() : undefined;
           oldest?.account.give(oldest.bytes);
-          // Streams may each bring one message beyond the limit.
+          // Each stream may exceed the limit by one message.
           expect(budget.usedBytes).toBeLessThanOrEqual(1_000 + 3 * 400);
         }
         for (const { account, bytes } of held) account.give(bytes);

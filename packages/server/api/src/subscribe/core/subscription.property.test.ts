@@ -144,7 +144,7 @@ function step(client: ModelClient, { kind, on, amount }: Action): void {
   }
 }
 
-/** Answers everything, so that whatever is to come comes. */
+/** Responds to all pending requests, so that all remaining effects occur. */
 function settle(client: ModelClient): void {
   for (let round = 0; round < 200; round += 1) {
     client.locate();
@@ -153,7 +153,7 @@ function settle(client: ModelClient): void {
   }
 }
 
-test('whatever happens, what is pushed may be pushed, and what is let go was committed', () => {
+test('under random events, pushes only permitted records and commits partitions before releasing them', () => {
   // ModelClient checks PU1 to PU3, AS1 to AS3, SU1 and SU2 at every step.
   fc.assert(
     fc.property(settings, lives(250), (given, actions) => {
@@ -171,7 +171,7 @@ test('whatever happens, what is pushed may be pushed, and what is let go was com
   );
 });
 
-test('what is acknowledged is committed in time', () => {
+test('commits acknowledged records in time', () => {
   fc.assert(
     fc.property(lives(150), (actions) => {
       const client = new ModelClient({ autoOffsetReset: 'earliest', autoCommitIntervalMs: 1_000 });
@@ -191,7 +191,7 @@ test('what is acknowledged is committed in time', () => {
   );
 });
 
-test('with credit and time everything that is there is pushed', () => {
+test('eventually pushes all available records, given enough credit', () => {
   fc.assert(
     fc.property(settings, lives(150), (given, actions) => {
       const client = new ModelClient({ ...given, autoOffsetReset: 'earliest' });

@@ -1,4 +1,4 @@
-/** Sequences that random lives meet too seldom to rely on. */
+/** Event sequences that the randomized runs reach too rarely. */
 import { v1 } from '@barnabas/protocol';
 import { ModelClient } from './test-kit/model-client.js';
 import type { NamedPartition } from './types.js';
@@ -23,13 +23,13 @@ function atMostOnce(): ModelClient {
   return client;
 }
 
-describe('a seek and the commits around it', () => {
-  test('its commit goes back, and none that was asked for meanwhile goes back behind it', () => {
+describe('seeks and concurrent commits', () => {
+  test('commits a seek as a rewind, and a concurrent commit does not lower the offset again', () => {
     const client = atMostOnce();
     seek(client, 40);
     client.deliverTo(P, 2);
     expect(client.commits).toMatchObject([{ offsets: [{ offset: 42, rewinds: 1 }] }]);
-    // Where the client is: at 40, since nothing has been pushed yet.
+    // The client's position is 40, since nothing has been pushed yet.
     client.say({ $case: 'commit', commit: { correlationId: 1, positions: [] } });
     client.answerCommit();
     expect(client.commits).toMatchObject([{ offsets: [{ offset: 40, rewinds: 1 }] }]);
@@ -37,14 +37,14 @@ describe('a seek and the commits around it', () => {
     expect(client.committed.get('t-0')).toBe(42);
   });
 
-  test('a commit of before does not stand for what is read after', () => {
+  test('with at-most-once delivery, a commit from before a seek does not cover records read after it', () => {
     const client = atMostOnce();
     client.deliverTo(P, 4);
     expect(client.commits).toMatchObject([{ offsets: [{ offset: 24, rewinds: 0 }] }]);
     seek(client, 10);
     client.deliverTo(P, 4);
     client.answerCommit();
-    // 24 is committed, but it is not what lets 10 to 13 go.
+    // Offset 24 is committed, but that does not allow pushing offsets 10 to 13.
     expect(client.pushes).toEqual([]);
     expect(client.commits).toMatchObject([{ offsets: [{ offset: 14, rewinds: 1 }] }]);
     client.answerCommit();
@@ -52,7 +52,7 @@ describe('a seek and the commits around it', () => {
     expect(client.committed.get('t-0')).toBe(14);
   });
 
-  test('what was acknowledged before a seek that looks up its offset is committed as what it is', () => {
+  test('commits records acknowledged before a seek as a normal commit while its offset lookup is pending', () => {
     const client = new ModelClient({ autoCommitIntervalMs: 1_000 });
     client.join();
     client.committed.set('t-0', 20);
@@ -68,7 +68,7 @@ describe('a seek and the commits around it', () => {
     expect(client.commits).toMatchObject([{ offsets: [{ offset: 20, rewinds: 1 }] }]);
   });
 
-  test('a commit that goes back and is late undoes nothing', () => {
+  test('a delayed commit of a lower offset does not overwrite a newer commit', () => {
     const client = new ModelClient({ autoCommitIntervalMs: 1_000 });
     client.join();
     client.committed.set('t-0', 20);
@@ -86,7 +86,7 @@ describe('a seek and the commits around it', () => {
     expect(client.committed.get('t-0')).toBe(9);
   });
 
-  test('a client that commits below its last commit goes back, without a seek', () => {
+  test('a commit below the last commit rewinds the committed offset, without a seek', () => {
     const client = new ModelClient({ autoCommitIntervalMs: undefined });
     client.join();
     client.committed.set('t-0', 20);
@@ -94,7 +94,7 @@ describe('a seek and the commits around it', () => {
     const commit = (offset: number) =>
       client.say({ $case: 'commit', commit: { correlationId: offset, positions: [at(P, offset)] } });
     commit(30);
-    // While that is on its way; of two that wait the later one counts.
+    // Two more commits while that one is in flight. The later of the two wins.
     commit(28);
     commit(25);
     client.answerCommit('failed');
@@ -105,14 +105,14 @@ describe('a seek and the commits around it', () => {
     commit(27);
     expect(client.commits).toMatchObject([{ offsets: [{ offset: 27, rewinds: 2 }] }]);
     client.answerCommit();
-    // Also below what the group had committed before the client came.
+    // This also works below the offset that the group committed before the client joined.
     commit(10);
     client.answerCommit();
     expect(client.committed.get('t-0')).toBe(10);
     expect(client.heard('committed')).toHaveLength(5);
   });
 
-  test('with delivery at most once a commit of the client undoes none that went ahead of it', () => {
+  test('with at-most-once delivery, a client commit does not undo a higher automatic commit', () => {
     const client = atMostOnce();
     client.deliverTo(P, 4);
     client.answerCommit();
@@ -122,7 +122,7 @@ describe('a seek and the commits around it', () => {
     expect(client.committed.get('t-0')).toBe(24);
   });
 
-  test('a client that has gone back and resumes before that is committed has gone back', () => {
+  test('commits a rewind if the client resumes from a position below the committed offset', () => {
     const resumed = [{ ...P, topicId: 'id of t', offset: 5, leaderEpoch: -1, metadata: '' }];
     const client = new ModelClient({ autoCommitIntervalMs: 1_000, resumed });
     client.join();
@@ -136,7 +136,7 @@ describe('a seek and the commits around it', () => {
     expect(client.committed.get('t-0')).toBe(8);
   });
 
-  test('a seek of several partitions is in force for all of them at once', () => {
+  test('applies a seek of several partitions atomically', () => {
     const client = new ModelClient({ autoCommitIntervalMs: undefined });
     client.join();
     for (const key of ['t-0', 't-1']) client.committed.set(key, 20);
@@ -154,7 +154,7 @@ describe('a seek and the commits around it', () => {
   });
 });
 
-test('with delivery at most once a revocation gives back what is committed and not pushed', () => {
+test('with at-most-once delivery, a revocation rewinds the commit for records that were not pushed', () => {
   const client = atMostOnce();
   client.deliverTo(P, 3);
   expect(client.commits).toMatchObject([{ offsets: [{ offset: 23 }] }]);
@@ -170,7 +170,7 @@ test('with delivery at most once a revocation gives back what is committed and n
   expect(client.pushes).toEqual([]);
 });
 
-test('a partition that comes back while its last commit is on its way is read again from its committed offset', () => {
+test('rereads from the committed offset a partition that is reassigned while its commit is in flight', () => {
   const client = new ModelClient({ autoCommitIntervalMs: 1_000 });
   client.join();
   client.committed.set('t-0', 20);
@@ -180,7 +180,7 @@ test('a partition that comes back while its last commit is on its way is read ag
   client.revoke([P]);
   client.say({ $case: 'released', released: { partitions: [{ ...P, topicId: '' }] } });
   expect(client.commits).toMatchObject([{ offsets: [{ offset: 22 }] }]);
-  // The commit takes longer than the grace: the partition went without it, and no other member got it.
+  // The commit outlasts the grace period, so the partition was released without it. No other member got it.
   client.giveUpOverdue(P);
   client.assign([P]);
   expect(client.fetchOf(P)?.next).toBe(20);
@@ -190,7 +190,7 @@ test('a partition that comes back while its last commit is on its way is read ag
   expect(client.heard('assigned')).toHaveLength(2);
 });
 
-test('a partition is found by its id, and not by that of another topic of its name', () => {
+test('identifies a partition by topic id, not by a topic with the same name', () => {
   const client = new ModelClient({ autoCommitIntervalMs: undefined });
   client.join();
   client.committed.set('t-0', 20);
@@ -204,7 +204,7 @@ test('a partition is found by its id, and not by that of another topic of its na
   expect(paused('', 'id of t')).toBe(true);
 });
 
-test('a commit of a topic that the coordinator does not know is not tried again at once', () => {
+test('backs off before retrying a commit for a topic that the coordinator does not know', () => {
   const client = atMostOnce();
   client.deliverTo(P, 3);
   client.answerCommit('unknown');
@@ -215,7 +215,7 @@ test('a commit of a topic that the coordinator does not know is not tried again 
   expect(client.pushes.map(({ parcel }) => parcel.nextOffset)).toEqual([23]);
 });
 
-test('a lost membership ends a seek that waits for another partition', () => {
+test('a lost membership ends a seek that is waiting for another partition', () => {
   const client = new ModelClient();
   client.join();
   for (const key of ['t-0', 't-1']) client.committed.set(key, 20);
@@ -227,7 +227,7 @@ test('a lost membership ends a seek that waits for another partition', () => {
   expect(client.fetches.size).toBe(0);
 });
 
-test('a partition takes its turn', () => {
+test('pushes partitions in round-robin order', () => {
   const client = new ModelClient({ creditMode: 'explicit', credit: { records: 0, bytes: 0 } });
   client.join();
   for (const key of ['t-0', 't-1']) client.committed.set(key, 0);
@@ -238,7 +238,7 @@ test('a partition takes its turn', () => {
   expect(client.pushes.map(({ partition }) => partition.partition)).toEqual([0, 1, 0, 1]);
 });
 
-test('a client that is not read while its commits wait is not taken for silent', () => {
+test('does not treat a client as silent while its stream is paused for pending commits', () => {
   const client = new ModelClient({ autoCommitIntervalMs: undefined, maxPollIntervalMs: 2_000 });
   client.join();
   client.committed.set('t-0', 20);
@@ -256,12 +256,12 @@ test('a client that is not read while its commits wait is not taken for silent',
   expect(client.left?.error?.errorName).toBe('UNKNOWN_MEMBER_ID');
 });
 
-test('a position that is none is refused by itself, as it was given', () => {
+test('rejects only the invalid position of a commit, and commits the others', () => {
   const client = new ModelClient({ autoCommitIntervalMs: 1_000, autoOffsetReset: 'none' });
   client.join();
   client.committed.set('t-1', 20);
   client.assign([P, Q]);
-  // P was assigned at -1: nothing is committed, and it is read from nowhere yet.
+  // P was assigned at -1: it has no committed offset and no position yet.
   client.say({ $case: 'commit', commit: { correlationId: 1, positions: [at(P, -1), at(Q, 21)] } });
   client.answerCommit();
   expect(client.heard('committed')).toMatchObject([
@@ -272,7 +272,7 @@ test('a position that is none is refused by itself, as it was given', () => {
   expect(client.commits).toEqual([]);
 });
 
-test('a client that leaves hears of its commits also when the coordinator does not answer', () => {
+test('a leaving client gets responses to its commits even if the coordinator does not respond', () => {
   const client = new ModelClient({ autoCommitIntervalMs: undefined });
   client.join();
   client.committed.set('t-0', 20);
@@ -291,7 +291,7 @@ test('a client that leaves hears of its commits also when the coordinator does n
   expect(client.left).toMatchObject({ error: undefined });
 });
 
-test('a commit is answered once, with what became of each position, also when the membership is lost', () => {
+test('responds to a commit once, with a result for each position, even if the membership is lost', () => {
   const client = new ModelClient({ autoCommitIntervalMs: undefined });
   client.join();
   client.committed.set('t-0', 20);

@@ -2,7 +2,7 @@ import { LEAST_BYTES, ReadBuffers } from './read-buffers.js';
 
 const MiB = 1024 * 1024;
 
-test('many streams share the memory, and each can go on', () => {
+test('many streams share the read buffer memory, and each can make progress', () => {
   const buffers = new ReadBuffers({ streamBytes: 4 * MiB, totalBytes: 256 * MiB });
   const taken = Array.from({ length: 5_000 }, () => buffers.take());
   expect(taken.slice(0, 40)).toEqual(Array.from({ length: 40 }, () => 4 * MiB));
@@ -12,6 +12,6 @@ test('many streams share the memory, and each can go on', () => {
   expect(buffers.take()).toBe(4 * MiB);
 });
 
-test('a small buffer for a stream stays as it is configured', () => {
+test('does not enlarge a small configured stream buffer', () => {
   expect(new ReadBuffers({ streamBytes: LEAST_BYTES, totalBytes: MiB }).take()).toBe(LEAST_BYTES);
 });

@@ -1,4 +1,4 @@
-/** Which calls without a request id count as the same call. */
+/** When two calls without a request id count as duplicates. */
 import { v1 } from '@barnabas/protocol';
 import { RequestIdentity } from './request-identity.js';
 
@@ -14,7 +14,7 @@ function identify(value: string, memberId: string, offset: number): RequestIdent
 
 const committed = (...calls: RequestIdentity[]): Buffer => Buffer.concat(calls.flatMap(({ digest }) => digest ?? []));
 
-test('a call of a member matches the last commit if records and positions are equal', () => {
+test('a member’s call is a duplicate of its last commit if the records and positions are equal', () => {
   const last = committed(identify('a', 'm', 1));
   expect(identify('a', 'm', 1).isAmong(last)).toBe(true);
   expect(identify('b', 'm', 1).isAmong(last)).toBe(false);
@@ -25,6 +25,6 @@ test('a member that replays earlier records is not deduplicated', () => {
   expect(identify('a', 'm', 1).isAmong(committed(identify('a', 'm', 1), identify('b', 'm', 2)))).toBe(false);
 });
 
-test('a call without a member has no identity', () => {
+test('a call without a group member is never deduplicated', () => {
   expect(identify('a', '', 1).digest).toBeUndefined();
 });
