@@ -284,7 +284,7 @@ test('compares JSON numbers by value, at full precision', async () => {
   expect(await found('IN (9007199254740992, 8.5, 9)')).toEqual([8.5, '9']);
 });
 
-test('compares a timestamp with a year or a month as with its first day', async () => {
+test('treats a year or a month as its first day when comparing it with a timestamp', async () => {
   const some = records(
     'clicks',
     { user: 'ann', $time: Date.UTC(2019, 5) },

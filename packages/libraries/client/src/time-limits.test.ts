@@ -27,7 +27,7 @@ type Call = (asked: Asked) => Promise<unknown>;
 const CALLS: readonly [string, Call][] = [
   ['commit', ({ member }) => member.commit([{ ...T0, offset: 1 }])],
   [
-    'commit behind another',
+    'a commit queued after another',
     ({ member }) => {
       member.commitAsync([{ ...T0, offset: 1 }], () => undefined);
       return member.commit([{ ...T0, offset: 1 }]);

@@ -257,24 +257,27 @@ describe('forwarding to the controller', () => {
     ['decommissionBroker', { brokerId: 1, cancel: false, ...request }],
     ['unregisterBroker', { brokerId: 1, ...request }],
     ['updateFeatures', { updates: [], validateOnly: false, ...request }],
-  ] as const)('returns the controller’s response to %s after this node has applied the change', async (method, message) => {
-    const asked: unknown[] = [];
-    const change = async (given: unknown, options?: { timeoutMs?: number }) => {
-      asked.push(given, options?.timeoutMs);
-      return { results: [], stuck: [], remainingPartitions: 0, metadataOffset: source.image.offset + 2 };
-    };
-    const client = admin('node:1', { controller: { ...noController, [method]: change } });
-    const answer = (client[method] as (given: unknown) => Promise<unknown>)(message);
-    let isAnswered = false;
-    answer.then(
-      () => (isAnswered = true),
-      () => {},
-    );
-    await network.settle();
-    expect([asked, isAnswered]).toEqual([[message, 70], false]);
-    source.write(...topic('new', 1));
-    await answer;
-  });
+  ] as const)(
+    'returns the controller’s response to %s after this node has applied the change',
+    async (method, message) => {
+      const asked: unknown[] = [];
+      const change = async (given: unknown, options?: { timeoutMs?: number }) => {
+        asked.push(given, options?.timeoutMs);
+        return { results: [], stuck: [], remainingPartitions: 0, metadataOffset: source.image.offset + 2 };
+      };
+      const client = admin('node:1', { controller: { ...noController, [method]: change } });
+      const answer = (client[method] as (given: unknown) => Promise<unknown>)(message);
+      let isAnswered = false;
+      answer.then(
+        () => (isAnswered = true),
+        () => {},
+      );
+      await network.settle();
+      expect([asked, isAnswered]).toEqual([[message, 70], false]);
+      source.write(...topic('new', 1));
+      await answer;
+    },
+  );
 
   test.each([
     ['addVoter', { id: 1, directoryId: '', host: '', port: 0, ...request }, 70],

@@ -70,15 +70,12 @@ test.each([
   ]);
 });
 
-test.each([...WAYS, ADMIN])(
-  '%s fails instead of waiting when its credentials are rejected',
-  async (_, use) => {
-    const client = begin();
-    harness.cluster.intercept(() => ({ kind: 'error', error: 'SASL_AUTHENTICATION_FAILED' }));
-    await expect(harness.run(use(client))).rejects.toMatchObject({ errorName: 'SASL_AUTHENTICATION_FAILED' });
-    expect(harness.environment.time.monotonic()).toBeLessThan(3_000);
-  },
-);
+test.each([...WAYS, ADMIN])('%s fails instead of waiting when its credentials are rejected', async (_, use) => {
+  const client = begin();
+  harness.cluster.intercept(() => ({ kind: 'error', error: 'SASL_AUTHENTICATION_FAILED' }));
+  await expect(harness.run(use(client))).rejects.toMatchObject({ errorName: 'SASL_AUTHENTICATION_FAILED' });
+  expect(harness.environment.time.monotonic()).toBeLessThan(3_000);
+});
 
 test('the producer and the admin client warn of a partition without a leader', async () => {
   const client = begin();

@@ -42,13 +42,16 @@ describe('consuming records', () => {
     expect(offsets(records)).toEqual(range(0, 6));
   });
 
-  test.each(['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const)('decodes batches with compression %s', async (compression) => {
-    const consumer = start();
-    append(100, { compression });
-    await harness.run(consumer.assign([from('earliest')]));
-    const records = await harness.run(take(consumer, 100));
-    expect(records.map(({ value }) => value?.toString())).toEqual(range(0, 100).map(String));
-  });
+  test.each(['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const)(
+    'decodes batches with compression %s',
+    async (compression) => {
+      const consumer = start();
+      append(100, { compression });
+      await harness.run(consumer.assign([from('earliest')]));
+      const records = await harness.run(take(consumer, 100));
+      expect(records.map(({ value }) => value?.toString())).toEqual(range(0, 100).map(String));
+    },
+  );
 
   test('delivers records that are appended after the consumer has started', async () => {
     const consumer = start();

@@ -543,7 +543,7 @@ describe('option validation', () => {
     expect([reader.records.length, reader.failure]).toEqual([1, expect.objectContaining(nothing)]);
   });
 
-  test('rejects contradictory consumer options and calls', async () => {
+  test('rejects group calls without a group id, invalid subscriptions, and assign after subscribe', async () => {
     start();
     const alone = harness.client.consumer();
     for (const call of [

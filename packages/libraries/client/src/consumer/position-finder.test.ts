@@ -27,8 +27,8 @@ test('resets a position that retention has deleted, after delivering the prefetc
 });
 
 test.each<[string, Parameters<typeof start>[0], number, number]>([
-  ['goes on with the oldest that is left, unless told otherwise', {}, 2, 10],
-  ['goes on at the end of a log that has become shorter', {}, 50, 12],
+  ['resumes at the log start offset by default', {}, 2, 10],
+  ['resumes at the end of a truncated log', {}, 50, 12],
   ['skips to the end with auto.offset.reset latest', { autoOffsetReset: 'latest' }, 2, 12],
 ])('a consumer with an out-of-range position %s', async (_what, options, offset, expected) => {
   const consumer = start(options);
@@ -97,7 +97,7 @@ describe('log truncation after an unclean election', () => {
 
   test.each<[string, HarnessOptions]>([
     ['directly', {}],
-    ['through a node that passes on', { bootstrap: 'gateway', client: { route: 'bootstrap' } }],
+    ['through a gateway', { bootstrap: 'gateway', client: { route: 'bootstrap' } }],
   ])('does not reset the position because of a stale leader with a shorter log (%s)', async (_way, way) => {
     const consumer = start({}, { brokers: 2, ...way });
     harness.cluster.moveLeader('t', 0, 2);

@@ -22,10 +22,10 @@ test.each<[string, Assignment['position'], number]>([
   ['earliest', 'earliest', 3],
   ['latest', 'latest', 10],
   ['an offset', { offset: 7 }, 7],
-  ['a time', { timestamp: 1_005 }, 5],
-  ['a time before all', { timestamp: 1 }, 3],
-  ['a time after all', { timestamp: 9_999 }, 10],
-  ['nothing, which means auto.offset.reset', undefined, 10],
+  ['a timestamp', { timestamp: 1_005 }, 5],
+  ['a timestamp before the first record', { timestamp: 1 }, 3],
+  ['a timestamp after the last record', { timestamp: 9_999 }, 10],
+  ['auto.offset.reset if no position is given', undefined, 10],
 ])('starts an assigned partition from %s', async (_, position, expected) => {
   const consumer = start();
   append(10);

@@ -77,7 +77,7 @@ test('rejects a generator function as a handler', async () => {
   expect(committed(0) ?? 0).toBe(0);
 });
 
-test('does not deliver unfiltered records from a node that ignores the filter', async () => {
+test('applies the filter in the client, with a warning, if the node ignores it', async () => {
   const producer = harness.client.producer();
   await harness.run(Promise.all(['a', 'b'].map((key) => producer.send({ topic: 't', partition: 0, key, value: key }))));
   const warn = jest.spyOn(harness.environment.logger, 'warn');

@@ -160,24 +160,21 @@ test('a removed member loses all partitions and rejoins', async () => {
   await leave(one);
 });
 
-test.each([true, false])(
-  'keeps the assignment when the coordinator moves (leader hint: %s)',
-  async (namesLeaders) => {
-    start({ namesLeaders });
-    const one = new Application();
-    await until(() => one.owned.size === 4);
-    for (let partition = 0; partition < 4; partition++) {
-      const { leader } = harness.cluster.partition('__consumer_offsets', partition);
-      harness.cluster.moveLeader('__consumer_offsets', partition, leader === 1 ? 2 : 1);
-    }
-    const heartbeats = requests('ConsumerGroupHeartbeat');
-    await harness.run(one.membership.commit([{ topic: 't', partition: 0, offset: 1 }]));
-    await until(() => heartbeats.length >= 2);
-    expect(harness.cluster.groups.committed('g', 't')).toBe(1);
-    expect(one.told).toHaveLength(2);
-    await leave(one);
-  },
-);
+test.each([true, false])('keeps the assignment when the coordinator moves (leader hint: %s)', async (namesLeaders) => {
+  start({ namesLeaders });
+  const one = new Application();
+  await until(() => one.owned.size === 4);
+  for (let partition = 0; partition < 4; partition++) {
+    const { leader } = harness.cluster.partition('__consumer_offsets', partition);
+    harness.cluster.moveLeader('__consumer_offsets', partition, leader === 1 ? 2 : 1);
+  }
+  const heartbeats = requests('ConsumerGroupHeartbeat');
+  await harness.run(one.membership.commit([{ topic: 't', partition: 0, offset: 1 }]));
+  await until(() => heartbeats.length >= 2);
+  expect(harness.cluster.groups.committed('g', 't')).toBe(1);
+  expect(one.told).toHaveLength(2);
+  await leave(one);
+});
 
 test('waits for a failed coordinator to return', async () => {
   start();

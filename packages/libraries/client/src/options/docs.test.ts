@@ -19,12 +19,15 @@ const options = Object.entries({
   Object.entries<OptionSpec<unknown>>(table).map(([name, spec]) => [section, name, spec] as const),
 );
 
-test.each(options)('documents the default and the Kafka name of the %s option %s', (section, name, { kafka, default: value }) => {
-  const rows = list.filter((line) => line.startsWith(`${section}|${name}|`)).map((line) => line.split('|'));
-  expect(rows).toHaveLength(1);
-  const [, , , byDefault, names] = rows[0] ?? [];
-  if (kafka !== undefined) expect(names?.split(', ')).toContain(kafka);
-  if (typeof value === 'number') expect(byDefault?.split(':')[0]?.replaceAll(',', '')).toBe(String(value));
-  else if (typeof value === 'boolean' || (typeof value === 'string' && value !== ''))
-    expect(byDefault).toBe(String(value));
-});
+test.each(options)(
+  'documents the default and the Kafka name of the %s option %s',
+  (section, name, { kafka, default: value }) => {
+    const rows = list.filter((line) => line.startsWith(`${section}|${name}|`)).map((line) => line.split('|'));
+    expect(rows).toHaveLength(1);
+    const [, , , byDefault, names] = rows[0] ?? [];
+    if (kafka !== undefined) expect(names?.split(', ')).toContain(kafka);
+    if (typeof value === 'number') expect(byDefault?.split(':')[0]?.replaceAll(',', '')).toBe(String(value));
+    else if (typeof value === 'boolean' || (typeof value === 'string' && value !== ''))
+      expect(byDefault).toBe(String(value));
+  },
+);

@@ -54,7 +54,7 @@ describe('batches queued after other batches of their partition', () => {
 describe('size limits of topics and nodes', () => {
   test.each([
     ['idempotent', {}],
-    ['plain', { acks: 1 }],
+    ['not idempotent', { acks: 1 }],
   ] as const)('sends smaller requests to a node whose limit is below max.request.size (%s)', async (_, options) => {
     const producer = start({ ...options, batchSize: 1_000, maxRequestSize: 20_000 }, { topics: { t: 8 } });
     await harness.run(producer.partitionsFor('t'));

@@ -11,14 +11,17 @@ afterEach(() => harness.close());
 
 const event = { topic: 't', partition: 0, key: 'a', value: 'v' };
 
-test.each(['disconnect-after', 'drop-answer'] as const)('a retried conditional append does not conflict with itself (%s)', async (kind) => {
-  const producer = harness.client.producer({ requestTimeoutMs: 1_000 });
-  await harness.run(producer.send(event));
-  harness.cluster.intercept(times(1, onMethod('ProduceStream', { kind })));
-  const sent = await harness.run(producer.append([event, event], { expectedLastOffset: 0, expectedEndOffset: 1 }));
-  expect(sent.map(({ offset }) => offset)).toEqual([1, 2]);
-  expect(harness.cluster.records('t', 0)).toHaveLength(3);
-});
+test.each(['disconnect-after', 'drop-answer'] as const)(
+  'a retried conditional append does not conflict with itself (%s)',
+  async (kind) => {
+    const producer = harness.client.producer({ requestTimeoutMs: 1_000 });
+    await harness.run(producer.send(event));
+    harness.cluster.intercept(times(1, onMethod('ProduceStream', { kind })));
+    const sent = await harness.run(producer.append([event, event], { expectedLastOffset: 0, expectedEndOffset: 1 }));
+    expect(sent.map(({ offset }) => offset)).toEqual([1, 2]);
+    expect(harness.cluster.records('t', 0)).toHaveLength(3);
+  },
+);
 
 test('reuses the producer id of a rejected append, and uses separate ids for concurrent appends', async () => {
   const producer = harness.client.producer();
@@ -34,12 +37,12 @@ test('reuses the producer id of a rejected append, and uses separate ids for con
 });
 
 test.each([
-  ['nothing expected', [event], {}],
-  ['no record', [], { expectedEndOffset: 0 }],
+  ['no condition', [event], {}],
+  ['no records', [], { expectedEndOffset: 0 }],
   ['two partitions', [event, { ...event, partition: 1 }], { expectedEndOffset: 0 }],
-  ['no place', [{ topic: 't', value: 'v' }], { expectedEndOffset: 0 }],
-  ['a key that the record lacks', [{ topic: 't', partition: 0, value: 'v' }], { expectedLastOffset: 0 }],
-  ['half an offset', [event], { expectedEndOffset: 0.5 }],
+  ['neither a partition nor a key', [{ topic: 't', value: 'v' }], { expectedEndOffset: 0 }],
+  ['a key condition on a keyless record', [{ topic: 't', partition: 0, value: 'v' }], { expectedLastOffset: 0 }],
+  ['a fractional offset', [event], { expectedEndOffset: 0.5 }],
 ])('rejects a conditional append with %s before sending', async (_what, records, condition) => {
   const appending = harness.client.producer().append(records, condition);
   const error = await harness.run(appending.catch((thrown: BarnabasError) => thrown.errorName));

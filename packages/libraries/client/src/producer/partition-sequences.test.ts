@@ -92,8 +92,8 @@ test('a sequence restart waits until no batch is in flight, and then renumbers t
 });
 
 test.each<[string, number, 'next-epoch' | 'new-id']>([
-  ['an epoch that is taken', 0, 'new-id'],
-  ['the last epoch', 32_767, 'next-epoch'],
+  ['its epoch is fenced', 0, 'new-id'],
+  ['its epoch reaches the maximum', 32_767, 'next-epoch'],
 ])('requests a new producer id after %s', (_, epoch, how) => {
   const { ids, sequences } = make(epoch);
   sequences.assign(1);

@@ -130,13 +130,13 @@ describe('sending', () => {
 
   test.each<[string, unknown, string]>([
     ['a number as value', { topic: 't', value: 5 }, 'INVALID_RECORD'],
-    ['a record without value', { topic: 't', value: undefined }, 'INVALID_RECORD'],
+    ['a record without a value', { topic: 't', value: undefined }, 'INVALID_RECORD'],
     ['an object as key', { topic: 't', key: {}, value: 'v' }, 'INVALID_RECORD'],
     ['a negative timestamp', { topic: 't', value: 'v', timestamp: -5 }, 'INVALID_TIMESTAMP'],
-    ['half a millisecond', { topic: 't', value: 'v', timestamp: 1.5 }, 'INVALID_TIMESTAMP'],
-    ['a partition that is not there', { topic: 't', value: 'v', partition: 1 }, 'UNKNOWN_TOPIC_OR_PARTITION'],
+    ['a fractional timestamp', { topic: 't', value: 'v', timestamp: 1.5 }, 'INVALID_TIMESTAMP'],
+    ['a nonexistent partition', { topic: 't', value: 'v', partition: 1 }, 'UNKNOWN_TOPIC_OR_PARTITION'],
     ['a negative partition', { topic: 't', value: 'v', partition: -1 }, 'INVALID_PARTITIONS'],
-    ['a record beyond max.request.size', { topic: 't', value: Buffer.alloc(1_048_576) }, 'MESSAGE_TOO_LARGE'],
+    ['a record larger than max.request.size', { topic: 't', value: Buffer.alloc(1_048_576) }, 'MESSAGE_TOO_LARGE'],
     ['an illegal topic name', { topic: 'no/slash', value: 'v' }, 'UNKNOWN_TOPIC_OR_PARTITION'],
   ])('send rejects %s', async (_, record, errorName) => {
     const producer = start({ maxBlockMs: 500 });
@@ -155,12 +155,15 @@ describe('sending', () => {
     expect(ofTopic.message).toMatch(/batch of 150\d\d bytes .*the topic's max.message.bytes \(10000 bytes\)/);
   });
 
-  test.each(['gzip', 'snappy', 'lz4', 'zstd'] as const)('consumers can read records compressed with %s', async (compressionType) => {
-    const producer = start({ compressionType });
-    await harness.run(sendAll(producer, 100, { key: 'the same key again and again' }));
-    expect(values()).toEqual(numbers(100));
-    expect(readBatchHeader(harness.cluster.partition('t', 0).batches[0] as Buffer).compression).toBe(compressionType);
-  });
+  test.each(['gzip', 'snappy', 'lz4', 'zstd'] as const)(
+    'consumers can read records compressed with %s',
+    async (compressionType) => {
+      const producer = start({ compressionType });
+      await harness.run(sendAll(producer, 100, { key: 'the same key again and again' }));
+      expect(values()).toEqual(numbers(100));
+      expect(readBatchHeader(harness.cluster.partition('t', 0).batches[0] as Buffer).compression).toBe(compressionType);
+    },
+  );
 
   test('returns no offset with acks 0', async () => {
     const producer = start({ acks: 0 });

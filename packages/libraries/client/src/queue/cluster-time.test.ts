@@ -26,7 +26,7 @@ test('computes delays from the clock of the node when the client clock is wrong'
   expect(time.now()).toBe(right());
 });
 
-test('handles a node of an earlier release that does not report its time', async () => {
+test('uses the client clock if the node does not report its time', async () => {
   const { environment, time } = clientOf(false);
   await time.ready(true);
   expect(time.now()).toBe(environment.clock.now());

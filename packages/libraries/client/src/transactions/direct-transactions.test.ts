@@ -65,17 +65,13 @@ test('uses the coordinator for a transaction on two partitions, but not for the 
 });
 
 test.each<[string, (open: Transaction) => Promise<unknown>, number]>([
-  ['a record that is awaited', (open) => open.send({ topic: 'out', value: 'a' }), 1],
+  ['an awaited send', (open) => open.send({ topic: 'out', value: 'a' }), 1],
   [
-    'records behind one that was awaited',
+    'more records after an awaited send',
     async (open) => [await open.send({ topic: 'out', value: 'a' }), open.send({ topic: 'out', value: 'b' })],
     2,
   ],
-  [
-    'a record on a condition',
-    async (open) => void open.send({ topic: 'out', value: 'a' }, { expectedEndOffset: 2 }),
-    1,
-  ],
+  ['a conditional send', async (open) => void open.send({ topic: 'out', value: 'a' }, { expectedEndOffset: 2 }), 1],
 ])('with %s, commits by a marker at the leader and continues the sequence numbers', async (_, work, count) => {
   await transact('before');
   await harness.run(producer.transaction(async (open) => void (await work(open))));

@@ -7,11 +7,11 @@ const NOW = 1_000_000;
 const place = { topic: 'out', partition: 0 };
 
 test.each<[string, number, TransactionState, number, boolean]>([
-  ['one that its coordinator has open', 5, 'Ongoing', 5, false],
-  ['one that only its leader knows, where its producer is registered', 5, 'CompleteCommit', 5, false],
-  ['one whose end is being told', 5, 'PrepareAbort', 6, false],
-  ['one of an epoch that is over', 4, 'CompleteCommit', 5, true],
-  ['one that was to be told of an earlier end', 4, 'PrepareCommit', 6, true],
+  ['does not report a transaction that is ongoing at its coordinator', 5, 'Ongoing', 5, false],
+  ['does not report a leader-only transaction of a registered producer', 5, 'CompleteCommit', 5, false],
+  ['does not report a transaction whose markers are being written', 5, 'PrepareAbort', 6, false],
+  ['reports a transaction from an older producer epoch as hanging', 4, 'CompleteCommit', 5, true],
+  ['reports a transaction that missed an earlier marker as hanging', 4, 'PrepareCommit', 6, true],
 ])('%s', async (_, openEpoch, state, producerEpoch, isHanging) => {
   const router = { environment: { clock: { now: () => NOW } } } as unknown as ClusterRouter;
   const admin = new TransactionAdmin(router, 1_000);

@@ -73,12 +73,12 @@ interface Fault {
 }
 
 test.each<[string, Fault[]]>([
-  ['offsets are refused', [{ method: 'CommitOffsets', how: REFUSED, turns: 1 }]],
-  ['a commit does not arrive', [{ method: 'EndTransaction', how: { kind: 'drop' }, turns: 1 }]],
-  ['a commit has no answer', [{ method: 'EndTransaction', how: { kind: 'drop-answer' }, turns: 1 }]],
-  ['a commit has no answer for long', [{ method: 'EndTransaction', how: { kind: 'drop-answer' }, turns: 3 }]],
+  ['the offset commit is rejected', [{ method: 'CommitOffsets', how: REFUSED, turns: 1 }]],
+  ['a commit request is lost', [{ method: 'EndTransaction', how: { kind: 'drop' }, turns: 1 }]],
+  ['a commit response is lost', [{ method: 'EndTransaction', how: { kind: 'drop-answer' }, turns: 1 }]],
+  ['commit responses are lost repeatedly', [{ method: 'EndTransaction', how: { kind: 'drop-answer' }, turns: 3 }]],
   [
-    'an abort does not arrive, and the next cannot begin',
+    'an abort is lost and the next transaction cannot begin',
     [
       { method: 'CommitOffsets', how: REFUSED, turns: 1 },
       { method: 'EndTransaction', how: { kind: 'drop' }, turns: 1 },

@@ -266,7 +266,7 @@ test('after a crash, resumes after the last record that was written to the topic
   expect(runtime.values).toEqual(lines);
 });
 
-test("FileStreamSource uses the same keys, offsets and values as in Kafka", async () => {
+test('FileStreamSource uses the same keys, offsets and values as in Kafka', async () => {
   const runtime = new Runtime();
   const partition = JSON.stringify({ filename: at('in.txt') });
   runtime.offsets.set(partition, { position: 4 });

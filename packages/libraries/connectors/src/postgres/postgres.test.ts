@@ -146,7 +146,7 @@ describe('pgoutput', () => {
   });
 });
 
-test("confirms the WAL only up to the first transaction with an unwritten record", () => {
+test('confirms the WAL only up to the first transaction with an unwritten record', () => {
   const confirmations = new Confirmations();
   confirmations.finished(undefined, 10n);
   expect(confirmations.confirmed).toBe(10n);

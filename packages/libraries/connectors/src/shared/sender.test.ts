@@ -45,23 +45,20 @@ test('a retried call sends only the messages that the broker has not accepted', 
   expect([...sent].sort()).toEqual([0, 1, 2, 3, 3, 4, 4]);
 });
 
-test.each([true, false])(
-  'isolates the message that makes the broker disconnect (reason given: %s)',
-  async (isTold) => {
-    let isBroken = false;
-    const { put, reported } = start(async (value) => {
-      if (value === 2) isBroken = true;
-      await new Promise(setImmediate);
-      if (isBroken) throw new BrokenOff('the connection has ended', isTold);
-    });
-    const ends: string[] = [];
-    while (ends.at(-1) !== 'done' && ends.length < 9) {
-      isBroken = false;
-      ends.push(await put());
-    }
-    expect(ends).toHaveLength(isTold ? 3 : 5);
-    expect(reported).toEqual([
-      [2, 'The broker closes the connection whenever it receives this record: the connection has ended'],
-    ]);
-  },
-);
+test.each([true, false])('isolates the message that makes the broker disconnect (reason given: %s)', async (isTold) => {
+  let isBroken = false;
+  const { put, reported } = start(async (value) => {
+    if (value === 2) isBroken = true;
+    await new Promise(setImmediate);
+    if (isBroken) throw new BrokenOff('the connection has ended', isTold);
+  });
+  const ends: string[] = [];
+  while (ends.at(-1) !== 'done' && ends.length < 9) {
+    isBroken = false;
+    ends.push(await put());
+  }
+  expect(ends).toHaveLength(isTold ? 3 : 5);
+  expect(reported).toEqual([
+    [2, 'The broker closes the connection whenever it receives this record: the connection has ended'],
+  ]);
+});

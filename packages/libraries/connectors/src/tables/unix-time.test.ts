@@ -16,4 +16,6 @@ test.each([
   ['20260131120000', 'datetime'],
   ['2026-01-31', 'date'],
   [null, 'date'],
-])('does not treat %s as Unix time for a column of type %s', (value, type) => expect(unixTimeFor(value, type)).toBeUndefined());
+])('does not treat %s as Unix time for a column of type %s', (value, type) =>
+  expect(unixTimeFor(value, type)).toBeUndefined(),
+);

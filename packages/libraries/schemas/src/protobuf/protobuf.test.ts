@@ -48,8 +48,8 @@ test('round-trips a proto2 schema with oneofs, maps and imported types through a
 });
 
 test.each([
-  ['no .proto file', 'hello, world', 'illegal'],
-  ['no descriptor', 'hello', '.proto source or a base64-encoded FileDescriptorProto'],
+  ['text that is not .proto source', 'hello, world', 'illegal'],
+  ['text that is not a descriptor', 'hello', '.proto source or a base64-encoded FileDescriptorProto'],
   ['an unknown type', 'syntax = "proto3"; message M { N n = 1; }', 'undefined type N in M'],
   ['an import without a reference', 'syntax = "proto3"; import "x.proto";', 'import x.proto is not among'],
 ])('rejects %s as a Protobuf schema', (_what, text, why) => {
@@ -58,9 +58,9 @@ test.each([
 
 const message = (fields: string, rest = ''): string => `syntax = "proto3"; message M { ${fields} } ${rest}`;
 test.each<[what: string, reader: string, writer: string, problem: string | undefined]>([
-  ['a field more', message('int32 a = 1; int32 b = 2;'), message('int32 a = 1;'), undefined],
-  ['a field less', message(''), message('int32 a = 1;'), undefined],
-  ['another name of a field', message('int32 b = 1;'), message('int32 a = 1;'), undefined],
+  ['an added field', message('int32 a = 1; int32 b = 2;'), message('int32 a = 1;'), undefined],
+  ['a removed field', message(''), message('int32 a = 1;'), undefined],
+  ['a renamed field', message('int32 b = 1;'), message('int32 a = 1;'), undefined],
   ['int32 to int64', message('int64 a = 1;'), message('int32 a = 1;'), undefined],
   ['int32 to an enum', message('E a = 1;', 'enum E { Z = 0; }'), message('int32 a = 1;'), undefined],
   [
@@ -69,31 +69,46 @@ test.each<[what: string, reader: string, writer: string, problem: string | undef
     message('int32 a = 1;'),
     'field M.a is sint32 in the new schema and int32',
   ],
-  ['a repeated number', message('repeated int32 a = 1;'), message('int32 a = 1;'), 'field M.a is repeated int32 in'],
-  ['a repeated text', message('repeated string a = 1;'), message('string a = 1;'), undefined],
-  ['a message less', message(''), message('', 'message N {}'), 'message N of version 1 is missing in the new schema'],
-  ['a message within another one less', message(''), message('message N {}'), 'message M.N of version 1 is missing'],
   [
-    'another message',
+    'a numeric field made repeated',
+    message('repeated int32 a = 1;'),
+    message('int32 a = 1;'),
+    'field M.a is repeated int32 in',
+  ],
+  ['a string field made repeated', message('repeated string a = 1;'), message('string a = 1;'), undefined],
+  [
+    'a removed message',
+    message(''),
+    message('', 'message N {}'),
+    'message N of version 1 is missing in the new schema',
+  ],
+  ['a removed nested message', message(''), message('message N {}'), 'message M.N of version 1 is missing'],
+  [
+    'a changed message type',
     message('N a = 1;', 'message N {} message O {}'),
     message('O a = 1;', 'message N {} message O {}'),
     'M.a',
   ],
   [
-    'another package',
+    'a changed package',
     'package a; message M {}',
     'package b; message M {}',
     'the package is a in the new schema and b in',
   ],
-  ['one field into a oneof', message('oneof o { int32 a = 1; int32 b = 2; }'), message('int32 a = 1;'), undefined],
   [
-    'two fields into a oneof',
+    'one field moved into a oneof',
+    message('oneof o { int32 a = 1; int32 b = 2; }'),
+    message('int32 a = 1;'),
+    undefined,
+  ],
+  [
+    'two fields moved into a oneof',
     message('oneof o { int32 a = 1; int32 b = 2; }'),
     message('int32 a = 1; int32 b = 2;'),
     'a, b',
   ],
   [
-    'a field of a oneof less',
+    'a field removed from a oneof',
     message('oneof o { int32 a = 1; }'),
     message('oneof o { int32 a = 1; int32 b = 2; }'),
     'M.b of',

@@ -57,14 +57,17 @@ test.each([
   // A lookup transforms the values again. eve never had a value.
   [undefined, ['none after 2', 'tea 2', 'none after 0']],
   [{ name: 'kept', ...text }, ['none after 2', 'tea 1', 'null']],
-])('a join reads materialized values from the store, and otherwise transforms them again: %j', (materialized, found) => {
-  const join = (table: KTable<string, string>, builder: StreamsBuilder) =>
-    builder
-      .stream('visits', text)
-      .leftJoin(table, (_visit, value) => String(value), text)
-      .to('out', text);
-  expect(results(join, materialized, ['ann', 'bob', 'eve']).map(([, value]) => value)).toEqual(found);
-});
+])(
+  'a join reads materialized values from the store, and otherwise transforms them again: %j',
+  (materialized, found) => {
+    const join = (table: KTable<string, string>, builder: StreamsBuilder) =>
+      builder
+        .stream('visits', text)
+        .leftJoin(table, (_visit, value) => String(value), text)
+        .to('out', text);
+    expect(results(join, materialized, ['ann', 'bob', 'eve']).map(([, value]) => value)).toEqual(found);
+  },
+);
 
 test('an aggregation subtracts the transformed values that it added earlier', () => {
   const count = (table: KTable<string, string>) =>

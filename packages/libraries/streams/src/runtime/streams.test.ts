@@ -369,8 +369,8 @@ test('rejoins as a new member after the group removes it', async () => {
 });
 
 test.each([
-  ['has dropped the instance', undefined],
-  ['has moved past its epoch', 'FENCED_MEMBER_EPOCH'],
+  ['has removed the instance', undefined],
+  ['has fenced its member epoch', 'FENCED_MEMBER_EPOCH'],
   ['is in another generation', 'ILLEGAL_GENERATION'],
 ] as const)('recovers from an aborted transaction when the group %s', async (_, error) => {
   const builder = new StreamsBuilder();

@@ -20,7 +20,7 @@ class LosingConsumer {
 }
 
 test.each([
-  ['before its task is made', true, ['pause 0', 'resume 0']],
+  ['before its task is created', true, ['pause 0', 'resume 0']],
   ['while its task starts', false, ['pause 1', 'resume 0']],
 ])('handles a partition that is lost %s', async (_, isEarly, calls) => {
   const consumer = new LosingConsumer();

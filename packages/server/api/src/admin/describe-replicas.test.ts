@@ -69,7 +69,7 @@ const short = ({ topic: name, partition, leader, error }: v1.DescribeReplicasRes
 
 test.each([
   ['a gateway', 'node:1', undefined],
-  ['a broker, for its own', 'broker-1:7701', 1],
+  ['a broker that is also a leader', 'broker-1:7701', 1],
 ])('%s queries each leader once for its partitions', async (_, address, own) => {
   if (own === undefined) serve('broker-1:7701', 1);
   serve('broker-2:7701', 2);

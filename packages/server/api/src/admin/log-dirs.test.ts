@@ -47,22 +47,25 @@ const codeOf = (error?: v1.Error) => error && v1.ErrorCode[error.code];
 test.each([
   ['a gateway', 'node:1', undefined],
   ['a broker', 'broker-1:7701', 1],
-])('%s collects the log directories of each broker, and reports brokers that do not respond', async (_, address, own) => {
-  if (own === undefined) serve('broker-1:7701', 1);
-  serve('broker-2:7701', 2);
-  const client = serve(address, own);
-  const { brokers } = await client.describeLogDirs({ brokerIds: [], topics: ['b'] });
-  expect(brokers.map(({ brokerId, logDirs, error }) => [brokerId, logDirs, codeOf(error)])).toEqual([
-    [1, [{ path: '/disk-of-1', isCordoned: false, replicas: [replica('b', 100)] }], undefined],
-    [2, [{ path: '/disk-of-2', isCordoned: true, replicas: [replica('b', 200)] }], undefined],
-    [3, [], 'NETWORK_EXCEPTION'],
-  ]);
-  const some = await client.describeLogDirs({ brokerIds: [2, 9], topics: [] });
-  expect(some.brokers.map(({ brokerId, error }) => [brokerId, codeOf(error)])).toEqual([
-    [2, undefined],
-    [9, 'BROKER_ID_NOT_REGISTERED'],
-  ]);
-});
+])(
+  '%s collects the log directories of each broker, and reports brokers that do not respond',
+  async (_, address, own) => {
+    if (own === undefined) serve('broker-1:7701', 1);
+    serve('broker-2:7701', 2);
+    const client = serve(address, own);
+    const { brokers } = await client.describeLogDirs({ brokerIds: [], topics: ['b'] });
+    expect(brokers.map(({ brokerId, logDirs, error }) => [brokerId, logDirs, codeOf(error)])).toEqual([
+      [1, [{ path: '/disk-of-1', isCordoned: false, replicas: [replica('b', 100)] }], undefined],
+      [2, [{ path: '/disk-of-2', isCordoned: true, replicas: [replica('b', 200)] }], undefined],
+      [3, [], 'NETWORK_EXCEPTION'],
+    ]);
+    const some = await client.describeLogDirs({ brokerIds: [2, 9], topics: [] });
+    expect(some.brokers.map(({ brokerId, error }) => [brokerId, codeOf(error)])).toEqual([
+      [2, undefined],
+      [9, 'BROKER_ID_NOT_REGISTERED'],
+    ]);
+  },
+);
 
 test('sends each replica move to its broker, and reports failures separately', async () => {
   serve('broker-1:7701', 1);

@@ -77,7 +77,7 @@ test('drops the metrics of a client that terminates or stops pushing', async () 
   expect(shown()).toEqual([]);
 });
 
-test("a user cannot replace or delete the metrics of another user", async () => {
+test('a user cannot replace or delete the metrics of another user', async () => {
   subscription('all', { metrics: 'producer.', 'interval.ms': '1000' });
   await push();
   const refusal = { errorName: 'INVALID_REQUEST', message: expect.stringContaining('belongs to another client') };

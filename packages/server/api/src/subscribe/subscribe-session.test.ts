@@ -325,7 +325,7 @@ test('an unavailable leader blocks only its own partitions', async () => {
 });
 
 describe('log changes', () => {
-  test('if the committed offset was deleted, reads from the position that the client chooses', async () => {
+  test('applies the offset reset policy if the committed offset was deleted', async () => {
     nodes.produce(0, numbers(0, 5));
     const one = nodes.open();
     await nodes.until(() => one.values.length === 5);
@@ -346,8 +346,8 @@ describe('log changes', () => {
   });
 
   test.each([
-    ['UNSPECIFIED', 'the oldest that is left', ['3', '4']],
-    ['LATEST', 'what comes next', ['5']],
+    ['UNSPECIFIED', 'the log start', ['3', '4']],
+    ['LATEST', 'the log end', ['5']],
   ] as const)('if the committed offset was deleted, reset policy %s starts at %s', async (reset, _where, expected) => {
     nodes.produce(0, numbers(0, 5));
     const one = nodes.open();
@@ -396,8 +396,8 @@ describe('invalid input', () => {
   const resume = { memberId: 'm', memberEpoch: 1, incarnation: 2, owned: [] };
   test.each<[string, Partial<v1.SubscribeStart>, ErrorName, string]>([
     ['no group', start({ groupId: '' }), 'INVALID_GROUP_ID', 'group_id'],
-    ['a long group', start({ groupId: long }), 'INVALID_GROUP_ID', '255'],
-    ['nothing to subscribe to', start({ topics: [] }), 'INVALID_REQUEST', 'topic'],
+    ['an overlong group id', start({ groupId: long }), 'INVALID_GROUP_ID', '255'],
+    ['no topics', start({ topics: [] }), 'INVALID_REQUEST', 'topic'],
     ['a bad topic name', start({ topics: ['a b'] }), 'INVALID_TOPIC_EXCEPTION', 'a b'],
     [
       'too many topics',
@@ -405,36 +405,36 @@ describe('invalid input', () => {
       'INVALID_REQUEST',
       'pattern',
     ],
-    ['a long pattern', start({ pattern: 'x'.repeat(1_001) }), 'INVALID_REQUEST', 'pattern'],
-    ['a long instance id', start({ instanceId: long }), 'INVALID_REQUEST', 'instance_id'],
-    ['a long rack', start({ rackId: long }), 'INVALID_REQUEST', 'rack_id'],
+    ['an overlong pattern', start({ pattern: 'x'.repeat(1_001) }), 'INVALID_REQUEST', 'pattern'],
+    ['an overlong instance id', start({ instanceId: long }), 'INVALID_REQUEST', 'instance_id'],
+    ['an overlong rack id', start({ rackId: long }), 'INVALID_REQUEST', 'rack_id'],
     ['a negative interval', start({ maxPollIntervalMs: -1 }), 'INVALID_REQUEST', 'max_poll_interval_ms'],
     ['a commit interval of -2', start({ autoCommitIntervalMs: -2 }), 'INVALID_REQUEST', 'auto_commit_interval_ms'],
     ['negative credit', start({ credit: { records: -1, bytes: 1 } }), 'INVALID_REQUEST', 'Credit'],
-    ['a window of nothing', start({ credit: { records: 0, bytes: 1 } }), 'INVALID_REQUEST', 'window'],
-    ['a delivery of tomorrow', start({ delivery: 9 as v1.DeliveryMode }), 'INVALID_REQUEST', 'AT_MOST_ONCE'],
-    ['a credit mode of tomorrow', start({ creditMode: 9 as v1.CreditMode }), 'INVALID_REQUEST', 'credit_mode 9'],
+    ['an empty credit window', start({ credit: { records: 0, bytes: 1 } }), 'INVALID_REQUEST', 'window'],
+    ['an unknown delivery mode', start({ delivery: 9 as v1.DeliveryMode }), 'INVALID_REQUEST', 'AT_MOST_ONCE'],
+    ['an unknown credit mode', start({ creditMode: 9 as v1.CreditMode }), 'INVALID_REQUEST', 'credit_mode 9'],
     [
-      'an isolation of tomorrow',
+      'an unknown isolation level',
       start({ isolationLevel: 5 as v1.IsolationLevel }),
       'INVALID_REQUEST',
       'isolation_level',
     ],
     [
-      'a reset of tomorrow',
+      'an unknown offset reset policy',
       start({ autoOffsetReset: 7 as v1.AutoOffsetReset }),
       'INVALID_REQUEST',
       'auto_offset_reset',
     ],
-    ['resuming without a member id', start({ resume: { ...resume, memberId: '' } }), 'INVALID_REQUEST', 'member_id'],
-    ['resuming at epoch 0', start({ resume: { ...resume, memberEpoch: 0 } }), 'INVALID_REQUEST', 'member_epoch'],
+    ['a resume without a member id', start({ resume: { ...resume, memberId: '' } }), 'INVALID_REQUEST', 'member_id'],
+    ['a resume at epoch 0', start({ resume: { ...resume, memberEpoch: 0 } }), 'INVALID_REQUEST', 'member_epoch'],
     [
-      'resuming at no position',
+      'a resume at an invalid offset',
       start({ resume: { ...resume, owned: [positionOf(0, -2)] } }),
       'INVALID_REQUEST',
       't-0 at offset -2',
     ],
-    ['resuming in the first life', start({ resume: { ...resume, incarnation: 1 } }), 'INVALID_REQUEST', 'incarnation'],
+    ['a resume with incarnation 1', start({ resume: { ...resume, incarnation: 1 } }), 'INVALID_REQUEST', 'incarnation'],
   ])('rejects a start message with %s', async (_name, fields, errorName, text) => {
     const member = nodes.open(fields);
     await nodes.until(() => member.isOver, 1_000);
@@ -444,13 +444,17 @@ describe('invalid input', () => {
   });
 
   test.each<[string, v1.SubscribeRequest['request'], string]>([
-    ['a second start', { $case: 'start', start: v1.SubscribeStart.create() }, 'start'],
-    ['a message that says nothing', undefined, 'empty'],
-    ['credit taken back', { $case: 'credit', credit: { records: -1, bytes: 0 } }, 'Credit'],
-    ['a change to nothing', { $case: 'change', change: { topics: [], pattern: '' } }, 'topic'],
-    ['a seek to nowhere', { $case: 'seek', seek: { correlationId: 1, positions: [positionOf(0, -3)] } }, '-2'],
+    ['a second start message', { $case: 'start', start: v1.SubscribeStart.create() }, 'start'],
+    ['an empty message', undefined, 'empty'],
+    ['a negative credit grant', { $case: 'credit', credit: { records: -1, bytes: 0 } }, 'Credit'],
+    ['a change to an empty subscription', { $case: 'change', change: { topics: [], pattern: '' } }, 'topic'],
     [
-      'a seek that cannot be told from the node’s own',
+      'a seek to an invalid offset',
+      { $case: 'seek', seek: { correlationId: 1, positions: [positionOf(0, -3)] } },
+      '-2',
+    ],
+    [
+      'a seek with the reserved correlation id 0',
       { $case: 'seek', seek: { correlationId: 0, positions: [] } },
       'correlation_id',
     ],

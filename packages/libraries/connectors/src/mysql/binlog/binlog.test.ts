@@ -310,7 +310,7 @@ test('applies partial JSON updates', () => {
   expect(changed(change(0, '$', '0401'))).toBe('true');
 });
 
-test('fails on corrupt binlog events instead of hanging', () => {
+test('corrupt binlog events cause no failure other than a BinlogError', () => {
   const positions = fc.array(fc.tuple(fc.nat(1e6), fc.nat(255)), { minLength: 1, maxLength: 4 });
   fc.assert(
     fc.property(fc.nat(packets.length - 1), positions, (index, changes) => {

@@ -220,8 +220,8 @@ const settled = () => new Promise((resolve) => setImmediate(resolve));
 const earliest: v1.StartPosition = { position: { $case: 'earliest', earliest: true } };
 
 describe.each([
-  ['at a node that follows leaders', true],
-  ['at a broker', false],
+  ['on a node that routes to leaders', true],
+  ['on a broker', false],
 ])('Consume %s', (_, isRouted) => {
   let log: FakeLog;
 

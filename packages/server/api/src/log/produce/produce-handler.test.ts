@@ -59,9 +59,9 @@ describe('retaining the request buffer', () => {
   }
 
   test.each([
-    ['when it came over the network and is mostly batches', '127.0.0.1:5', 100, true],
-    ['not when a caller in the same process may still hold it', 'local', 100, false],
-    ['not when it would keep much else in memory', '127.0.0.1:5', 5_000, false],
+    ['retains a network buffer that consists mostly of batches', '127.0.0.1:5', 100, true],
+    ['does not retain a buffer that an in-process caller may still hold', 'local', 100, false],
+    ['does not retain a buffer that consists mostly of other data', '127.0.0.1:5', 5_000, false],
   ])('%s', async (_when, peer, around, isHandedOver) => {
     const rig = new Rig();
     const answer = rig.handler.produce(request(received(around)), { caller: CALLER, peer });
