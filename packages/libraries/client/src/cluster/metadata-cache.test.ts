@@ -190,8 +190,8 @@ test('ensureTopic succeeds although some nodes are down', async () => {
 describe('leader hints from error responses', () => {
   const t0 = { topic: 't', partition: 0 };
   const refusals: [string, () => BarnabasError][] = [
-    ['names an earlier epoch', () => notLeader(1, 0)],
-    ['knows of no such epoch', () => new BarnabasError('UNKNOWN_LEADER_EPOCH', 'the epoch is ahead')],
+    ['reports an earlier epoch', () => notLeader(1, 0)],
+    ['does not know the epoch', () => new BarnabasError('UNKNOWN_LEADER_EPOCH', 'the epoch is ahead')],
   ];
 
   function notLeader(leader: number, leaderEpoch: number): BarnabasError {
