@@ -2,7 +2,7 @@ import { Backoff } from './backoff';
 
 const limits = { minMs: 100, maxMs: 1_000 };
 
-test('pauses double up to the longest, and lose up to half at random', () => {
+test('doubles the backoff up to maxMs, with jitter of up to half', () => {
   const longest = new Backoff(limits, { float: () => 0 });
   expect([1, 2, 3, 4, 5, 6].map(() => longest.next())).toEqual([100, 200, 400, 800, 1_000, 1_000]);
   longest.reset();
@@ -10,7 +10,7 @@ test('pauses double up to the longest, and lose up to half at random', () => {
   expect(new Backoff(limits, { float: () => 0.5 }).next()).toBe(75);
 });
 
-test('what works for a moment between two failures does not shorten the pauses', () => {
+test('does not reset the backoff after a brief success between two failures', () => {
   const backoff = new Backoff(limits, { float: () => 0 });
   let nowMs = 50_000;
   const pauses = [0, 500, 1_000, 1_000, 1_000, 1_000, 1_001].map((workedMs) => {

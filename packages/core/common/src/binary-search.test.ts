@@ -6,11 +6,11 @@ test.each([
   [[3], 5, 1],
   [[1, 5, 5, 9], 5, 1],
   [[1, 2, 3], 5, 3],
-])('in %j the first item that is not below %d has the index %d', (items, wanted, index) => {
+])('in %j, finds the first item not below %d at index %d', (items, wanted, index) => {
   expect(firstNotBefore(items, (item) => item < wanted)).toBe(index);
 });
 
-test('items before the given index are not looked at', () => {
+test('does not examine items before the start index', () => {
   const looked: number[] = [];
   const isBefore = (item: number) => looked.push(item) > 0 && item < 4;
   expect(firstNotBefore([1, 2, 3, 4, 5], isBefore, 2)).toBe(3);

@@ -22,7 +22,7 @@ describe('EventQueue', () => {
     expect(steps).toEqual(['first begins', 'first ends', 'second']);
   });
 
-  it('goes on after a job that fails', async () => {
+  it('continues after a job fails', async () => {
     const queue = new EventQueue();
     const bad = queue.push(() => {
       throw new Error('no');
@@ -32,13 +32,13 @@ describe('EventQueue', () => {
     await expect(good).resolves.toBe('yes');
   });
 
-  it('takes jobs again after it has run dry', async () => {
+  it('accepts jobs again after it has drained', async () => {
     const queue = new EventQueue();
     await queue.push(() => undefined);
     await expect(queue.push(() => 'again')).resolves.toBe('again');
   });
 
-  it('on close waits for the job that runs and refuses the rest', async () => {
+  it('close() waits for the running job and rejects the others', async () => {
     const queue = new EventQueue();
     const gate = deferred<void>();
     const started = deferred<void>();

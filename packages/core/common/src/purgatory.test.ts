@@ -29,7 +29,7 @@ it('expires each entry at its deadline or shortly after, once, in order', () => 
   );
 });
 
-it('takes an entry once and forgets a removed one', () => {
+it('ignores a duplicate add, and forgets a removed entry', () => {
   const purgatory = new Purgatory<{ deadline: number }>();
   const entry = { deadline: 10 };
   purgatory.add(entry);

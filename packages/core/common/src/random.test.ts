@@ -5,12 +5,12 @@ const draw = (seed: number) => {
   return Array.from({ length: 50 }, () => random.below(1000));
 };
 
-it('gives the same numbers for the same seed and others for another', () => {
+it('generates the same sequence for the same seed, and a different one for another seed', () => {
   expect(draw(42)).toEqual(draw(42));
   expect(draw(42)).not.toEqual(draw(43));
 });
 
-it('stays within its bounds and reaches all of them', () => {
+it('generates every value within its bounds, and none outside', () => {
   const random = new SeededRandom(7);
   const seen = new Set(Array.from({ length: 1000 }, () => random.below(6)));
   expect([...seen].sort()).toEqual([0, 1, 2, 3, 4, 5]);
@@ -19,7 +19,7 @@ it('stays within its bounds and reaches all of them', () => {
   expect(Math.max(...floats)).toBeLessThan(1);
 });
 
-it('begins far apart for neighbouring seeds', () => {
+it('generates evenly distributed first values for consecutive seeds', () => {
   const first = Array.from({ length: 1000 }, (_, seed) => new SeededRandom(seed).below(10));
   for (let digit = 0; digit < 10; digit++) expect(first.filter((draw) => draw === digit).length).toBeGreaterThan(60);
 });

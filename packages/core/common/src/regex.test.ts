@@ -37,7 +37,7 @@ test("finds the same match as JavaScript's engine", () => {
   );
 });
 
-test('a pattern that backtracks exponentially elsewhere completes', () => {
+test('matches in linear time a pattern that causes exponential backtracking elsewhere', () => {
   expect(linearRegExp('^(a+)+$').test(`${'a'.repeat(5_000)}!`)).toBe(false);
 });
 

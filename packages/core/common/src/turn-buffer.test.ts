@@ -6,7 +6,7 @@ function buffering() {
   return { buffer: new TurnBuffer<number>(new VirtualTime(), (items) => messages.push(items)), messages };
 }
 
-test('the items of a turn are sent together, in order, and a large one alone', async () => {
+test('sends the items of one event loop turn together and in order, and a large item separately', async () => {
   const { buffer, messages } = buffering();
   for (const item of [1, 2, 3, 4, 5]) buffer.add(item, item === 3 ? 1 << 20 : 10);
   expect(messages).toEqual([[1, 2], [3]]);

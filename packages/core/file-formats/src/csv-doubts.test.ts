@@ -32,7 +32,7 @@ test.each([
   'ann,n/a\nbob,5\n',
   '5,ann\n,bob\n',
   '7,ann\n',
-])('the first row of %j is not taken for a header', (text) => {
+])('does not mistake the first row of %j for a header', (text) => {
   expect(load(text).error).toMatch(/^line 1 looks like data.*<columns>/);
   expect(load(text, { columns: ['a', 'b'] }).rows).toHaveLength(text.split('\n').length - 1);
 });
@@ -42,12 +42,12 @@ test.each([
   'name,last,\nann,Lee,Oslo\nbob,Ray,Rome\n',
   'name,,\nann,Lee,Oslo\nbob,Ray,Rome\n',
   '# name,city\nann,Oslo\nbob,Rome\n',
-])('the header of %j is in doubt until its line is given', (text) => {
+])('rejects the ambiguous header of %j until the header line is specified', (text) => {
   expect(load(text).error).toMatch(/^the header may be line 1 .* or line 2 .*<headerLine>/);
   expect(load(text, { headerLine: 1 }).rows).toHaveLength(text.split('\n').length - 2);
 });
 
-test('a header may leave a text column unnamed, and a title may be set apart from a table of text', () => {
+test('accepts an unnamed text column, and a title separated from the table by a blank line', () => {
   expect(load('name,,city\nann,Lee,Oslo\nbob,Ray,Rome\n').rows).toHaveLength(2);
   expect(load('People\n\nname,city\nann,Oslo\nbob,Rome\n').rows).toHaveLength(2);
 });
@@ -75,7 +75,7 @@ test.each([
   expect(load(text(0), { ...options, quoting: 'double' }).rows).toHaveLength(1);
 });
 
-test('a file given as TSV must not be separated by something else', () => {
+test('rejects a TSV file that uses another delimiter', () => {
   for (const text of ['id,city\n1,Oslo\n', 'id;city\n1;Oslo\n', 'Title\nid,city\n1,Oslo\n2,Rome\n']) {
     expect(load(text, TSV).error).toMatch(/are separated by "[,;]".*<delimiter>/);
   }

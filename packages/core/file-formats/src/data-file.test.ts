@@ -70,7 +70,7 @@ test.each<[string, string | Buffer]>([
   expect(read(input)).toMatchObject({ records: RECORDS, bad: [] });
 });
 
-test('values that a number would change stay text, and so does the rest of their column', () => {
+test('keeps a whole column as text if converting a value to a number would change it', () => {
   const { records } = read(
     'zip,id,phone,exact,day,ok\n01234,12345678901234567890,+420123456789,0.12345678901234567891,03/04/2026,TRUE\n10115,7,5,1.10,,false\n',
   );
@@ -99,9 +99,9 @@ test.each([
   ['name\n"Smith, John"\n', '{"name":"Smith, John"}'],
   ['# id,size\n1,5" disk\n', '{"# id":1,"size":"5\\" disk"}'],
   ['id\tname\n1\t"Weird Al" Yankovic\n', '{"id":1,"name":"\\"Weird Al\\" Yankovic"}'],
-])('%j is read', (input, record) => expect(read(input).records).toEqual([record]));
+])('parses the CSV %j', (input, record) => expect(read(input).records).toEqual([record]));
 
-test('bad rows are reported by line and harm no other row', () => {
+test('reports bad rows by line number without affecting other rows', () => {
   const long = 'x'.repeat(1_001);
   const start = `a,b\n${'0,ok\n'.repeat(1_000)}`;
   const { records, bad } = read(`${start}1,"x\ny"\n2\n3,x,y\n4,"open\n5,ok\n6,"x"y\n7,${long}\n8,ok\n9,"end`);
@@ -126,9 +126,9 @@ test.each<[string | Buffer, RegExp]>([
     Buffer.from('a,b\n1,\xcc\xee\xf1\xea\xe2\xe0\n', 'latin1'),
     /line 2 is not valid UTF-8 or windows-1252: set <encoding>/,
   ],
-])('%j is rejected', (input, message) => expect(() => read(input)).toThrow(message));
+])('rejects %j as CSV', (input, message) => expect(() => read(input)).toThrow(message));
 
-test('a file that habitually omits its last empty fields loads, with a note', () => {
+test('loads a file whose rows routinely omit trailing empty fields, with a note', () => {
   const { records, notes } = read('a,b,c\n1,x\n2,y\n3,z\n4,w,5\n');
   expect([records.length, records[0], notes]).toEqual([
     4,
@@ -137,7 +137,7 @@ test('a file that habitually omits its last empty fields loads, with a note', ()
   ]);
 });
 
-test('options override what is detected', () => {
+test('options override the detected layout', () => {
   expect(read('007:x\n', { delimiter: ':', columns: ['id', 'v'], keyField: 'ID' })).toMatchObject({
     records: ['{"id":"007","v":"x"}'],
     keys: ['007'],
@@ -148,14 +148,14 @@ test('options override what is detected', () => {
   );
 });
 
-test('a pause releases complete rows, and a last row only if it has all its fields', () => {
+test('flush() emits complete rows, and an unterminated last row only if it has all its fields', () => {
   const reader = new CsvReader(OPTIONS);
   const step = (text: string) =>
     [...reader.push(Buffer.from(text)), ...reader.flush(true)].filter(({ kind }) => kind !== 'note').length;
   expect(['Title\n', 'a,b\n1,2\n3', ',"x', '"'].map(step)).toEqual([0, 1, 0, 1]);
 });
 
-test('a JSON array gives its elements with all their digits', () => {
+test('reads the elements of a JSON array without losing digits', () => {
   const input =
     '\ufeff[\n  {"id": 12345678901234567890, "s": "a, ]\\" b"},\n  {"id": oops},\n  {"x": 1},\n  {"id": [1.10]}\n]\n';
   expect(read(input, { keyField: 'id' }, JsonReader)).toMatchObject({
@@ -169,14 +169,14 @@ test('a JSON array gives its elements with all their digits', () => {
   expect(() => read('['.repeat(500), {}, JsonReader)).toThrow(/nested deeper than the limit/);
 });
 
-test('formulas are neutralized, and numbers are not', () => {
+test('escapes spreadsheet formulas in CSV output, but not negative numbers', () => {
   expect(csvLine(['=1+1', ' @x', '-5', -5, '-5+A1', null, 'a;=b', 'say "hi"'])).toBe(
     `'=1+1,' @x,-5,-5,'-5+A1,,"a;=b","say ""hi"""`,
   );
   for (const text of ['=x', "'=x", "'x"]) expect(withoutFormulaGuard(csvLine([text]))).toBe(text);
 });
 
-test('any table is read back, however it is cut, and from the position after any record', () => {
+test('round-trips any table with any chunk size, and resumes after any record', () => {
   const cell = fc.string({ unit: fc.constantFrom(...'ab ,;"\n\t[]{\\é😀'), maxLength: 6 }).map((text) => `x${text}`);
   const table = fc.array(fc.record({ p: cell, q: cell }), { minLength: 1, maxLength: 8 });
   fc.assert(

@@ -6,6 +6,6 @@ test.each([
   ['a', 97 % 50],
   ['group', 98_629_247 % 50],
   ['polygenelubricants', 0],
-])('%s', (groupId, partition) => {
+])('maps group "%s" to the same coordinator partition as Kafka', (groupId, partition) => {
   expect(coordinatorPartition(groupId, 50)).toBe(partition);
 });

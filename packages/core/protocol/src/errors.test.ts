@@ -12,7 +12,7 @@ import type { ClientAction, ErrorName } from './index.js';
 
 const names = Object.keys(ERRORS) as ErrorName[];
 
-test('the table and the proto enum have the same names and numbers', () => {
+test('the error table and the proto enum have the same names and codes', () => {
   const fromProto = Object.entries(v1.ErrorCode).filter(
     ([name, code]) => typeof code === 'number' && code !== v1.ErrorCode.NONE && name !== 'UNRECOGNIZED',
   );
@@ -21,7 +21,7 @@ test('the table and the proto enum have the same names and numbers', () => {
   expect(fromProto.length).toBeGreaterThan(100);
 });
 
-test('every number stands for one name', () => {
+test('every error code maps to exactly one name', () => {
   expect(new Set(names.map((name) => ERRORS[name].code)).size).toBe(names.length);
   for (const name of names) expect(errorNameOf(ERRORS[name].code)).toBe(name);
 });
@@ -47,11 +47,11 @@ test.each<[ClientAction, string, ErrorName[]]>([
   ['slow-down', 'RESOURCE_EXHAUSTED', ['THROTTLING_QUOTA_EXCEEDED']],
   ['report', 'DATA_LOSS', ['KAFKA_STORAGE_ERROR']],
   ['report', 'INTERNAL', ['UNKNOWN_SERVER_ERROR']],
-])('a client told to %s with %s', (action, status, examples) => {
+])('errors with client action %s have gRPC status %s', (action, status, examples) => {
   for (const name of examples) expect(ERRORS[name]).toMatchObject({ action, status });
 });
 
-test('whether to retry follows from what to do, save for a failed disk', () => {
+test('an error’s client action determines whether it is retriable, except for KAFKA_STORAGE_ERROR', () => {
   const retried: ClientAction[] = [
     'refresh-metadata',
     'retry-elsewhere',
@@ -66,7 +66,7 @@ test('whether to retry follows from what to do, save for a failed disk', () => {
   }
 });
 
-test('what is retriable is so in Kafka, with the exceptions that the table explains', () => {
+test('the same errors are retriable as in Kafka, apart from the documented exceptions', () => {
   // Those of org.apache.kafka.common.protocol.Errors whose exception is a RetriableException.
   const inKafka = new Set<string>(
     `CORRUPT_MESSAGE UNKNOWN_TOPIC_OR_PARTITION LEADER_NOT_AVAILABLE NOT_LEADER_OR_FOLLOWER REQUEST_TIMED_OUT
@@ -86,21 +86,24 @@ test('what is retriable is so in Kafka, with the exceptions that the table expla
   ]);
 });
 
-test('an error carries its row of the table, and survives the wire', () => {
+test('an error has the properties of its table entry, and round-trips through its proto form', () => {
   const error = new BarnabasError('OFFSET_OUT_OF_RANGE', 'offset 9 is above the log end offset 5: seek', { offset: 9 });
   expect(error).toMatchObject({ errorName: 'OFFSET_OUT_OF_RANGE', code: 1, retriable: false, action: 'reset-offset' });
   const received = errorFromProto(errorToProto(error));
   expect(received).toMatchObject({ errorName: 'OFFSET_OUT_OF_RANGE', message: error.message });
 });
 
-test.each<ErrorName>(['NOT_LEADER_OR_FOLLOWER', 'NOT_COORDINATOR'])('%s says whom to ask instead', (name) => {
-  const error = new BarnabasError(name, 'broker 2 does', { leader: 2, leaderEpoch: 7 });
-  expect(errorToProto(error).currentLeader).toEqual({ leaderId: 2, leaderEpoch: 7 });
-  expect(errorFromProto(errorToProto(error)).facts).toEqual({ leader: 2, leaderEpoch: 7 });
-  expect(errorToProto(new BarnabasError(name, 'none', { leader: -1, leaderEpoch: 7 })).currentLeader).toBeUndefined();
-});
+test.each<ErrorName>(['NOT_LEADER_OR_FOLLOWER', 'NOT_COORDINATOR'])(
+  '%s carries the current leader as a hint',
+  (name) => {
+    const error = new BarnabasError(name, 'broker 2 does', { leader: 2, leaderEpoch: 7 });
+    expect(errorToProto(error).currentLeader).toEqual({ leaderId: 2, leaderEpoch: 7 });
+    expect(errorFromProto(errorToProto(error)).facts).toEqual({ leader: 2, leaderEpoch: 7 });
+    expect(errorToProto(new BarnabasError(name, 'none', { leader: -1, leaderEpoch: 7 })).currentLeader).toBeUndefined();
+  },
+);
 
-test('a code of a later version, or a missing text, is not lost', () => {
+test('preserves an unknown error code, and supplies a default for a missing message', () => {
   expect(errorFromProto({ code: 9999, message: '' })).toMatchObject({
     errorName: 'UNKNOWN_SERVER_ERROR',
     facts: { code: 9999 },
@@ -108,7 +111,7 @@ test('a code of a later version, or a missing text, is not lost', () => {
   expect(errorFromProto({ code: 1, message: '' }).message).toBe(ERRORS.OFFSET_OUT_OF_RANGE.meaning);
 });
 
-test('anything caught becomes a BarnabasError with its cause', () => {
+test('converts any thrown value to a BarnabasError with its cause', () => {
   const error = new BarnabasError('INVALID_REQUEST', 'x');
   expect(toBarnabasError(error)).toBe(error);
   const cause = new TypeError('y');
@@ -116,7 +119,7 @@ test('anything caught becomes a BarnabasError with its cause', () => {
   expect(toBarnabasError('z')).toMatchObject({ errorName: 'UNKNOWN_SERVER_ERROR', message: 'z' });
 });
 
-test('only names of the table are names', () => {
+test('isErrorName accepts only names in the error table', () => {
   expect(isErrorName('CORRUPT_MESSAGE')).toBe(true);
   expect(isErrorName('toString')).toBe(false);
   expect(isErrorName('NONE')).toBe(false);

@@ -17,7 +17,7 @@ test.each<[string, unknown]>([
   ['[-9007199254740993,0.12345678901234566]', [-LONG, 0.12345678901234566]],
   ['{"a":\n9007199254740993}', { a: LONG }],
   ['{"a":"b: 9007199254740993","b":"9007199254740993"}', { a: `b: ${LONG}`, b: String(LONG) }],
-])('whole numbers keep all digits: %s', (text, value) => {
+])('parses large integers without losing digits: %s', (text, value) => {
   expect(parseJson(text)).toEqual(value);
 });
 
@@ -30,11 +30,11 @@ test.each([
   '-0',
   '123456789012345678901234567890',
   '{"a":[0.12345678901234567891,{"b":9007199254740993}],"c":"\\ud800 \\\\ \\" 12345678901234567.5"}',
-])('%s comes out as it went in', (text) => {
+])('round-trips the JSON %s exactly', (text) => {
   expect(stringifyJson(parseJsonExactly(text))).toBe(text);
 });
 
-test('what a double holds is one, and how it was written does not count', () => {
+test('parses a number as a double whenever that is lossless, however it is written', () => {
   expect(parseJsonExactly('[1.50,1e3,15000000000000000e-16,0.30000000000000004]')).toEqual([1.5, 1000, 1.5, 0.1 + 0.2]);
   const [written] = parseJsonExactly('[0.10000000000000001]') as unknown[];
   expect([written instanceof ExactNumber, asDouble(written)]).toEqual([true, 0.1]);
@@ -42,7 +42,7 @@ test('what a double holds is one, and how it was written does not count', () => 
   expect([asDouble(2n ** 60n), asDouble(2n ** 60n + 1n)]).toEqual([2 ** 60, undefined]);
 });
 
-test('programs calculate with large numbers as doubles, and write them as they were', () => {
+test('lets programs calculate with large numbers as doubles, and writes unchanged ones back exactly', () => {
   const text = '{"id":9007199254740993,"part":0.1234567890123456789,"some":[1,"a",null]}';
   const value = parseCalculableJson(text) as { readonly id: number };
   expect(value.id + 2).toBe(2 ** 53 + 2);
@@ -50,15 +50,15 @@ test('programs calculate with large numbers as doubles, and write them as they w
   expect(stringifyCalculableJson(undefined)).toBeUndefined();
 });
 
-test('numbers of configurations are texts', () => {
+test('parseJsonTexts returns numbers as strings, exactly as written', () => {
   expect(parseJsonTexts('{"a":1.10,"b":[true,null,"1"]}')).toEqual({ a: '1.10', b: [true, null, '1'] });
 });
 
-test('numbers that JSON lacks are texts', () => {
+test('writes NaN and Infinity as strings', () => {
   expect(stringifyJson([NaN, -Infinity, new Map([['a', 1n]])])).toBe('["NaN","-Infinity",{"a":1}]');
 });
 
-test('every value comes back, and every number of many digits keeps them', () => {
+test('round-trips any JSON value, and keeps all digits of long numbers', () => {
   fc.assert(
     fc.property(fc.jsonValue(), (value) => {
       const text = JSON.stringify(value);

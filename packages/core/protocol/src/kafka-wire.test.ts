@@ -1,4 +1,4 @@
-/** What is written in either form of Kafka's protocol is read again by the same calls. */
+/** Values round-trip in both the classic and the flexible encoding of Kafka's protocol. */
 import {
   readAssignment,
   readSubscription,
@@ -14,7 +14,7 @@ const TOPICS = [
   { topic: 'ümläut', partitions: [] },
 ];
 
-test.each([false, true])('texts, bytes, arrays and their absence (flexible: %s)', (isFlexible) => {
+test.each([false, true])('round-trips strings, bytes, arrays and nulls (flexible: %s)', (isFlexible) => {
   const writer = new KafkaWriter();
   if (isFlexible) writer.flexible();
   writer
@@ -24,7 +24,7 @@ test.each([false, true])('texts, bytes, arrays and their absence (flexible: %s)'
     .bytes(Buffer.from([1, 2]))
     .array([7, 8], (one) => void writer.int16(one));
   writeTopics(writer, TOPICS, (partition) => void writer.int32(partition));
-  // Null, as an array.
+  // A null array.
   if (isFlexible) writer.unsigned(0);
   else writer.int32(-1);
   const bytes = writer
@@ -41,7 +41,7 @@ test.each([false, true])('texts, bytes, arrays and their absence (flexible: %s)'
   expect(() => reader.int8()).toThrow(/truncated/);
 });
 
-test('what consumers tell each other', () => {
+test('round-trips a consumer protocol subscription and assignment', () => {
   const [subscription, assignment] = [new KafkaWriter(), new KafkaWriter()];
   writeSubscription(subscription, ['orders']);
   writeAssignment(assignment, TOPICS);
@@ -49,7 +49,7 @@ test('what consumers tell each other', () => {
   expect(readAssignment(new KafkaReader(assignment.build()))).toEqual(TOPICS);
 });
 
-test('long messages are in pieces, of which long bytes are not copied', () => {
+test('builds a long message in pieces without copying large byte arrays', () => {
   const writer = new KafkaWriter();
   const records = Buffer.alloc(10_000, 7);
   const text = 'ä'.repeat(200);

@@ -6,12 +6,12 @@ test.each([
   ['PT1H30M', 5_400_000],
   ['P2D', 172_800_000],
   ['P1DT1S', 86_401_000],
-])('by_duration:%s', (text, ms) => {
+])('parses and formats by_duration:%s', (text, ms) => {
   expect(resetDurationOf(`by_duration:${text}`)).toBe(ms);
   expect(byDuration(ms)).toBe(`by_duration:${text}`);
 });
 
-test('what a share group begins with is the same after it was sent', () => {
+test('round-trips a share group’s offset reset strategy, and rejects invalid ones', () => {
   for (const reset of ['earliest', 'latest', 'by_duration:PT1H'] as const) {
     expect(shareResetOf(shareResetToProto(reset))).toBe(reset);
   }

@@ -27,7 +27,7 @@ test.each([
   ['(?i)orders\\b.*', ['ORDERS-eu'], ['orders1']],
   ['[[:alpha:]]+\\Q.v1\\E', ['eu.v1'], ['eu-v1']],
   ['[a-z]{1,249}\\.[\\w-]{1,249}', ['a.b-1'], ['a.']],
-])('%s', (pattern, matching, others) => {
+])('the pattern %s matches exactly the expected topic names', (pattern, matching, others) => {
   for (const name of matching) expect([name, matches(pattern, name)]).toEqual([name, true]);
   for (const name of others) expect([name, matches(pattern, name)]).toEqual([name, false]);
 });
@@ -49,13 +49,13 @@ test.each([
   ['((a{100}){100}){100}', 'too many counted repetitions'],
   ['(a|b)*a(a|b){40}', 'too expensive'],
   ['.*[a-e].{200}x|(?:.?){500}[a-e].{20}', 'too expensive'],
-])('refuses %s', (pattern, why) => {
+])('rejects the topic pattern %s', (pattern, why) => {
   const make = () => new TopicPattern(pattern);
   expect(make).toThrow(BarnabasError);
   expect(make).toThrow(why);
 });
 
-test('agrees with the expressions of the language on whole names', () => {
+test('matches whole names as JavaScript’s RegExp does', () => {
   const leaf = fc.constantFrom('a', 'b', '.', '[ab]', '[^a]', '\\w', '\\d', '-');
   const { pattern } = fc.letrec<{ pattern: string }>((tie) => ({
     pattern: fc.oneof(
@@ -82,7 +82,7 @@ test('agrees with the expressions of the language on whole names', () => {
   );
 });
 
-test('what backtracks for ever elsewhere is linear here', () => {
+test('matches in linear time a pattern that causes exponential backtracking elsewhere', () => {
   const pattern = new TopicPattern('(a+)+(a|a)*b');
   expect(pattern.matches('a'.repeat(249))).toBe(false);
   expect(pattern.matches(`${'a'.repeat(248)}b`)).toBe(true);

@@ -21,13 +21,13 @@ test.each([
   [8192, '808001'],
   [2 ** 31 - 1, 'feffffff0f'],
   [-(2 ** 31), 'ffffffff0f'],
-])('%d is %s, as in Kafka', (value, hex) => {
+])('encodes %d as %s, like Kafka', (value, hex) => {
   const bytes = Buffer.alloc(10);
   expect(bytes.toString('hex', 0, writeVarint(bytes, 0, value))).toBe(hex);
   expect(bytes.toString('hex', 0, writeVarlong(bytes, 0, value))).toBe(hex);
 });
 
-test('32-bit values round-trip in the size foretold', () => {
+test('32-bit values round-trip in the predicted size', () => {
   fc.assert(
     fc.property(INT32, (value) => {
       const bytes = Buffer.alloc(5);
@@ -40,7 +40,7 @@ test('32-bit values round-trip in the size foretold', () => {
   );
 });
 
-test('64-bit values round-trip in the size foretold, as BigInt arithmetic encodes them', () => {
+test('64-bit values round-trip in the predicted size, and match a BigInt encoder', () => {
   const nearPowers = fc
     .tuple(fc.integer({ min: 0, max: 52 }), fc.integer({ min: -2, max: 2 }), fc.constantFrom(1, -1))
     .map(([power, delta, sign]) => sign * (2 ** power + delta) + 0);
@@ -70,24 +70,24 @@ function encodeWithBigInt(value: number): number[] {
 }
 
 test.each([
-  ['one byte too many for 0', [0x80, 0x00]],
-  ['one byte too many for 64', [0x80, 0x81, 0x00]],
-  ['five bytes for less', [0x80, 0x80, 0x80, 0x80, 0x00]],
-  ['cut short', [0x80]],
-  ['cut short in the fifth byte', [0xff, 0xff, 0xff, 0xff]],
-  ['nothing', []],
-])('%s is refused', (_name, bytes) => {
+  ['an overlong 0', [0x80, 0x00]],
+  ['an overlong 64', [0x80, 0x81, 0x00]],
+  ['padded to five bytes', [0x80, 0x80, 0x80, 0x80, 0x00]],
+  ['truncated', [0x80]],
+  ['truncated in the fifth byte', [0xff, 0xff, 0xff, 0xff]],
+  ['empty', []],
+])('rejects a varint that is %s', (_name, bytes) => {
   expect(() => reader(...bytes).readVarint()).toThrow(INVALID);
   expect(() => reader(...bytes).readVarlong()).toThrow(INVALID);
 });
 
-test('33 bits overflow 32', () => {
+test('rejects a 33-bit value as a varint, but accepts it as a varlong', () => {
   expect(() => reader(0xff, 0xff, 0xff, 0xff, 0x1f).readVarint()).toThrow(INVALID);
   expect(() => reader(0xff, 0xff, 0xff, 0xff, 0xff, 0x01).readVarint()).toThrow(INVALID);
   expect(reader(0xff, 0xff, 0xff, 0xff, 0x1f).readVarlong()).toBe(-(2 ** 32));
 });
 
-test('values beyond 2^53 are refused, and so are encodings that never end', () => {
+test('rejects values beyond 2^53, and unterminated encodings', () => {
   expect(reader(...encodeWithBigInt(Number.MAX_SAFE_INTEGER)).readVarlong()).toBe(Number.MAX_SAFE_INTEGER);
   expect(reader(...encodeWithBigInt(Number.MIN_SAFE_INTEGER)).readVarlong()).toBe(Number.MIN_SAFE_INTEGER);
   expect(() => reader(...encodeWithBigInt(2 ** 53)).readVarlong()).toThrow(INVALID);
@@ -96,7 +96,7 @@ test('values beyond 2^53 are refused, and so are encodings that never end', () =
   expect(() => reader(...new Array<number>(20).fill(0xff)).readVarlong()).toThrow(INVALID);
 });
 
-test('nothing at or behind the end is read', () => {
+test('never reads past the end of its range', () => {
   const bytes = Uint8Array.from([0x80, 0x01, 0x00]);
   expect(() => new VarintReader(bytes, 0, 1).readVarint()).toThrow(INVALID);
   expect(() => new VarintReader(bytes, 0, 1).readVarlong()).toThrow(INVALID);

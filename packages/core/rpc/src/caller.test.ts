@@ -2,7 +2,7 @@ import { forwardingHeaders, ConnectionCallers } from './caller.js';
 import type { Caller } from './caller.js';
 import { peerHost } from './types.js';
 
-test('a caller that came by a delegation token is known as one behind a gateway, and only there', () => {
+test('trusts a forwarded delegation token flag from a gateway, but not from a client', () => {
   const ann: Caller = { principal: 'User:ann', clientId: 'app', listener: '', address: '10.0.0.1', gateway: undefined };
   const headersOf = (caller: Caller) => new Map(Object.entries(forwardingHeaders(caller)));
   const gateway = new ConnectionCallers('User:gateway', 'INTERNAL', '10.0.0.2', 'everything');
@@ -15,7 +15,7 @@ test('a caller that came by a delegation token is known as one behind a gateway,
   expect(client.of(headersOf({ ...ann, isByToken: true })).isByToken).toBeUndefined();
 });
 
-test('an IPv4 address is the same at a listener that takes IPv6 too: access rules and quotas name it', () => {
+test('reports an IPv4-mapped IPv6 peer by its IPv4 address, so that ACLs and quotas match it', () => {
   const peers = ['10.0.0.1:5', '::ffff:10.0.0.1:5', 'fd00::a:5', '::ffff:a:5'];
   expect(peers.map(peerHost)).toEqual(['10.0.0.1', '10.0.0.1', 'fd00::a', '::ffff:a']);
 });

@@ -1,4 +1,4 @@
-/** What both transports promise, checked on both with the same tests. */
+/** The guarantees of the gRPC and in-process transports, checked with the same tests. */
 import { deferred, InvariantError, silentLogger } from '@barnabas/common';
 import type { LogFacts } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
@@ -37,8 +37,8 @@ describe.each<[string, Connect]>([
     pair = undefined;
   });
 
-  describe('unary', () => {
-    test('carries request, answer and context', async () => {
+  describe('a unary call', () => {
+    test('delivers the request, the response and the call context', async () => {
       const contexts: CallContext[] = [];
       const { client } = await connect(
         {
@@ -64,7 +64,7 @@ describe.each<[string, Connect]>([
       expect(context?.signal.aborted).toBe(false);
     });
 
-    test('name the caller, one object for the calls of one connection with one client id', async () => {
+    test('identifies the caller with one object per connection and client ID', async () => {
       const callers: Caller[] = [];
       const handlers: Partial<TestHandlers> = {
         ask: async (request, { caller }) => {
@@ -89,7 +89,7 @@ describe.each<[string, Connect]>([
       expect(callers[2]).toEqual({ ...expected, clientId: 'other' });
     });
 
-    test('fails with the error that the handler threw, text and all', async () => {
+    test('fails with the name and message of the error that the handler threw', async () => {
       const { client } = await connect({
         handlers: {
           ask: async () => {
@@ -103,7 +103,7 @@ describe.each<[string, Connect]>([
       expect(error.retriable).toBe(true);
     });
 
-    test('turns an exception without a name into UNKNOWN_SERVER_ERROR and logs it with an action', async () => {
+    test('converts an unexpected exception to UNKNOWN_SERVER_ERROR, and logs it with a remedy', async () => {
       const lines: LogFacts[] = [];
       const { client } = await connect({
         handlers: {
@@ -118,7 +118,7 @@ describe.each<[string, Connect]>([
       expect(lines[0]).toMatchObject({ method: 'barnabas.test.TestService/Ask', action: expect.any(String) });
     });
 
-    test('reports a broken invariant as a fault and says nothing of it to the caller', async () => {
+    test('reports a violated invariant to onFault without revealing it to the caller', async () => {
       const faults: [string, string][] = [];
       const { client } = await connect({
         handlers: {
@@ -134,7 +134,7 @@ describe.each<[string, Connect]>([
       expect(faults).toEqual([['secret inner state', 'barnabas.test.TestService/Ask']]);
     });
 
-    test('ends with REQUEST_TIMED_OUT at its deadline, and tells the handler', async () => {
+    test('fails with REQUEST_TIMED_OUT at its deadline, and aborts the handler’s signal', async () => {
       const aborted = deferred<BarnabasError>();
       let isAsked = false;
       const { client } = await connect({
@@ -146,7 +146,7 @@ describe.each<[string, Connect]>([
             }),
         },
       });
-      // On a busy machine the first calls may end before the handler has them.
+      // On a busy machine, the first calls may time out before they reach the handler.
       for (let timeoutMs = 60; !isAsked; timeoutMs *= 2) {
         const error = await failure(client.ask(record(''), { timeoutMs }));
         expect(error.errorName).toBe('REQUEST_TIMED_OUT');
@@ -154,7 +154,7 @@ describe.each<[string, Connect]>([
       await aborted.promise;
     });
 
-    test('ends when its caller aborts it, and tells the handler', async () => {
+    test('fails when the caller aborts it, and aborts the handler’s signal', async () => {
       const started = deferred<void>();
       const aborted = deferred<void>();
       const { client } = await connect({
@@ -176,13 +176,13 @@ describe.each<[string, Connect]>([
       await aborted.promise;
     });
 
-    test('does not begin when its signal is aborted already', async () => {
+    test('is not sent if its signal is already aborted', async () => {
       const { client } = await connect({ handlers: {} });
       const error = await failure(client.ask(record(''), { signal: AbortSignal.abort() }));
       expect(error.facts?.cancelled).toBe(true);
     });
 
-    test('ends with NETWORK_EXCEPTION when the server goes', async () => {
+    test('fails with NETWORK_EXCEPTION when the server crashes', async () => {
       const started = deferred<void>();
       const { client, kill } = await connect({
         handlers: {
@@ -198,7 +198,7 @@ describe.each<[string, Connect]>([
       expect((await call).errorName).toBe('NETWORK_EXCEPTION');
     });
 
-    test('refuses messages above the limit, sent and received, with MESSAGE_TOO_LARGE', async () => {
+    test('rejects an oversized request or response with MESSAGE_TOO_LARGE', async () => {
       const { client } = await connect(
         {
           handlers: { ask: async (request) => (request.key ? record(Buffer.alloc(5_000)) : request) },
@@ -213,7 +213,7 @@ describe.each<[string, Connect]>([
       expect((await failure(client.ask(wantsMuch))).errorName).toBe('MESSAGE_TOO_LARGE');
     });
 
-    test('is refused by an interceptor, before the handler', async () => {
+    test('can be rejected by an interceptor before it reaches the handler', async () => {
       const { client } = await connect({
         handlers: {},
         interceptors: [
@@ -227,7 +227,7 @@ describe.each<[string, Connect]>([
       expect((await failure(client.ask(record('')))).errorName).toBe('SASL_AUTHENTICATION_FAILED');
     });
 
-    test('runs interceptors in order, each with the context of the one before', async () => {
+    test('runs interceptors in order, each with the context returned by the previous one', async () => {
       const peers: string[] = [];
       const add = (mark: string) => ({
         admit: async (context: CallContext) => copyContext(context, { peer: `${context.peer}${mark}` }),
@@ -249,7 +249,7 @@ describe.each<[string, Connect]>([
       expect(peers[1]).toBe('c');
     });
 
-    test('names what is not served', async () => {
+    test('fails with UNSUPPORTED_VERSION for an unknown service', async () => {
       const { connector, address } = await connect({ handlers: {} });
       const definition = {
         name: 'Other',
@@ -270,7 +270,7 @@ describe.each<[string, Connect]>([
   });
 
   describe('server streams', () => {
-    test('deliver everything in order and then close without an error', async () => {
+    test('deliver all messages in order, and then close without an error', async () => {
       const { client } = await connect({
         handlers: {
           list: (request, stream) => {
@@ -286,7 +286,7 @@ describe.each<[string, Connect]>([
       expect(ear.events.slice(-2)).toEqual(['end', 'close']);
     });
 
-    test('close with the error that ended them', async () => {
+    test('close with the error that the handler passed to end()', async () => {
       const { client } = await connect({
         handlers: {
           list: (_request, stream) => {
@@ -302,7 +302,7 @@ describe.each<[string, Connect]>([
       expect(ear.events).toEqual(['close']);
     });
 
-    test('close with what the handler threw', async () => {
+    test('close with the error that the handler threw', async () => {
       const { client } = await connect({
         handlers: {
           list: () => {
@@ -313,7 +313,7 @@ describe.each<[string, Connect]>([
       expect((await new Ear(client.list(record(''))).closed)?.errorName).toBe('INVALID_REQUEST');
     });
 
-    test('tell the server that the client has cancelled', async () => {
+    test('notify the server when the client cancels', async () => {
       const server = deferred<Ear<never, v1.Record>>();
       const { client } = await connect({
         handlers: {
@@ -340,7 +340,7 @@ describe.each<[string, Connect]>([
       options?: ConnectorOptions,
     ) => connect({ ...side, handlers: { chat: onStream } }, options);
 
-    test('answer each message, half-close, and close once in good order on both sides', async () => {
+    test('deliver responses, support a half-close, and close cleanly once on both sides', async () => {
       const server = deferred<Ear<v1.Record, v1.Record>>();
       const { client } = await chatting((stream) => {
         const ear = new Ear(stream, (message) => stream.write(record(`re: ${text(message)}`)));
@@ -373,7 +373,7 @@ describe.each<[string, Connect]>([
       expect(ear.stream.write(record('too late'))).toBe(true);
     });
 
-    test('break off on both sides when the server cancels', async () => {
+    test('fail on both sides when the server cancels', async () => {
       const server = deferred<Ear<v1.Record, v1.Record>>();
       const { client } = await chatting((stream) => server.resolve(new Ear(stream, () => stream.cancel())));
       const ear = new Ear(client.chat());
@@ -382,7 +382,7 @@ describe.each<[string, Connect]>([
       expect((await (await server.promise).closed)?.errorName).toBe('NETWORK_EXCEPTION');
     });
 
-    test('do not take a cancel for a half-close', async () => {
+    test('do not report a cancellation as a half-close', async () => {
       const server = deferred<Ear<v1.Record, v1.Record>>();
       const { client } = await chatting((stream) => server.resolve(new Ear(stream, (said) => stream.write(said))));
       const ear = new Ear(client.chat());
@@ -394,7 +394,7 @@ describe.each<[string, Connect]>([
       expect(serverEar.events).toEqual(['message', 'close']);
     });
 
-    test('break off when the caller aborts its signal', async () => {
+    test('fail on both sides when the caller aborts its signal', async () => {
       const server = deferred<Ear<v1.Record, v1.Record>>();
       const { client } = await chatting((stream) => server.resolve(new Ear(stream)));
       const controller = new AbortController();
@@ -419,7 +419,7 @@ describe.each<[string, Connect]>([
       expect(await (await server.promise).closed).toBeInstanceOf(BarnabasError);
     });
 
-    test('close with NETWORK_EXCEPTION on both sides when the server goes', async () => {
+    test('close with NETWORK_EXCEPTION on both sides when the server crashes', async () => {
       const server = deferred<Ear<v1.Record, v1.Record>>();
       const { client, kill } = await chatting((stream) => server.resolve(new Ear(stream)));
       const ear = new Ear(client.chat());
@@ -429,7 +429,7 @@ describe.each<[string, Connect]>([
       expect((await serverEar.closed)?.errorName).toBe('NETWORK_EXCEPTION');
     });
 
-    test('turn an exception of the server’s listener into the call’s error, and deliver nothing after it', async () => {
+    test('fail the call and deliver nothing more when the server’s listener throws', async () => {
       const faults: string[] = [];
       const server = deferred<Ear<v1.Record, v1.Record>>();
       const { client } = await chatting(
@@ -450,7 +450,7 @@ describe.each<[string, Connect]>([
       expect(faults).toEqual(['broken']);
     });
 
-    test('survive an exception of the client’s listener: the stream closes with it, the handler hears', async () => {
+    test('close on both sides and report a fault when the client’s listener throws', async () => {
       const faults: string[] = [];
       const server = deferred<Ear<v1.Record, v1.Record>>();
       const { client } = await chatting(
@@ -467,14 +467,14 @@ describe.each<[string, Connect]>([
       expect(faults).toEqual(['client bug']);
     });
 
-    test('report a handler that does not handle its stream', async () => {
+    test('report a fault if the handler attaches no listener to its stream', async () => {
       const faults: string[] = [];
       const { client } = await chatting(() => {}, { onFault: (fault) => faults.push(fault.message) });
       expect((await new Ear(client.chat()).closed)?.errorName).toBe('UNKNOWN_SERVER_ERROR');
       expect(faults).toHaveLength(1);
     });
 
-    test('refuse a message above the limit and end with MESSAGE_TOO_LARGE', async () => {
+    test('close with MESSAGE_TOO_LARGE after an oversized message', async () => {
       const { client } = await chatting((stream) => new Ear(stream), { limits: { maxMessageBytes: 4_000 } });
       const ear = new Ear(client.chat());
       ear.stream.write(record(Buffer.alloc(5_000)));
@@ -509,7 +509,7 @@ describe.each<[string, Connect]>([
       expect(ear.messages.map(text)).toEqual(['early']);
     });
 
-    test('tell a handler that was admitted too late that its caller is gone, after it has begun to listen', async () => {
+    test('notify a late-admitted handler of a cancellation only after handle() has returned', async () => {
       const admitting = deferred<void>();
       const admitted = deferred<void>();
       const told = deferred<[string, BarnabasError | undefined]>();
@@ -542,7 +542,7 @@ describe.each<[string, Connect]>([
       expect(error?.errorName).toBe('NETWORK_EXCEPTION');
     });
 
-    test('push back on a writer whose reader has paused, deliver everything once it resumes', async () => {
+    test('apply backpressure while the reader is paused, and deliver everything once it resumes', async () => {
       const server = deferred<Ear<v1.Record, v1.Record>>();
       const limits = {
         writeHighWaterBytes: 64 * 1024,
@@ -563,7 +563,7 @@ describe.each<[string, Connect]>([
       const chunk = Buffer.alloc(32 * 1024);
       const serverEar = await server.promise;
 
-      // Write until refused and nothing drains any more: windows and buffers are full.
+      // Write until write() returns false and nothing drains any more, so that windows and buffers are full.
       let sent = 0;
       let drains = -1;
       while (drains !== ear.drains) {
@@ -574,7 +574,7 @@ describe.each<[string, Connect]>([
       }
       expect(stream.bufferedBytes).toBeLessThanOrEqual(limits.writeHighWaterBytes + 40 * 1024);
       expect(stream.bufferedBytes).toBeGreaterThan(0);
-      // grpc-js's own send buffer, one window, one high water, and a message in each hand on the way: not sixteen.
+      // The bound: grpc-js's send buffer, one window, one high-water mark, and one message at each stage.
       expect(sent * chunk.length).toBeLessThanOrEqual(1024 * 1024 + 2 * 64 * 1024 + 6 * chunk.length);
       const before = serverEar.messages.length;
       await settled();
@@ -589,7 +589,7 @@ describe.each<[string, Connect]>([
       expect(stream.bufferedBytes).toBe(0);
     });
 
-    test('bound what waits for a peer that never reads, however much is written', async () => {
+    test('close with THROTTLING_QUOTA_EXCEEDED instead of buffering without limit for a peer that never reads', async () => {
       const server = deferred<Ear<v1.Record, v1.Record>>();
       const limits = { writeHighWaterBytes: 64 * 1024, maxBufferedBytes: 1024 * 1024 };
       const { client } = await chatting((stream) => server.resolve(new Ear(stream)), { limits });
@@ -610,7 +610,7 @@ describe.each<[string, Connect]>([
       expect((await ear.closed)?.errorName).toBe('THROTTLING_QUOTA_EXCEEDED');
     });
 
-    test('stop delivering in the very message that pauses, and go on where they stopped', async () => {
+    test('stop delivering as soon as a listener pauses, and resume with the next message', async () => {
       const server = deferred<Ear<v1.Record, v1.Record>>();
       const { client } = await chatting((stream) => server.resolve(new Ear(stream, () => stream.pause())));
       const ear = new Ear(client.chat());
@@ -629,7 +629,7 @@ describe.each<[string, Connect]>([
       expect(await ear.closed).toBeUndefined();
     });
 
-    test('deliver nothing after a cancel, not even what a paused end had taken in', async () => {
+    test('deliver nothing after a cancellation, not even messages buffered while paused', async () => {
       const { client } = await chatting((stream) => {
         void new Ear(stream);
         for (let i = 0; i < 50; i += 1) stream.write(record(`${i}`));
@@ -643,7 +643,7 @@ describe.each<[string, Connect]>([
       expect(ear.events).toEqual(['close']);
     });
 
-    test('do not tell a muted end of what was on its way when it cancelled', async () => {
+    test('do not deliver in-flight messages to the side that has cancelled', async () => {
       const server = deferred<Ear<v1.Record, v1.Record>>();
       const { client } = await chatting((stream) =>
         server.resolve(

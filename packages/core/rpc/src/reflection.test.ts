@@ -66,7 +66,7 @@ describe.each(['v1', 'v1alpha'])('reflection %s', (version) => {
       stream.write(request);
     });
 
-  test('lists what this server serves, itself included, and nothing else', async () => {
+  test('lists exactly the registered services, including health and reflection', async () => {
     const answer = await ask({ listServices: '*' });
     expect(answer.listServicesResponse?.service.map(({ name }) => name).sort()).toEqual([
       'barnabas.v1.MetadataService',
@@ -76,20 +76,20 @@ describe.each(['v1', 'v1alpha'])('reflection %s', (version) => {
     ]);
   });
 
-  test('describes a service with everything it refers to', async () => {
+  test('describes a service together with all types that it references', async () => {
     const answer = await ask({ fileContainingSymbol: 'barnabas.v1.MetadataService' });
     const files = answer.fileDescriptorResponse?.fileDescriptorProto ?? [];
     expect(files.some((file) => file.includes('WatchMetadata'))).toBe(true);
     expect(files.some((file) => file.includes('ErrorCode'))).toBe(true);
   });
 
-  test('finds a file by its name, and what it imports once each', async () => {
+  test('finds a file by name, and returns each of its imports once', async () => {
     const answer = await ask({ fileByFilename: 'barnabas/v1/metadata_service.proto' });
     const names = (answer.fileDescriptorResponse?.fileDescriptorProto ?? []).map(fileName);
     expect(names).toEqual(['barnabas/v1/metadata_service.proto', 'barnabas/v1/error.proto']);
   });
 
-  test('finds what belongs to a message or a service', async () => {
+  test('finds the file of a method, a field, an enum value or a nested type', async () => {
     for (const symbol of [
       'barnabas.v1.LogService.Produce',
       'barnabas.v1.ProduceEntry.partition',
@@ -101,19 +101,19 @@ describe.each(['v1', 'v1alpha'])('reflection %s', (version) => {
     }
   });
 
-  // What protobufjs makes of these two is refused by Go, or wrong.
-  test('names map entries and marks optional fields as the compiler does', async () => {
+  // protobufjs generates descriptors for these two that Go rejects or misreads.
+  test('names map entries and marks optional fields as protoc does', async () => {
     const answer = await ask({ fileContainingSymbol: 'barnabas.v1.NewTopic' });
     const [bytes] = answer.fileDescriptorResponse?.fileDescriptorProto ?? [];
     const file = FileDescriptorProto.decode(bytes ?? Buffer.alloc(0)) as IFileDescriptorProto;
     const message = file.messageType?.find(({ name }) => name === 'NewTopic');
     expect(message?.nestedType?.map(({ name }) => name)).toEqual(['ConfigsEntry']);
     const partitions = message?.field?.find(({ name }) => name === 'partitions');
-    // proto3_optional, field 17, is known by its synthetic oneof.
+    // proto3_optional (field 17) is recognized by its synthetic oneof.
     expect(message?.oneofDecl?.[partitions?.oneofIndex ?? -1]?.name).toBe('_partitions');
   });
 
-  test('answers in turn, and says so when it knows nothing', async () => {
+  test('returns NOT_FOUND for an unknown symbol, and keeps the stream usable', async () => {
     expect((await ask({ fileContainingSymbol: 'no.such.Thing' })).errorResponse?.errorCode).toBe(5);
     expect((await ask({ listServices: '*' })).listServicesResponse).toBeTruthy();
   });

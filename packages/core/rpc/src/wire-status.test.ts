@@ -6,8 +6,8 @@ import { ERROR_CODE_TRAILER, fromWireStatus, toWireStatus } from './wire-status.
 
 const DETAILS = 'grpc-status-details-bin';
 
-describe('errors as statuses', () => {
-  test.each(Object.keys(ERRORS) as ErrorName[])('%s survives the way there and back', (name) => {
+describe('conversion between errors and gRPC statuses', () => {
+  test.each(Object.keys(ERRORS) as ErrorName[])('%s round-trips through a gRPC status', (name) => {
     const status = toWireStatus(new BarnabasError(name, 'why'));
     expect(Status[status.code]).toBe(ERRORS[name].status);
     expect(status.metadata.get(ERROR_CODE_TRAILER)).toEqual([name]);
@@ -17,7 +17,7 @@ describe('errors as statuses', () => {
     expect(back.message).toBe('why');
   });
 
-  test('any text gives headers that can be sent, of bounded length', () => {
+  test('converts any error message to valid headers of bounded length', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary', maxLength: 3_000 }), (message) => {
         const status = toWireStatus(new BarnabasError('INVALID_REQUEST', message));
@@ -31,7 +31,7 @@ describe('errors as statuses', () => {
     expect(() => encodeURI(lone.details)).not.toThrow();
   });
 
-  test('a caller that was too fast is told when to come again, after the error', () => {
+  test('appends RetryInfo to the details of a throttling error', () => {
     const retryInfo = 'type.googleapis.com/google.rpc.RetryInfo';
     const detailsOf = (name: ErrorName) =>
       toWireStatus(new BarnabasError(name, 'x')).metadata.get(DETAILS)[0] as Buffer;
@@ -70,7 +70,7 @@ describe('errors as statuses', () => {
     [Status.DATA_LOSS, '', 'KAFKA_STORAGE_ERROR'],
     [Status.UNAUTHENTICATED, '', 'SASL_AUTHENTICATION_FAILED'],
     [99 as Status, 'from the future', 'UNKNOWN_SERVER_ERROR'],
-  ])('a status %s without details (%s) means %s', (code, details, name) => {
+  ])('maps status %s with the text "%s" and no error code to %s', (code, details, name) => {
     expect(fromWireStatus({ code, details, metadata: new Metadata() }).errorName).toBe(name);
   });
 
@@ -86,19 +86,19 @@ describe('errors as statuses', () => {
       'not serve TLS',
     ],
     ['Error: connect ECONNREFUSED 127.0.0.1:7600', 'connect ECONNREFUSED 127.0.0.1:7600'],
-  ])('a connection that failed with %j is explained', (cause, text) => {
+  ])('explains a connection that failed with %j', (cause, text) => {
     const details = `No connection established. Last error: ${cause}. Resolution note: `;
     expect(fromWireStatus({ code: Status.UNAVAILABLE, details }).message).toContain(text);
   });
 
-  test('the trailer alone is enough when a proxy dropped the details', () => {
+  test('recovers the error from the trailer when a proxy dropped the details', () => {
     const metadata = new Metadata();
     metadata.set(ERROR_CODE_TRAILER, 'NOT_CONTROLLER');
     const error = fromWireStatus({ code: Status.ABORTED, details: 'ask another', metadata });
     expect([error.errorName, error.message]).toEqual(['NOT_CONTROLLER', 'ask another']);
   });
 
-  test('details that are malformed or of another program fall back to the status', () => {
+  test('falls back to the status code if the details are malformed or come from another program', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         const metadata = new Metadata();

@@ -39,7 +39,7 @@ describe('Amazon S3', () => {
     ['logs.example.com', 'eu-west-1', 'https://s3.eu-west-1.amazonaws.com/logs.example.com/a'],
     ['Old_Name', 'us-east-1', 'https://s3.us-east-1.amazonaws.com/Old_Name/a'],
     ['logs', 'cn-north-1', 'https://logs.s3.cn-north-1.amazonaws.com.cn/a'],
-  ])('addresses %s in %s', async (name, region, url) => {
+  ])('builds the URL for bucket %s in region %s', async (name, region, url) => {
     const { bucket, urls } = amazon({ bucket: name, region });
     await bucket.get('a');
     expect(urls).toEqual([url]);
@@ -56,7 +56,7 @@ describe('Amazon S3', () => {
     expect(urls.map((url) => url.split('.')[2])).toEqual(['eu-west-1', 'ap-south-1', 'ap-south-1']);
   });
 
-  test('sends a CRC32, and verifies that of a whole object', async () => {
+  test('sends a CRC32 checksum, and verifies it when reading a whole object', async () => {
     const { bucket } = amazon();
     await bucket.put('a', BODY);
     // CRC-32's check value, 0xCBF43926.
@@ -72,7 +72,7 @@ describe('Amazon S3', () => {
   });
 });
 
-test('another store gets a path, Content-MD5, and nothing that only Amazon understands', async () => {
+test('uses path-style URLs, Content-MD5 and no Amazon-only headers for other S3 stores', async () => {
   await open().put('a b/ü+%.json', BODY);
   const [{ url, headers, body }] = mock.requests as [Received];
   expect(url.pathname + url.search).toBe('/logs/a%20b/%C3%BC%2B%25.json');
@@ -160,7 +160,7 @@ test('an error page of a proxy is retriable', async () => {
   });
 });
 
-test('the time limit and a cancellation end a response whose body stalls', async () => {
+test('a timeout or a cancellation aborts a response whose body stalls', async () => {
   mock.reply = () => 'stall';
   await expect(open({ timeoutMs: 50 }).get('a')).rejects.toThrow('within 50 ms');
   const cancelled = new AbortController();
@@ -171,7 +171,7 @@ test('the time limit and a cancellation end a response whose body stalls', async
   await expect(open().get('a', undefined, cancelled.signal)).rejects.toThrow('the task stopped');
 });
 
-test('a missing object is not an error, and a range is cut out if the store ignores it', async () => {
+test('returns undefined for a missing object, and applies a range itself if the store ignores it', async () => {
   mock.reply = () => [404, errorXml('NoSuchKey')];
   expect(await open().get('a')).toBeUndefined();
   await open().delete('a');
@@ -184,13 +184,13 @@ test('rejects a truncated listing that cannot be continued', async () => {
   await expect(open().list('a')).rejects.toThrow('no new continuation token');
 });
 
-test('rejects a key that would address another bucket, and half a key pair', async () => {
+test('rejects an object key that escapes the bucket, and an incomplete access key pair', async () => {
   await expect(open().put('../other/a', BODY)).rejects.toMatchObject({ isRetriable: false });
   expect(mock.requests).toEqual([]);
   expect(() => open({ secretAccessKey: undefined })).toThrow('must be given together');
 });
 
-test('send passes a query on, and returns the response body', async () => {
+test('send() forwards a query string, and returns the response body', async () => {
   mock.reply = () => [200, '<ListBucketResult/>'];
   const query = new URLSearchParams({ 'list-type': '2', prefix: 'a b' });
   expect(String(await open().send({ method: 'GET', query }))).toBe('<ListBucketResult/>');
@@ -218,7 +218,7 @@ test.each<[string, Reply]>([
   for (const request of requests) await expect(request()).rejects.toMatchObject({ isRetriable: true, message });
 });
 
-test('an empty response is not a listing, and a stored web page is an object', async () => {
+test('rejects an empty response as a listing, but accepts a stored web page as an object', async () => {
   await expect(open().list('a')).rejects.toThrow('is not from an S3 store');
   mock.reply = () => [200, '<html></html>', { 'content-type': 'text/html', 'x-amz-request-id': '1' }];
   expect(String(await open().get('a'))).toBe('<html></html>');

@@ -102,7 +102,7 @@ test('without credentials, the error names the remedy and nothing is sent', asyn
   expect(mock.requests).toEqual([]);
 });
 
-test('a failure of STS is not taken for a missing object, and is not cached', async () => {
+test('an STS failure is not mistaken for a missing object, and is not cached', async () => {
   const bucket = open(webIdentity('jwt'));
   mock.reply = () => [404, `<ErrorResponse>${errorXml('NotFound')}</ErrorResponse>`];
   await expect(bucket.get('a')).rejects.toThrow('cannot obtain AWS credentials');

@@ -1,4 +1,4 @@
-/** Answers that are damaged are read or refused by name, whatever is in them. */
+/** A corrupted response is either decoded or rejected with CORRUPT_MESSAGE, whatever it contains. */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { SeededRandom } from '@barnabas/common';
@@ -7,7 +7,7 @@ import { runs } from '../../../../test/support/runs.js';
 import type { KafkaApi } from './api.js';
 import * as requests from './requests.js';
 
-const ANSWERS = JSON.parse(readFileSync(path.join(__dirname, 'test-kit/answers.json'), 'utf8')) as Record<
+const ANSWERS = JSON.parse(readFileSync(path.join(__dirname, 'test-kit/responses.json'), 'utf8')) as Record<
   string,
   string
 >;
@@ -15,25 +15,28 @@ const APIS = (Object.values(requests) as unknown[])
   .filter((one): one is KafkaApi<never, unknown> => typeof one === 'object' && one !== null && 'decode' in one)
   .filter(({ name }) => name in ANSWERS);
 
-test.each(APIS.map((api) => [api.name, api] as const))('%s', (name, { decode, isFlexible }) => {
-  const whole = Buffer.from(ANSWERS[name] ?? '', 'hex');
-  const random = new SeededRandom(7);
-  const read = (bytes: Buffer): void => {
-    const reader = new KafkaReader(bytes);
-    if (isFlexible) reader.tags();
-    decode(reader);
-  };
-  expect(() => read(whole)).not.toThrow();
-  expect(() => read(whole.subarray(0, Math.floor(whole.length / 4)))).toThrow(BarnabasError);
-  for (let round = 0; round < runs(300); round++) {
-    const damaged = Buffer.from(whole);
-    for (let left = 1 + random.below(4); left > 0; left--) {
-      damaged[random.below(damaged.length)] = random.below(256);
+test.each(APIS.map((api) => [api.name, api] as const))(
+  'decodes a corrupted %s response or rejects it with CORRUPT_MESSAGE',
+  (name, { decode, isFlexible }) => {
+    const whole = Buffer.from(ANSWERS[name] ?? '', 'hex');
+    const random = new SeededRandom(7);
+    const read = (bytes: Buffer): void => {
+      const reader = new KafkaReader(bytes);
+      if (isFlexible) reader.tags();
+      decode(reader);
+    };
+    expect(() => read(whole)).not.toThrow();
+    expect(() => read(whole.subarray(0, Math.floor(whole.length / 4)))).toThrow(BarnabasError);
+    for (let round = 0; round < runs(300); round++) {
+      const damaged = Buffer.from(whole);
+      for (let left = 1 + random.below(4); left > 0; left--) {
+        damaged[random.below(damaged.length)] = random.below(256);
+      }
+      try {
+        read(damaged.subarray(0, 1 + random.below(damaged.length)));
+      } catch (error) {
+        expect(error).toMatchObject({ errorName: 'CORRUPT_MESSAGE' });
+      }
     }
-    try {
-      read(damaged.subarray(0, 1 + random.below(damaged.length)));
-    } catch (error) {
-      expect(error).toMatchObject({ errorName: 'CORRUPT_MESSAGE' });
-    }
-  }
-});
+  },
+);

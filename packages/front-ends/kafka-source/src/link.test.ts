@@ -1,6 +1,6 @@
 /**
- * A link to Apache Kafka against answers that Kafka 4.4 gave (test-kit/answers.json). What real clusters do with it, `npm
- * run from-kafka` tells.
+ * A link to Apache Kafka, tested against responses recorded from Kafka 4.4 (test-kit/responses.json).
+ * `npm run from-kafka` tests it against real clusters.
  */
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -15,7 +15,7 @@ import { kafkaLink } from './link.js';
 import type { KafkaLink } from './link.js';
 import { LIST_GROUPS } from './requests.js';
 
-const ANSWERS = JSON.parse(readFileSync(path.join(__dirname, 'test-kit/answers.json'), 'utf8')) as Record<
+const ANSWERS = JSON.parse(readFileSync(path.join(__dirname, 'test-kit/responses.json'), 'utf8')) as Record<
   string,
   string
 >;
@@ -30,7 +30,7 @@ const NAMES: Readonly<Record<number, string>> = {
   29: 'DescribeAcls',
   32: 'DescribeConfigs',
 };
-/** Of the broker that gave the answers. */
+/** The port of the broker from which the responses were recorded. */
 const RECORDED_PORT = 46_669;
 
 const sockets = new Set<Socket>();
@@ -41,7 +41,7 @@ let client: BarnabasClient;
 let fetches = 0;
 let answers = ANSWERS;
 
-/** Cuts what comes into requests and hands out their answers, in pieces as a network does. */
+/** Splits the input into requests and replays the recorded responses, each in two pieces. */
 function serve(): Server {
   return createServer((socket) => {
     let rest = Buffer.alloc(0);
@@ -51,7 +51,7 @@ function serve(): Server {
         const [key, id] = [rest.readInt16BE(4), rest.subarray(8, 12)];
         rest = rest.subarray(4 + rest.readInt32BE(0));
         const name = NAMES[key] ?? '';
-        // There is nothing new: the leader holds the request.
+        // There are no new records, so the leader holds the request.
         if (name === 'Fetch' && fetches++ > 0) continue;
         const [recorded, own] = [Buffer.alloc(4), Buffer.alloc(4)];
         recorded.writeInt32BE(RECORDED_PORT);
@@ -92,7 +92,7 @@ afterEach(async () => {
   await new Promise((resolve) => server.close(resolve));
 });
 
-test('topics, settings and committed offsets of Kafka are those of a cluster', async () => {
+test('exposes Kafka’s topics, configurations and committed offsets through the admin client', async () => {
   const admin = client.admin();
   expect((await admin.describeCluster()).clusterId).toBe('QmFybmFiYXNCZW5jaG1hcg');
   const topics = await admin.listTopics();
@@ -117,7 +117,7 @@ test('topics, settings and committed offsets of Kafka are those of a cluster', a
   ]);
 });
 
-test('records come with their offsets', async () => {
+test('consumes records from Kafka with their original offsets', async () => {
   const consumer = client.consumer();
   await consumer.assign([{ topic: 'codecs', partition: 0, position: { offset: 12_000 } }]);
   const read = [];
@@ -131,7 +131,7 @@ test('records come with their offsets', async () => {
   await consumer.close(100);
 });
 
-test('a broker that does not answer costs no question after the first', async () => {
+test('skips an unresponsive broker after the first request to it times out', async () => {
   const silent = createServer((socket) => sockets.add(socket.on('error', () => {})));
   await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve));
   const place = (one: Server) => ({ host: '127.0.0.1', port: (one.address() as AddressInfo).port });
@@ -142,13 +142,13 @@ test('a broker that does not answer costs no question after the first', async ()
   const first = cluster.any(LIST_GROUPS, {});
   time.advance(10_000);
   expect((await first).groups).toContainEqual(billing);
-  // No time passes any more.
+  // Time no longer advances, so this request must not wait for the silent broker.
   expect((await cluster.any(LIST_GROUPS, {})).groups).toContainEqual(billing);
   cluster.close();
   silent.close();
 });
 
-test('a batch without a length ends its partition, and nothing hangs', async () => {
+test('ends a subscription with CORRUPT_MESSAGE if a batch has an invalid length', async () => {
   const damaged = Buffer.from(ANSWERS['Fetch'] ?? '', 'hex');
   const batchAt = damaged.indexOf(Buffer.from('0000000000002ee0', 'hex'));
   damaged.writeInt32BE(-12, batchAt + 8);
@@ -163,7 +163,7 @@ test('a batch without a length ends its partition, and nothing hangs', async () 
   expect((await ended).error?.code).toBe(ERRORS.CORRUPT_MESSAGE.code);
 });
 
-test('what is no Kafka broker is told of', async () => {
+test('reports a server that does not use the Kafka protocol', async () => {
   server.prependListener('connection', (socket) => {
     socket.write('HTTP/1.1 400 Bad Request\r\n\r\n');
   });

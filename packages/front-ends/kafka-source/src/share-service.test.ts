@@ -1,4 +1,4 @@
-/** Share groups as Kafka 4.4 told of them: twenty jobs, of which five were accepted, and the others given back. */
+/** Share group responses recorded from Kafka 4.4: twenty records, of which five were accepted and the rest released. */
 import { KafkaReader } from '@barnabas/protocol';
 import { GROUP_TYPES, SHARE_COORDINATOR, SHARE_STARTS, SHARE_STATE } from './share-requests.js';
 import { pagesOf } from './share-service.js';
@@ -6,7 +6,7 @@ import { pagesOf } from './share-service.js';
 const topicId = 'QgCigXAeQ6CwUtSqFhh1Sg';
 const answer = (hex: string) => new KafkaReader(Buffer.from(hex, 'hex'));
 
-test('answers of Kafka are understood', () => {
+test('decodes share group responses recorded from Kafka', () => {
   const groups = answer('00000000000002087061636b65727306736861726506456d7074790673686172650000');
   expect(GROUP_TYPES.decode(groups)).toMatchObject({
     errorCode: 0,
@@ -28,7 +28,7 @@ test('answers of Kafka are understood', () => {
   expect(SHARE_STATE.decode(state)).toMatchObject({ errorCode: 0, startOffset: 5, stateBatches });
 });
 
-test('ranges of records become pages', () => {
+test('converts Kafka’s share state batches into state pages', () => {
   const pages = pagesOf([
     { firstOffset: 254, lastOffset: 257, deliveryState: 2, deliveryCount: 1 },
     { firstOffset: 258, lastOffset: 258, deliveryState: 0, deliveryCount: 3 },

@@ -18,7 +18,7 @@ const arbitraryHost = fc.oneof(
 );
 const arbitraryAddress = fc.record({ host: arbitraryHost, port: fc.integer({ min: 1, max: 65_535 }) });
 
-test('what is formatted is parsed back, for names, IPv4 and IPv6', () => {
+test('round-trips addresses with host names, IPv4 and IPv6', () => {
   fc.assert(
     fc.property(arbitraryAddress, (value) => {
       expect(parseAddress(formatAddress(value))).toEqual(value);
@@ -26,7 +26,7 @@ test('what is formatted is parsed back, for names, IPv4 and IPv6', () => {
   );
 });
 
-test('listeners and voters are read back from what was written', () => {
+test('round-trips listeners and quorum voters', () => {
   const arbitraryListeners = fc.uniqueArray(
     fc.record({
       name: fc.stringMatching(/^[A-Z][A-Z0-9_]{0,8}$/),
@@ -55,7 +55,7 @@ test('listeners and voters are read back from what was written', () => {
   );
 });
 
-test("reads Kafka's forms", () => {
+test("parses listeners and quorum voters in Kafka's syntax", () => {
   const config = definition.parse({
     listeners: 'client://127.0.0.1:7700, INTERNAL://:0,V6://[::1]:7701',
     'advertised.listeners': ['CLIENT://broker-0.example:7700'],
@@ -100,11 +100,11 @@ test.each([
   ['peer', ':7700'],
   ['peer', 'ho st:7700'],
   ['peer', '-host:7700'],
-])('refuses %s = %j', (name, value) => {
+])('rejects %s = %j', (name, value) => {
   expect(() => definition.parse({ [name]: value })).toThrow(`Configuration key ${name} must be`);
 });
 
-test('an address may have the name of a listener', () => {
+test('parses an address with an optional listener name', () => {
   const named = defineConfig({ at: key(namedAddress(), { default: null, doc: 'Where.' }) });
   for (const [text, value] of [
     ['SASL_SSL://0.0.0.0:9092', { name: 'SASL_SSL', host: '0.0.0.0', port: 9092 }],

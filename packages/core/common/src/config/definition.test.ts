@@ -72,7 +72,7 @@ function failure(action: () => unknown): ConfigError {
 }
 
 describe('parse', () => {
-  test('gives defaults for what is absent, with their types', () => {
+  test('returns typed defaults for absent keys', () => {
     const config: Config = definition.parse({ 'node.id': 1 });
     const retention: number = config['log.retention.ms'];
     const policies: readonly ('delete' | 'compact')[] = config['cleanup.policy'];
@@ -81,7 +81,7 @@ describe('parse', () => {
     expect(Object.isFrozen(config)).toBe(true);
   });
 
-  test('reads text and typed values alike, and what it wrote', () => {
+  test('accepts both strings and typed values, and round-trips its own formatting', () => {
     fc.assert(
       fc.property(arbitraryValues, (values) => {
         const fromTyped = definition.parse(values);
@@ -96,7 +96,7 @@ describe('parse', () => {
     );
   });
 
-  test('never throws anything but a ConfigError, whatever it is given', () => {
+  test('throws only ConfigError, whatever the input', () => {
     const names = [...definition.names];
     fc.assert(
       fc.property(fc.dictionary(fc.constantFrom(...names), fc.anything()), (values) => {
@@ -128,7 +128,7 @@ describe('parse', () => {
     ['log.segment.ratio', '1.01'],
     ['log.segment.ratio', 'NaN'],
     ['compression.type', 'GZIP'],
-  ])('refuses %s = %j', (name, value) => {
+  ])('rejects %s = %j', (name, value) => {
     const error = failure(() => definition.parse({ 'node.id': 1, [name]: value }));
     expect(error.key).toBe(name);
     expect(error.message).toContain(`Configuration key ${name} must be`);
@@ -142,7 +142,7 @@ describe('parse', () => {
     }
   });
 
-  test('names key, value, and what is allowed', () => {
+  test('names the key, the value and the allowed range in an error', () => {
     const error = failure(() => definition.parse({ 'node.id': 1, 'log.retention.ms': 'soon' }));
     expect(error.message).toBe('Configuration key log.retention.ms must be a whole number, at least -1, not "soon"');
     expect(error.problems[0]).toMatchObject({ key: 'log.retention.ms', value: 'soon' });
@@ -153,19 +153,19 @@ describe('parse', () => {
     expect(error.problems.map((problem) => problem.key)).toEqual(['node.id', 'log.retention.ms', 'compression.type']);
   });
 
-  test('refuses an unknown key with the nearest known one', () => {
+  test('rejects an unknown key, and suggests the nearest known one', () => {
     const error = failure(() => definition.parse({ 'node.id': 1, 'log.retention.msec': 1 }));
     expect(error.message).toBe(
       'Unknown configuration key "log.retention.msec": the nearest known key is log.retention.ms',
     );
   });
 
-  test('checks rules between keys', () => {
+  test('checks constraints between keys', () => {
     const error = failure(() => definition.parse({ 'node.id': 1, 'fetch.min.bytes': 101 }));
     expect(error.message).toBe('Configuration key fetch.min.bytes must be at most fetch.max.bytes, not "101"');
   });
 
-  test('no inherited name is a key', () => {
+  test('does not treat an inherited property such as toString as a key', () => {
     for (const name of ['constructor', '__proto__x', 'toString']) {
       expect(failure(() => definition.parse({ 'node.id': 1, [name]: '1' })).key).toBe(name);
       expect(definition.has(name)).toBe(false);
@@ -174,7 +174,7 @@ describe('parse', () => {
 });
 
 describe('secrets', () => {
-  test('appear in no error, entry, description or schema', () => {
+  test('are omitted from errors, entries, descriptions and the schema', () => {
     const error = failure(() => definition.parse({ 'node.id': 1, 'ssl.pin': 'hunter2' }));
     expect(error.message).toContain('ssl.pin');
     expect(JSON.stringify([error.message, error.problems])).not.toContain('hunter2');
@@ -191,7 +191,7 @@ describe('secrets', () => {
 });
 
 describe('precedence', () => {
-  test('flags win over environment over file over default, and each value keeps its source', () => {
+  test('flags override the environment, which overrides the file, and each value records its source', () => {
     const sources = ['file', 'environment', 'flag'] as const;
     fc.assert(
       fc.property(fc.shuffledSubarray([...sources]), (given) => {
@@ -208,7 +208,7 @@ describe('precedence', () => {
     );
   });
 
-  test('errors say where the value was given', () => {
+  test('errors name the source of the invalid value', () => {
     const environment = fromEnvironment({ BARNABAS_LOG_RETENTION_MS: 'x' }, definition.names);
     const flags = fromAssignments(['compression.type=rar', 'node.id=1']);
     const error = failure(() => definition.parseLayers([environment, flags]));
@@ -217,8 +217,8 @@ describe('precedence', () => {
   });
 });
 
-describe('partial', () => {
-  test('reads only what is given', () => {
+describe('parsePartial', () => {
+  test('parses only the given keys, without defaults', () => {
     expect(definition.parsePartial({ 'log.retention.ms': '5' })).toEqual({ 'log.retention.ms': 5 });
     expect(() => definition.parsePartial({ 'log.retention.m': '5' })).toThrow('nearest known key is log.retention.ms');
     expect(definition.parseValue('cleanup.policy', 'compact, delete')).toEqual(['compact', 'delete']);
@@ -226,7 +226,7 @@ describe('partial', () => {
 });
 
 describe('JSON schema', () => {
-  test('has every key with type, bounds, default and description', () => {
+  test('describes every key with its type, bounds and default', () => {
     const schema = definition.jsonSchema();
     expect(schema).toMatchObject({
       $schema: 'http://json-schema.org/draft-07/schema#',

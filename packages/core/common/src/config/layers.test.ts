@@ -8,7 +8,7 @@ import { loadYaml, parseYaml } from './file.js';
 const known = ['log.retention.ms', 'log.dir', 'node.id', 'listeners', 'http.port', 'client_rack'];
 
 describe('environment', () => {
-  test('a variable finds its key, wherever dots and underscores stand', () => {
+  test('maps each variable to its key, whether the key has dots or underscores', () => {
     fc.assert(
       fc.property(fc.subarray(known), (keys) => {
         const environment = Object.fromEntries(keys.map((key) => [environmentName(key), `value of ${key}`]));
@@ -18,14 +18,14 @@ describe('environment', () => {
     );
   });
 
-  test('an unknown variable is refused with the nearest known one', () => {
+  test('rejects an unknown variable, and suggests the nearest known one', () => {
     expect(() => fromEnvironment({ BARNABAS_LOG_RETENTION_MSEC: '1' }, known)).toThrow(
       'Unknown environment variable BARNABAS_LOG_RETENTION_MSEC: the nearest known variable is BARNABAS_LOG_RETENTION_MS',
     );
     expect(fromEnvironment({ BARNABAS_BOOTSTRAP: 'x:1' }, known, ['BARNABAS_BOOTSTRAP']).values).toEqual({});
   });
 
-  test('what Kubernetes sets for a service called barnabas is left alone, but a key is not', () => {
+  test('ignores the variables that Kubernetes sets for a service named barnabas', () => {
     const links = {
       BARNABAS_SERVICE_HOST: '10.0.0.1',
       BARNABAS_SERVICE_PORT: '7600',
@@ -41,17 +41,17 @@ describe('environment', () => {
 });
 
 describe('assignments', () => {
-  test('split at the first equals sign; the last of a key wins', () => {
+  test('split at the first equals sign, and the last value of a key wins', () => {
     expect(fromAssignments(['a=1', 'b==2=', 'a=3', 'c=']).values).toEqual({ a: '3', b: '=2=', c: '' });
   });
 
-  test.each(['a', '=1', ''])('refuses %j', (text) => {
+  test.each(['a', '=1', ''])('rejects %j, which is not key=value', (text) => {
     expect(() => fromAssignments([text])).toThrow('must be key=value');
   });
 });
 
 describe('YAML', () => {
-  test('nested and dotted keys are the same', () => {
+  test('treats nested and dotted keys as equivalent', () => {
     const nested = parseYaml('log:\n  retention:\n    ms: 5\n  dir: /x\nnode.id: 1\n', 'f');
     const dotted = parseYaml('log.retention.ms: 5\nlog.dir: /x\nnode:\n  id: 1\n', 'f');
     expect(nested.values).toEqual({ 'log.retention.ms': '5', 'log.dir': '/x', 'node.id': '1' });
@@ -63,7 +63,7 @@ describe('YAML', () => {
     const keys = fc.uniqueArray(segments, { selector: (parts) => parts.join('.'), maxLength: 8 });
     fc.assert(
       fc.property(keys, fc.infiniteStream(fc.nat(3)), (paths, cuts) => {
-        // No key may be the beginning of another: one of the two could not be nested.
+        // No key may be a prefix of another, because the two could not both be nested.
         const names = paths.map((parts) => parts.join('.'));
         fc.pre(!names.some((name) => names.some((other) => other.startsWith(`${name}.`))));
         const tree: Record<string, unknown> = {};
@@ -83,12 +83,12 @@ describe('YAML', () => {
     );
   });
 
-  test('scalars stay as they were written; lists and null are kept', () => {
+  test('keeps scalars as written, and preserves lists and null', () => {
     const { values } = parseYaml('a: 9223372036854775807\nb: 1.10\nc: [x, y]\nd: ~\ne: yes\nf: "null"\n', 'f');
     expect(values).toEqual({ a: '9223372036854775807', b: '1.10', c: ['x', 'y'], d: null, e: 'yes', f: null });
   });
 
-  test.each(['', '# only a comment\n', '---\n'])('%j has no keys', (text) => {
+  test.each(['', '# only a comment\n', '---\n'])('parses %j as an empty configuration', (text) => {
     expect(parseYaml(text, 'f').values).toEqual({});
   });
 
@@ -98,12 +98,12 @@ describe('YAML', () => {
     ['a:\n  b: 1\na.b: 2', 'key a.b is set twice in file /etc/b.yaml'],
     ['- a', 'mapping of keys to values'],
     ['just text', 'mapping of keys to values'],
-  ])('refuses %j', (text, message) => {
+  ])('rejects %j, and names the file', (text, message) => {
     expect(() => parseYaml(text, '/etc/b.yaml')).toThrow(message);
     expect(() => parseYaml(text, '/etc/b.yaml')).toThrow('/etc/b.yaml');
   });
 
-  test('a file is read from disk, and a missing one is named', () => {
+  test('loads a file from disk, and names a missing file', () => {
     const directory = mkdtempSync(path.join(tmpdir(), 'barnabas-config-'));
     try {
       const file = path.join(directory, 'node.yaml');

@@ -18,7 +18,7 @@ const fileOf = (content: string | Buffer) => {
   return file;
 };
 
-test('comments, separators, lines that go on, and escapes', () => {
+test('parses comments, separators, continuation lines and escapes', () => {
   const text = [
     '# c',
     '! c',
@@ -47,11 +47,11 @@ test.each([
   ['a\u00a0b=c', 'a\u00a0b', 'c'],
   ['a b=c', 'a', 'b=c'],
   ['a\\', 'a', ''],
-])('%j has %j = %j', (text, key, value) => {
+])('parses %j as key %j and value %j', (text, key, value) => {
   expect(parseProperties(text)[0]).toMatchObject({ key, value });
 });
 
-test('a file of properties is told from YAML, in every encoding that tells itself', () => {
+test('distinguishes a properties file from YAML in every detectable encoding', () => {
   const text = '# Kafka\nlog.dir=/ü\nnode.id=1\n';
   const wanted = { 'log.dir': '/ü', 'node.id': '1' };
   const utf16 = Buffer.from(`\uFEFF${text}`, 'utf16le');
@@ -66,7 +66,7 @@ test('a file of properties is told from YAML, in every encoding that tells itsel
   expect(() => loadYaml(fileOf('a=1\nb=1\na=2\n'))).toThrow('duplicate key a, on lines 1 and 3');
 });
 
-test('keys of Kafka are told with what to do, all at once', () => {
+test('reports all unsupported Kafka keys at once, each with a remedy', () => {
   const text = 'broker.id=0\nmetadata.log.dirs=/a\nnum.io.threads=8\nzookeeper.connect=z:1\nnode.idd=1\n';
   const layer = propertiesLayer(text, 'server.properties');
   const problems = [
@@ -81,7 +81,7 @@ test('keys of Kafka are told with what to do, all at once', () => {
   }
 });
 
-test('whatever a text is, it is read or refused with a typed error', () => {
+test('parses any text or rejects it with a ConfigError', () => {
   const unit = fc.constantFrom('a', '.', '=', ':', ' ', '\\', 'u', '0', '\n', '\r', '#', '\t', '-', '"', '{', '\uFEFF');
   fc.assert(
     fc.property(fc.string({ unit }), (text) => {

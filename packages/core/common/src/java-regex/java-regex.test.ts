@@ -15,7 +15,7 @@ test.each([
   [String.raw`\s`, '\v', '\u00a0'],
   ['a$\n?', 'a\n', 'a\n\n'],
   [String.raw`\x{1F600}\0101\e`, '😀A\x1b', '😀Ae'],
-])('%s matches %j but not %j', (source, matching, other) => {
+])('the Java pattern %s matches %j but not %j', (source, matching, other) => {
   expect([matching, other].map((text) => new JavaPattern(source).test(text))).toEqual([true, false]);
 });
 
@@ -29,9 +29,11 @@ test.each([
   'a)',
   String.raw`(a)?\1`,
   String.raw`\y`,
-])('%s is rejected', (source) => expect(() => new JavaPattern(source)).toThrow(/^Cannot use the regular expression/));
+])('rejects the invalid or unsupported Java pattern %s', (source) =>
+  expect(() => new JavaPattern(source)).toThrow(/^Cannot use the regular expression/),
+);
 
-test('replacements follow Java', () => {
+test('interprets replacement strings as Java does', () => {
   const pattern = new JavaPattern('(?<first>a)(b)?');
   expect(pattern.replacer('${first}$10\\$$2')('xaya')).toBe('xaa0$ya');
   expect(pattern.replacer('<$0>', true)('abxa')).toBe('<ab>x<a>');

@@ -6,7 +6,7 @@ import { PrometheusMetrics } from './prometheus.js';
 import { systemClock, systemRandom, systemTimers } from './system.js';
 
 describe('pino logger', () => {
-  it('writes one JSON object a line with level, facts of all parents, and the error', () => {
+  it('writes one JSON object per line with the level, inherited fields and the error', () => {
     const lines: string[] = [];
     const logger = createPinoLogger({ level: 'info', destination: { write: (line: string) => lines.push(line) } });
     const child = logger.child({ role: 'broker' }).child({ nodeId: 3 });
@@ -19,7 +19,7 @@ describe('pino logger', () => {
     expect(second).toMatchObject({ level: 'error', action: 'replace the disk', error: { message: 'EIO' } });
   });
 
-  it('follows a level that changes, in loggers that were made before as well', () => {
+  it('applies a changed log level to existing loggers', () => {
     let level: LogLevel = 'warn';
     const lines: string[] = [];
     const child = createPinoLogger({
@@ -51,7 +51,7 @@ describe('Prometheus metrics', () => {
     expect(text).toContain('h_seconds_bucket{le="0.1"} 0');
   });
 
-  it("writes the page that prom-client's own counters and histograms write", async () => {
+  it("produces the same output as prom-client's counters and histograms", async () => {
     const metrics = new PrometheusMetrics({ processMetrics: false, labels: { node: 1 } });
     const registry = new prometheus.Registry();
     registry.setDefaultLabels({ node: 1 });
@@ -71,13 +71,13 @@ describe('Prometheus metrics', () => {
         ownHistogram.observe(value, set);
       }
     }
-    // The order of labels means nothing.
+    // The order of labels is irrelevant.
     const lines = (page: string) =>
       page.split('\n').map((line) => line.replace(/\{(.*)\}/, (_, all: string) => all.split(',').sort().join()));
     expect(lines(await metrics.expose())).toEqual(lines(await registry.metrics()));
   });
 
-  it('refuses what would spoil a sum for good, and labels that a metric has not', () => {
+  it('rejects negative and non-finite increments, NaN observations, and unknown labels', () => {
     const metrics = new PrometheusMetrics({ processMetrics: false });
     const counter = metrics.counter({ name: 'c_total', help: 'c', labels: ['topic'] });
     for (const amount of [-1, NaN, Infinity]) expect(() => counter.add(amount)).toThrow('Cannot increment');
@@ -85,7 +85,7 @@ describe('Prometheus metrics', () => {
     expect(() => metrics.histogram({ name: 'h', help: 'h', buckets: [1] }).observe(NaN)).toThrow('cannot observe');
   });
 
-  it('shows of changing labels those of the moment', async () => {
+  it('exposes only the current label sets of a sampled metric', async () => {
     const metrics = new PrometheusMetrics({ processMetrics: false });
     let groups = ['a', 'b'];
     const read = () => groups.map((group) => ({ labels: { group }, value: group.length }));
@@ -107,8 +107,8 @@ describe('Prometheus metrics', () => {
   });
 });
 
-describe('system ports', () => {
-  it('fires timers, not cancelled ones', async () => {
+describe('system clock, timers and randomness', () => {
+  it('fires timers, except cancelled ones', async () => {
     const fired = deferred<void>();
     let cancelled = true;
     systemTimers
@@ -123,7 +123,7 @@ describe('system ports', () => {
     expect(cancelled).toBe(true);
   });
 
-  it('has a clock that does not go back and random numbers within bounds', () => {
+  it('provides a monotonic clock, and random numbers within bounds', () => {
     const first = systemClock.monotonic();
     expect(systemClock.monotonic()).toBeGreaterThanOrEqual(first);
     expect(Math.abs(systemClock.now() - Date.now())).toBeLessThan(60_000);

@@ -16,6 +16,6 @@ test.each<[string, Record<string, string>, number]>([
   ["a parent's quota", { ...V2, '/sys/fs/cgroup/pods/cpu.max': '300000 100000\n' }, 3],
   ['a container with cgroup v1', v1(200_000), 2],
   ['cgroup v1 without a limit', v1(-1), 8],
-])('8 processors with %s', (_name, files, usable) => {
+])('counts the usable processors of an 8-core machine with %s', (_name, files, usable) => {
   expect(usableProcessors({ parallelism: () => 8, read: (path) => files[path] })).toBe(usable);
 });

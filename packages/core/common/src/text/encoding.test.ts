@@ -3,7 +3,7 @@ import { TextEncodingError, TextReader, decodeText, detectEncoding, linesOf, wit
 
 const utf16be = (text: string) => Buffer.from(text, 'utf16le').swap16();
 
-/** The text of a file that comes in chunks, cut at these places. */
+/** Decodes a file that arrives in chunks, split at these positions. */
 function read(bytes: Buffer, places: readonly number[], encoding?: string): string {
   const reader = new TextReader(encoding);
   const cuts = [0, ...places.map((place) => Math.min(place, bytes.length)), bytes.length].sort((a, b) => a - b);
@@ -11,7 +11,7 @@ function read(bytes: Buffer, places: readonly number[], encoding?: string): stri
   return texts.join('') + reader.end();
 }
 
-test('a text is the same in every encoding that tells itself, wherever it is cut', () => {
+test('decodes the same text from every detectable encoding, wherever it is split', () => {
   const text = fc.string({ unit: 'binary', minLength: 2 }).filter((one) => !/[\0\uFEFF]/.test(one));
   fc.assert(
     fc.property(text, fc.array(fc.nat(30), { maxLength: 4 }), (clean, places) => {
@@ -29,13 +29,13 @@ test.each([
   ['key=1', 'utf-16le'],
   ['ä', 'utf-16le'],
   ['\nx', 'utf-16be'],
-] as const)('%j in %s without a mark is told by its NULs', (text, encoding) => {
+] as const)('detects %j as %s without a byte order mark, from its NUL bytes', (text, encoding) => {
   const bytes = encoding === 'utf-16le' ? Buffer.from(text, 'utf16le') : utf16be(text);
   expect(detectEncoding(bytes, true)).toEqual({ encoding, markBytes: 0 });
   expect(decodeText(bytes)).toBe(text);
 });
 
-test('detectEncoding waits only while further bytes may change its answer', () => {
+test('detectEncoding waits only while more bytes could change its result', () => {
   expect(detectEncoding(Buffer.from([0xef, 0xbb]))).toBeUndefined();
   expect(detectEncoding(Buffer.from([0xff, 0xfe]))).toBeUndefined();
   expect(detectEncoding(Buffer.from([0xff, 0xfe]), true)).toEqual({ encoding: 'utf-16le', markBytes: 2 });
@@ -43,7 +43,7 @@ test('detectEncoding waits only while further bytes may change its answer', () =
   expect(detectEncoding(Buffer.alloc(0), true)).toEqual({ encoding: 'utf-8', markBytes: 0 });
 });
 
-test('text in an encoding that cannot be told is refused with its line, and read when it is named', () => {
+test('rejects an undetectable encoding with the line number, and decodes it when it is specified', () => {
   const western = Buffer.from('one\r\ncosts 3 \x80\r\n', 'latin1');
   for (const places of [[], [3], [8, 14]]) expect(() => read(western, places)).toThrow('line 2 is not UTF-8: save');
   expect(read(western, [8], 'windows-1252')).toBe('one\r\ncosts 3 €\r\n');
@@ -53,7 +53,7 @@ test('text in an encoding that cannot be told is refused with its line, and read
   expect(() => decodeText(Buffer.from('a'), 'utf-9')).toThrow('unknown encoding "utf-9"');
 });
 
-test('whatever the bytes are, they are read or refused with a TextEncodingError', () => {
+test('decodes any bytes or rejects them with a TextEncodingError, wherever they are split', () => {
   fc.assert(
     fc.property(fc.uint8Array(), fc.array(fc.nat(9), { maxLength: 3 }), (bytes, places) => {
       const outcome = (run: () => string) => {
@@ -70,7 +70,7 @@ test('whatever the bytes are, they are read or refused with a TextEncodingError'
   );
 });
 
-test('lines have the line ends of every system', () => {
+test('splits lines at LF, CRLF and CR', () => {
   for (const end of ['\n', '\r\n', '\r']) {
     expect(linesOf(`a${end}${end}b${end}`)).toEqual(['a', '', 'b']);
     expect(withoutLastLineEnd(`pass word ${end}`)).toBe('pass word ');

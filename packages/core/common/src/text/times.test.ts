@@ -28,7 +28,7 @@ test.each([
   `${noon}000`,
   `${noon}000000`,
   ` ${noon}\n`,
-])('%j is noon', (text) => expect(parseTime(text)).toBe(noon));
+])('parses %j as noon UTC on 2026-01-31', (text) => expect(parseTime(text)).toBe(noon));
 
 test.each([
   ['2026-01-31T12:00:00.123456789Z', noon + 123],
@@ -40,30 +40,30 @@ test.each([
   [`${noon / 1_000}.25`, noon + 250],
   ['0', 0],
   ['1000', 1_000],
-])('%j is %d', (text, ms) => expect(parseTime(text)).toBe(ms));
+])('parses %j as timestamp %d', (text, ms) => expect(parseTime(text)).toBe(ms));
 
 test.each([
   ...['', 'now', '12:00', '2026-01', '2026-13-01', '2026-02-30', '2026-01-31T25:00', '2026-01-31T12:60'],
   ...['01/02/2024', '31.01.2026', '2026-01/31', '2026-01-31x', '2026-01-31 12:00 CET', '2026-01-31 13:00 pm', '-5'],
   ...['1969-12-31', '2026-01-31T12:00+99', '2026-01-31-05', '2026-01-31 9:30pm-5', '9'.repeat(21)],
-])('%j is refused', (text) => expect(parseTime(text)).toBeUndefined());
+])('rejects %j as a time', (text) => expect(parseTime(text)).toBeUndefined());
 
-test('what a person types may be a year or a month', () => {
+test('accepts a bare year or month in user input', () => {
   expect(['2026', '2026-02', '1000', `${noon}`, '2026-13'].map(parseTypedTime)).toEqual([
     ...[Date.UTC(2026, 0), Date.UTC(2026, 1), 1_000, noon, undefined],
   ]);
-  // As a program writes the time of a record.
+  // In a record's timestamp, the same digits are milliseconds.
   expect(parseTime('2026')).toBe(2026);
 });
 
-test('by rule, the first number is the month', () => {
+test('parses a month-first date when that order is specified, and dates before 1970', () => {
   expect(parseDate('01/02/2024', { first: 'month' })).toBe(Date.UTC(2024, 0, 2));
   expect(parseDate('31/01/2024', { first: 'month' })).toBeUndefined();
   expect(parseDate('1969-12-31')).toBe(-86_400_000);
   expect(parseDate('0050-01-01')).toBe(Date.parse('0050-01-01T00:00Z'));
 });
 
-test('each unit has its range', () => {
+test('infers the unit of a Unix timestamp from its magnitude', () => {
   expect([99_999_999, 1e8, 99_999_999_999, 1e11, 1e14, 1e17].map(fromUnixTime)).toEqual([
     ...[99_999_999, 1e11, 99_999_999_999_000],
     ...[1e11, 1e11, 1e11],
@@ -73,10 +73,10 @@ test('each unit has its range', () => {
   ]);
 });
 
-test('fields of records hold times as texts, numbers and dates', () => {
+test('reads a time from a record field that is a string, a number or a Date', () => {
   const wholes = [noon, noon / 1_000, BigInt(noon) * 1_000n, new Number(noon), new Date(noon), `${noon / 1_000}`];
   expect(wholes.map(timeOfField)).toEqual(wholes.map(() => noon));
-  // No zone is UTC, wherever the process runs.
+  // A time without a zone is UTC, wherever the process runs.
   expect(['2026-01-31 12:00:00', '2026-01', '2026', '1969-12-31'].map(timeOfField)).toEqual([
     ...[noon, Date.UTC(2026, 0), Date.UTC(2026, 0)],
     -86_400_000,

@@ -37,14 +37,14 @@ test.each(COMPRESSION_TYPES)('%s round-trips more than one block of its framing'
   expect(decompress(type, compress(type, long)).equals(long)).toBe(true);
 });
 
-test.each(COMPRESSION_TYPES)('%s yields exactly the cap, and nothing beyond it', (type) => {
+test.each(COMPRESSION_TYPES)('%s decompresses up to exactly the size limit, and rejects more', (type) => {
   const data = compress(type, TEXT);
   expect(decompress(type, data, TEXT.length)).toEqual(TEXT);
   expect(() => decompress(type, data, TEXT.length - 1)).toThrow(named('MESSAGE_TOO_LARGE'));
   expect(() => decompress(type, data, 0)).toThrow(named('MESSAGE_TOO_LARGE'));
 });
 
-test.each(COMPRESSED)('a %s bomb is refused before it takes memory', (type) => {
+test.each(COMPRESSED)('rejects a %s decompression bomb before allocating its output', (type) => {
   const bomb = compress(type, Buffer.alloc(runs(200, 40) * 1024 * 1024));
   const before = process.memoryUsage();
   expect(() => decompress(type, bomb, 1024 * 1024)).toThrow(named('MESSAGE_TOO_LARGE'));
@@ -53,17 +53,17 @@ test.each(COMPRESSED)('a %s bomb is refused before it takes memory', (type) => {
   expect(growth).toBeLessThan(16 * 1024 * 1024);
 });
 
-test.each(COMPRESSED)('%s data cut at any byte, or with a byte too many, is refused', (type) => {
+test.each(COMPRESSED)('rejects %s data that is truncated at any byte or has a trailing byte', (type) => {
   const data = compress(type, TEXT.subarray(0, 700));
   for (let length = 0; length < data.length; length++) {
-    // A header of xerial without blocks is whole; a batch with records refuses what is in it, nothing.
+    // A xerial header without blocks is valid, empty data. The batch decoder rejects the missing records.
     if (type === 'snappy' && length === 16) continue;
     expect(() => decompress(type, data.subarray(0, length))).toThrow(named('CORRUPT_MESSAGE'));
   }
   expect(() => decompress(type, Buffer.concat([data, Buffer.from([0x55])]))).toThrow(named('CORRUPT_MESSAGE'));
 });
 
-test.each(COMPRESSED)('%s data with any byte changed throws a typed error or stays within the cap', (type) => {
+test.each(COMPRESSED)('%s data with any byte changed throws a typed error or stays within the size limit', (type) => {
   const data = compress(type, TEXT.subarray(0, 700));
   for (let at = 0; at < data.length; at++) {
     for (const flip of [0x01, 0x80, 0xff]) {
@@ -87,7 +87,7 @@ describe('levels', () => {
     }
   });
 
-  test('gzip without a level is level 1', () => {
+  test('gzip defaults to level 1', () => {
     expect(compress('gzip', TEXT)).toEqual(compress('gzip', TEXT, 1));
   });
 
@@ -99,13 +99,13 @@ describe('levels', () => {
     ['snappy', 1],
     ['lz4', 1],
     ['none', 1],
-  ])('%s has no level %d', (type, level) => {
+  ])('%s rejects compression level %d', (type, level) => {
     expect(() => compress(type, TEXT, level)).toThrow(named('INVALID_CONFIG'));
   });
 });
 
 describe('snappy', () => {
-  test('is written in blocks of 32 KiB behind the header of xerial, as Java does', () => {
+  test('is written in 32 KiB blocks after a xerial header, as in Java', () => {
     const data = compress('snappy', Buffer.alloc(40_000, 'x'));
     expect(data.toString('hex', 0, 16)).toBe('82534e41505059000000000100000001');
     const first = data.readUInt32BE(16);
@@ -116,18 +116,18 @@ describe('snappy', () => {
     expect(decompress('snappy', snappyBlock(TEXT))).toEqual(TEXT);
   });
 
-  test('a few bytes that declare much reserve nothing', () => {
+  test('rejects a short input that declares a large size, without allocating it', () => {
     // The varint of 60 MiB, below the cap, and three bytes of data.
     expect(() => decompress('snappy', Buffer.from('8080801e000000', 'hex'))).toThrow(/more bytes than it can hold/);
   });
 
-  test('a size of more than 32 bits is refused', () => {
+  test('rejects a declared size of more than 32 bits', () => {
     expect(() => decompress('snappy', Buffer.from('ffffffffff7f00', 'hex'))).toThrow(named('CORRUPT_MESSAGE'));
   });
 });
 
 describe('lz4', () => {
-  test('checksums are read and checked', () => {
+  test('verifies lz4 frame checksums', () => {
     const data = compressFrameSync(TEXT, { contentChecksum: true, blockChecksums: true });
     expect(decompress('lz4', data)).toEqual(TEXT);
     for (const at of [6, data.length - 1]) {
@@ -137,14 +137,14 @@ describe('lz4', () => {
     }
   });
 
-  test('two frames are refused: a batch has one', () => {
+  test('rejects a second lz4 frame, because a batch has only one', () => {
     const frame = compress('lz4', TEXT);
     expect(() => decompress('lz4', Buffer.concat([frame, frame]))).toThrow(named('CORRUPT_MESSAGE'));
   });
 });
 
 describe('gzip', () => {
-  test('a wrong checksum and bare deflate are refused', () => {
+  test('rejects a wrong gzip checksum and raw deflate data', () => {
     const data = gzipSync(TEXT);
     data.writeUInt8(data.readUInt8(data.length - 8) ^ 1, data.length - 8);
     expect(() => decompress('gzip', data)).toThrow(named('CORRUPT_MESSAGE'));
@@ -153,18 +153,18 @@ describe('gzip', () => {
 });
 
 describe('zstd', () => {
-  test('a frame that declares more than its blocks can make is refused before anything is allocated', () => {
+  test('rejects a frame that declares more bytes than its blocks can produce, before allocating', () => {
     // Single segment, eight-byte size of 60 MiB, one raw block of one byte.
     const frame = Buffer.from('28b52ffde0' + '0000c00300000000' + '090000' + '61', 'hex');
     expect(() => decompress('zstd', frame)).toThrow(/declares more bytes than it holds/);
   });
 
-  test('a dictionary and a window beyond 128 MiB are refused', () => {
+  test('rejects a zstd dictionary, and a window above 128 MiB', () => {
     expect(() => decompress('zstd', Buffer.from('28b52ffd2105000000', 'hex'))).toThrow(/dictionary/);
     expect(() => decompress('zstd', Buffer.from('28b52ffd0098010000', 'hex'))).toThrow(/window/);
   });
 
-  /** A frame as streaming writers make it: what it holds is not declared. */
+  /** Creates a frame as streaming writers do, without a declared content size. */
   function undeclared(data: Uint8Array): Buffer {
     const frame = compress('zstd', data);
     // Single segment with a four-byte size, as one-shot compression writes it here.
@@ -174,7 +174,7 @@ describe('zstd', () => {
     return Buffer.concat([header, frame.subarray(9)]);
   }
 
-  test('a frame that declares no size is bounded by its blocks, and by the cap', () => {
+  test('bounds a frame without a declared size by its blocks and by the size limit', () => {
     const data = Buffer.alloc(1_000_000, 'zstd');
     const frame = undeclared(data);
     expect(walkZstdFrame(frame, 64 << 20)).toEqual({ contentBound: 8 * 128 * 1024, contentSize: undefined });
@@ -185,7 +185,7 @@ describe('zstd', () => {
     expect(() => decompress('zstd', frame, 300_000)).toThrow(named('MESSAGE_TOO_LARGE'));
   });
 
-  test('WebAssembly, which Node before 22.15 uses, reads and writes the same', () => {
+  test('the WebAssembly fallback for Node before 22.15 is compatible with the native codec', () => {
     const frame = zstdCompressByWasm(TEXT, 3);
     expect(zstdDecompressByWasm(frame, walkZstdFrame(frame, TEXT.length), TEXT.length)).toEqual(TEXT);
     expect(decompress('zstd', frame)).toEqual(TEXT);
@@ -193,8 +193,8 @@ describe('zstd', () => {
     expect(() => zstdDecompressByWasm(frame, short, 1000)).toThrow(named('MESSAGE_TOO_LARGE'));
   });
 
-  test('WebAssembly gives its memory back, even when it fails', () => {
-    // It has 2 GiB: were one of these kept, the last ones could not be allocated.
+  test('the WebAssembly fallback frees its memory even when decompression fails', () => {
+    // WebAssembly has 2 GiB. If these buffers leaked, the last ones could not be allocated.
     for (let round = 0; round < 40; round++) {
       const frame = { contentBound: 64 << 20, contentSize: undefined };
       expect(() => zstdDecompressByWasm(TEXT, frame, 64 << 20)).toThrow(named('CORRUPT_MESSAGE'));

@@ -1,4 +1,4 @@
-/** OTLP's messages beside those that protobufjs makes of the same proto files. */
+/** The OTLP codec, compared with protobufjs on the same proto files. */
 import path from 'node:path';
 import fc from 'fast-check';
 import protobuf from 'protobufjs';
@@ -99,15 +99,15 @@ const decoded = (signal: Signal, bytes: Uint8Array): unknown => {
   return JSON.parse(JSON.stringify(plain), bytesOf);
 };
 
-test.each(SIGNALS)('%s go from JSON to bytes and back as protobufjs reads them', (signal) => {
+test.each(SIGNALS)('converts %s between JSON and bytes as protobufjs does', (signal) => {
   const bytes = encoded(signal);
   expect(decoded(signal, bytes)).toEqual(EXAMPLES[signal]);
   expect(JSON.parse(otlp.toOtlpJson(signal, bytes))).toEqual(EXAMPLES[signal]);
-  // As others write it, to the byte: with numbers in one run.
+  // The size matches protobufjs to the byte, because repeated numbers are packed.
   expect(bytes.length).toBe(TYPES[signal].encode(TYPES[signal].decode(bytes)).finish().length);
 });
 
-test('numbers may also come one by one', () => {
+test('accepts repeated numbers that are not packed', () => {
   // ExportMetricsServiceRequest down to Buckets, whose counts are field 2.
   const inside = (bytes: readonly number[], ...path: readonly number[]): number[] =>
     path.reduceRight((inner: number[], number) => [(number << 3) | 2, inner.length, ...inner], [...bytes]);
@@ -116,7 +116,7 @@ test('numbers may also come one by one', () => {
   expect(otlp.toOtlpJson('metrics', bytes)).toContain('"positive":{"bucketCounts":["1","5"]}');
 });
 
-test('whole numbers in JSON keep all digits, and unknown names are ignored', () => {
+test('keeps all digits of JSON integers, and ignores unknown fields', () => {
   const text = `{"new":1,"resourceLogs":[{"scopeLogs":[{"logRecords":[{"timeUnixNano":${TIME},"body":null}]}]}]}`;
   const bytes = otlp.encodeResources(otlp.requestFromJson('logs', text).resources);
   expect(otlp.toOtlpJson('logs', bytes)).toContain(`{"timeUnixNano":"${TIME}"}`);
@@ -130,7 +130,7 @@ test.each<[Signal, object, string]>([
   ['traces', spanOf({ kind: 'SPAN_KIND_SERVER' }), 'kind must be a signed 32-bit integer'],
   ['traces', spanOf({ startTimeUnixNano: '-1' }), 'startTimeUnixNano must be an unsigned 64-bit integer'],
   ['traces', spanOf({ name: 1 }), 'name must be a string'],
-])('%s in JSON are refused: %j', (signal, request, why) => {
+])('rejects invalid %s JSON: %j', (signal, request, why) => {
   expect(() => otlp.requestFromJson(signal, JSON.stringify(request))).toThrow(why);
 });
 
@@ -138,7 +138,7 @@ function spanOf(span: object) {
   return { resourceSpans: [{ scopeSpans: [{ spans: [span] }] }] };
 }
 
-test('damaged bytes are refused, or are such a message for protobufjs too', () => {
+test('rejects corrupted bytes unless protobufjs also accepts them', () => {
   let refused = 0;
   const damaged = fc.constantFrom(...SIGNALS).chain((signal) => {
     const bytes = encoded(signal);
@@ -172,7 +172,7 @@ test('damaged bytes are refused, or are such a message for protobufjs too', () =
   expect(() => encoded('logs', { resourceLogs: [{ scopeLogs: [{ logRecords: [{ body: deep }] }] }] })).toThrow('deep');
 });
 
-test('items are taken apart and put together again, with what they do not know', () => {
+test('splits a request into items and reassembles it, preserving unknown fields', () => {
   const { resources } = otlp.requestFromJson('traces', JSON.stringify(EXAMPLES.traces));
   const later = Buffer.concat([resources[0] ?? Buffer.alloc(0), Buffer.from([0xfa, 0x06, 1, 7])]);
   const items = otlp.itemsOf([later, ...resources.slice(1)]);
@@ -186,7 +186,7 @@ test('items are taken apart and put together again, with what they do not know',
   expect(metrics.map(({ bytes }) => otlp.countPoints(bytes))).toEqual([2, 1, 1, 1, 1]);
 });
 
-test('answers are read by others, and those of others', () => {
+test('encodes and decodes export responses compatibly with protobufjs', () => {
   const type = root.lookupType('opentelemetry.proto.collector.metrics.v1.ExportMetricsServiceResponse');
   const { encode, decode } = otlp.MetricsServiceDefinition.methods.export.responseType;
   const answer = { partialSuccess: { rejected: 3, errorMessage: 'why' } };

@@ -14,28 +14,31 @@ function batchOf(keys: readonly string[], compression: 'none' | 'gzip' | 'snappy
   return batch;
 }
 
-test.each(['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const)('what stays is what it was (%s)', (compression) => {
-  const batch = batchOf(['a', 'b', 'c', 'd'], compression);
-  const rest = retainRecords(batch, ({ key }) => ['b', 'c'].includes(String(key)));
-  if (rest === undefined) throw new Error('two records stay');
-  const before = validateBatch(batch);
-  expect(validateBatch(rest)).toMatchObject({
-    baseOffset: 100,
-    lastOffset: 103,
-    partitionLeaderEpoch: 5,
-    compression,
-    recordCount: 2,
-    producerId: 7,
-    producerEpoch: 2,
-    baseSequence: 40,
-    baseTimestamp: before.baseTimestamp,
-    maxTimestamp: 1002,
-  });
-  expect(decodeRecords(rest)).toEqual(decodeRecords(batch).slice(1, 3));
-  expect(decodeRecords(rest).map(({ offset }) => offset)).toEqual([101, 102]);
-});
+test.each(['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const)(
+  'retainRecords preserves the header and offsets of the remaining records (%s)',
+  (compression) => {
+    const batch = batchOf(['a', 'b', 'c', 'd'], compression);
+    const rest = retainRecords(batch, ({ key }) => ['b', 'c'].includes(String(key)));
+    if (rest === undefined) throw new Error('two records stay');
+    const before = validateBatch(batch);
+    expect(validateBatch(rest)).toMatchObject({
+      baseOffset: 100,
+      lastOffset: 103,
+      partitionLeaderEpoch: 5,
+      compression,
+      recordCount: 2,
+      producerId: 7,
+      producerEpoch: 2,
+      baseSequence: 40,
+      baseTimestamp: before.baseTimestamp,
+      maxTimestamp: 1002,
+    });
+    expect(decodeRecords(rest)).toEqual(decodeRecords(batch).slice(1, 3));
+    expect(decodeRecords(rest).map(({ offset }) => offset)).toEqual([101, 102]);
+  },
+);
 
-test('a batch that loses nothing is not touched, and of one that loses all nothing is left', () => {
+test('retainRecords returns the same batch if all records remain, and undefined if none do', () => {
   const batch = batchOf(['a', 'b']);
   expect(retainRecords(batch, () => true)).toBe(batch);
   expect(retainRecords(batch, () => false)).toBeUndefined();
@@ -60,7 +63,7 @@ test('a batch without records keeps its producer and its offsets', () => {
   expect(isFiller(header)).toBe(false);
 });
 
-test('a filler stands for offsets and nothing else', () => {
+test('a filler batch covers an offset range without records', () => {
   const filler = fillerBatch({ baseOffset: 2 ** 40, lastOffset: 2 ** 40 + MAX_OFFSET_DELTA, partitionLeaderEpoch: 3 });
   const header = validateBatch(filler);
   expect(header).toMatchObject({ lastOffset: 2 ** 40 + MAX_OFFSET_DELTA, partitionLeaderEpoch: 3, recordCount: 0 });

@@ -39,14 +39,14 @@ function corrupted(batches: Buffer, batchIndex: number): Buffer {
   const copy = Buffer.from(batches);
   const hit = [...splitBatches(copy)][batchIndex];
   if (hit === undefined) throw new Error(`there is no batch ${batchIndex}`);
-  // The last byte of the last record is its count of headers; the one before it is of its value.
+  // The last byte of the last record is its header count. The byte before it belongs to its value.
   const place = hit.bytes.length - 2;
   hit.bytes.writeUInt8(hit.bytes.readUInt8(place) ^ 1, place);
   return copy;
 }
 
 describe('consumed records', () => {
-  it('carry all of a record, with what is null left out', () => {
+  it('carry every field of a record, with null fields omitted', () => {
     const headers = [
       { key: 'trace', value: Buffer.from('ab') },
       { key: 'none', value: null },
@@ -72,17 +72,14 @@ describe('consumed records', () => {
     expect(chunk?.bytes).toBe(2 * 24 + 2 * 8 + 1 + 4 + 5 + 2 + 4);
   });
 
-  it.each(['none', 'zstd'] as const)(
-    'are those from the first offset wanted and below the last (%s)',
-    (compression) => {
-      const batches = Buffer.concat([numbered(0, 5, compression), numbered(5, 5, compression)]);
-      expect(offsets(chunks(batches, { from: 3, until: 8 }))).toEqual([3, 4, 5, 6, 7]);
-      expect(chunks(batches, { from: 10 })).toEqual([]);
-      expect(chunks(batches, { until: 0 })).toEqual([]);
-    },
-  );
+  it.each(['none', 'zstd'] as const)('are limited to the requested offset range (%s)', (compression) => {
+    const batches = Buffer.concat([numbered(0, 5, compression), numbered(5, 5, compression)]);
+    expect(offsets(chunks(batches, { from: 3, until: 8 }))).toEqual([3, 4, 5, 6, 7]);
+    expect(chunks(batches, { from: 10 })).toEqual([]);
+    expect(chunks(batches, { until: 0 })).toEqual([]);
+  });
 
-  it('do not tell of control batches', () => {
+  it('omit control batches', () => {
     const marker = buildTransactionMarker({
       outcome: 'commit',
       producerId: 1,
@@ -94,7 +91,7 @@ describe('consumed records', () => {
     expect(offsets(chunks(Buffer.concat([numbered(0, 2), marker, numbered(3, 1)])))).toEqual([0, 1, 3]);
   });
 
-  it('come in chunks of so many bytes, one record beyond it at most', () => {
+  it('are chunked by size, exceeding the limit by at most one record', () => {
     const value = Buffer.alloc(100_000, 1);
     const large = chunks(
       batch(
@@ -109,7 +106,7 @@ describe('consumed records', () => {
     }
   });
 
-  it('weigh their headers too', () => {
+  it('count their headers toward the chunk size', () => {
     const headers = [{ key: 'h', value: Buffer.alloc(200_000) }];
     const heavy = chunks(
       batch(
@@ -120,13 +117,13 @@ describe('consumed records', () => {
     expect(heavy.map(({ records }) => records.length)).toEqual([2, 2]);
   });
 
-  it('come in chunks of so many records, over batches', () => {
+  it('are chunked by record count, across batches', () => {
     const small = chunks(Buffer.concat([numbered(0, 4_000), numbered(4_000, 4_000)]));
     expect(small.map(({ records }) => records.length)).toEqual([5_000, 3_000]);
     expect(offsets(small)).toEqual(Array.from({ length: 8_000 }, (_, offset) => offset));
   });
 
-  it('are refused where a batch fails its CRC, if CRCs are to be checked', () => {
+  it('are rejected for a batch with a wrong CRC if checkCrcs is set', () => {
     const batches = corrupted(Buffer.concat([numbered(0, 5_000), numbered(5_000, 1)]), 1);
     const checked = consumedRecords(EVERYTHING, batches, { checkCrcs: true });
     expect(checked.next().value?.records).toHaveLength(5_000);
@@ -134,7 +131,7 @@ describe('consumed records', () => {
     expect(offsets(chunks(batches, {}, false))).toHaveLength(5_001);
   });
 
-  it('are refused where a batch is cut short, whether CRCs are checked or not', () => {
+  it('are rejected for a truncated batch, with or without checkCrcs', () => {
     const cut = numbered(0, 3).subarray(0, -1);
     for (const checkCrcs of [true, false]) expect(() => chunks(cut, {}, checkCrcs)).toThrow(named('CORRUPT_MESSAGE'));
   });

@@ -40,7 +40,7 @@ function isWanted({ key, keyPrefix, headers }: v1.RecordFilter, one: StoredRecor
 
 const recordsOf = (batches: Buffer) => [...splitBatches(batches)].flatMap((one) => decodeRecords(one.bytes));
 
-test('the result has exactly the matching records, valid checksums and the original end', () => {
+test('a filtered read has exactly the matching records, valid checksums and the original last offset', () => {
   fc.assert(
     fc.property(fc.array(batch, { minLength: 1, maxLength: 4 }), filter, (batches, wanted) => {
       let baseOffset = 0;
@@ -73,7 +73,7 @@ test('a corrupt batch is passed on, and does not get a new checksum', () => {
   expect(filterBatches(corrupt, { key: Buffer.from('a'), headers: [] }, true).batches).toEqual(corrupt);
 });
 
-test('a filter above the limits is rejected', () => {
+test('rejects a filter that exceeds the key size or header count limit', () => {
   expect(() => checkFilter({ key: Buffer.alloc(4_096), headers: [] })).not.toThrow();
   expect(() => checkFilter({ key: Buffer.alloc(4_097), headers: [] })).toThrow(/4096 bytes/);
   expect(() => checkFilter({ headers: Array.from({ length: 17 }, () => ({ key: 'x' })) })).toThrow(/16 headers/);

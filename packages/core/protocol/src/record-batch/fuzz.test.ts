@@ -1,9 +1,9 @@
 import { runs } from '../../../../../test/support/runs.js';
 import { fuzz } from './fuzz.js';
 
-test('damaged batches break no promise', () => {
+test('corrupted batches are decoded safely or rejected with an expected error', () => {
   const { outcomes } = fuzz({ inputs: runs(20_000), seed: 20_261_123 });
-  // The damage must reach every way of refusing, and leave something to accept.
+  // The mutations must trigger every kind of error, and leave some inputs valid.
   for (const outcome of [
     'accepted',
     'CORRUPT_MESSAGE',
@@ -15,6 +15,6 @@ test('damaged batches break no promise', () => {
   }
 });
 
-test('a seed makes the same inputs again', () => {
+test('the fuzzer is deterministic for a given seed', () => {
   expect([...fuzz({ inputs: 500, seed: 7 }).outcomes]).toEqual([...fuzz({ inputs: 500, seed: 7 }).outcomes]);
 });

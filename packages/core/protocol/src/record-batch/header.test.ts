@@ -26,7 +26,7 @@ function batchOf(values: readonly string[], fields?: BatchFields): Buffer {
   return builder.build(fields);
 }
 
-/** A batch with some bytes written over and its CRC made right again. */
+/** A batch with some bytes overwritten and its CRC recomputed. */
 function patched(write: (batch: Buffer) => void): Buffer {
   const batch = batchOf(['one', 'two', 'three']);
   write(batch);
@@ -34,7 +34,7 @@ function patched(write: (batch: Buffer) => void): Buffer {
   return batch;
 }
 
-test('every field is read where Kafka writes it', () => {
+test('reads every batch header field at Kafka’s position', () => {
   const batch = batchOf(['a', 'b'], { producerId: 9, producerEpoch: 3, baseSequence: 17, isTransactional: true });
   patchBatch(batch, 0, { baseOffset: 1000, partitionLeaderEpoch: 6 });
   expect(validateBatch(batch)).toEqual({
@@ -98,28 +98,28 @@ describe('malformed headers', () => {
         batch.writeInt32BE(1_000_000, 57);
       },
     ],
-  ])('%s: %s', (_what, name, write) => {
+  ])('rejects %s with %s', (_what, name, write) => {
     const batch = patched(write);
     expect(() => readBatchHeader(batch)).toThrow(named(name));
     expect(() => validateBatch(batch)).toThrow(named(name));
     expect(() => decodeRecords(batch)).toThrow(named(name));
   });
 
-  test('a batch cut at any byte', () => {
+  test('rejects a batch truncated at any byte', () => {
     const batch = batchOf(['one', 'two', 'three']);
     for (let length = 0; length < batch.length; length++) {
       expect(() => validateBatch(batch.subarray(0, length))).toThrow(named('CORRUPT_MESSAGE'));
     }
   });
 
-  test('a batch behind the end of the buffer', () => {
+  test('rejects a batch position at or after the end of the buffer', () => {
     const batch = batchOf(['one']);
     expect(() => readBatchHeader(batch, batch.length)).toThrow(named('CORRUPT_MESSAGE'));
     expect(() => readBatchHeader(batch, batch.length + 5)).toThrow(named('CORRUPT_MESSAGE'));
   });
 });
 
-test('any bit flipped is refused, save in the two fields outside the CRC', () => {
+test('rejects any flipped bit, except in the two fields outside the CRC', () => {
   const batch = batchOf(['some value', 'another']);
   fc.assert(
     fc.property(fc.integer({ min: 8 * 8, max: batch.length * 8 - 1 }), (bit) => {
@@ -135,7 +135,7 @@ test('any bit flipped is refused, save in the two fields outside the CRC', () =>
   );
 });
 
-test('a batch above the limit is refused before its CRC is computed', () => {
+test('rejects an oversized batch before computing its CRC', () => {
   const batch = batchOf(['one']);
   expect(validateBatch(batch, 0, { maxBatchBytes: batch.length }).recordCount).toBe(1);
   batch.writeUInt32BE(0, 17);
@@ -160,7 +160,7 @@ describe('several batches in one buffer', () => {
     expect([...splitBatches(Buffer.alloc(0))]).toEqual([]);
   });
 
-  test('a rest that is no batch is refused', () => {
+  test('are rejected if trailing bytes follow the last batch', () => {
     const rest = Buffer.concat([both, Buffer.alloc(1)]);
     expect(() => [...splitBatches(rest)]).toThrow(named('CORRUPT_MESSAGE'));
     expect(() => {
@@ -169,12 +169,12 @@ describe('several batches in one buffer', () => {
   });
 });
 
-describe('what a producer may send', () => {
+describe('producer batch validation', () => {
   const check = (write: (batch: Buffer) => void) => () => {
     validateProducerBatch(validateBatch(patched(write)));
   };
 
-  test('its own batches', () => {
+  test('accepts plain and idempotent producer batches', () => {
     expect(check(() => undefined)).not.toThrow();
     validateProducerBatch(readBatchHeader(batchOf(['a'], { producerId: 1, producerEpoch: 0, baseSequence: 0 })));
   });
@@ -186,11 +186,11 @@ describe('what a producer may send', () => {
     ['log append time', 'INVALID_TIMESTAMP', (batch) => batch.writeInt16BE(0x08, 21)],
     ['a transaction without a producer id', 'INVALID_RECORD', (batch) => batch.writeInt16BE(0x10, 21)],
     ['a producer id without an epoch', 'INVALID_RECORD', (batch) => batch.writeBigInt64BE(5n, 43)],
-  ])('not %s', (_what, name, write) => {
+  ])('rejects %s', (_what, name, write) => {
     expect(check(write)).toThrow(named(name));
   });
 
-  test('not an empty batch', () => {
+  test('rejects an empty batch', () => {
     const empty = Buffer.from(batchOf(['a']).subarray(0, 61));
     empty.writeInt32BE(49, 8);
     empty.writeInt32BE(0, 57);
@@ -200,8 +200,8 @@ describe('what a producer may send', () => {
   });
 });
 
-describe('changes in place', () => {
-  test('what the leader assigns leaves the CRC right', () => {
+describe('modifying a batch in place', () => {
+  test('setting the base offset and leader epoch keeps the CRC valid', () => {
     const batch = batchOf(['a', 'b']);
     const behind = Buffer.concat([Buffer.alloc(3), batch]);
     patchBatch(behind, 3, { baseOffset: 2 ** 40 + 5, partitionLeaderEpoch: 2 });
@@ -210,20 +210,20 @@ describe('changes in place', () => {
     expect(behind.subarray(0, 3)).toEqual(Buffer.alloc(3));
   });
 
-  test('log append time is the time of every record', () => {
+  test('setting the log append time changes the timestamp of every record', () => {
     const batch = batchOf(['a', 'b']);
     setLogAppendTime(batch, 0, NOW + 999);
     expect(validateBatch(batch)).toMatchObject({ timestampType: 'LogAppendTime', maxTimestamp: NOW + 999 });
     expect(decodeRecords(batch).map((record) => record.timestamp)).toEqual([NOW + 999, NOW + 999]);
   });
 
-  test('another producer state, as after a bumped epoch', () => {
+  test('setting the producer state after an epoch bump keeps the batch valid', () => {
     const batch = batchOf(['a'], { producerId: 4, producerEpoch: 0, baseSequence: 70 });
     setProducerState(batch, 0, { producerId: 4, producerEpoch: 1, baseSequence: 0 });
     expect(validateBatch(batch)).toMatchObject({ producerId: 4, producerEpoch: 1, baseSequence: 0 });
   });
 
-  test('numbers that the format cannot hold are a fault of the caller', () => {
+  test('throws for an offset or epoch that the format cannot represent', () => {
     const batch = batchOf(['a']);
     const assign = (baseOffset: number) => () => {
       patchBatch(batch, 0, { baseOffset, partitionLeaderEpoch: 0 });

@@ -1,4 +1,4 @@
-/** Batches of kafkajs read by us, and ours read by kafkajs, so that both directions are checked without Java. */
+/** Exchanges batches with kafkajs in both directions, which checks compatibility without Java. */
 import fc from 'fast-check';
 import { BatchBuilder, decodeRecords, validateBatch } from './index.js';
 
@@ -54,7 +54,7 @@ const records = fc
   )
   .map((list) => list.map((record, offset) => ({ offset, ...record })));
 
-test.each(['none', 'gzip'] as const)('kafkajs reads our %s batches', async (compression) => {
+test.each(['none', 'gzip'] as const)('kafkajs decodes our batches with compression %s', async (compression) => {
   await fc.assert(
     fc.asyncProperty(records, async (list) => {
       const builder = new BatchBuilder({ compression, maxBytes: 1 << 20 });
@@ -92,7 +92,7 @@ test.each(['none', 'gzip'] as const)('kafkajs reads our %s batches', async (comp
 test.each([
   ['none', 0],
   ['gzip', 1],
-] as const)('we read %s batches of kafkajs', async (compression, code) => {
+] as const)('decodes kafkajs batches with compression %s', async (compression, code) => {
   await fc.assert(
     fc.asyncProperty(records, async (list) => {
       const encoded = await encodeByKafkaJs({

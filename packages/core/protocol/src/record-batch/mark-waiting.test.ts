@@ -1,4 +1,4 @@
-/** Batches as Kafka's clients make them: their largest timestamp is that of a record. */
+/** Batches as Kafka's clients create them, with a max timestamp that ignores delivery times. */
 import { COMPRESSION_TYPES } from '../compression/index.js';
 import type { CompressionType } from '../compression/index.js';
 import { BatchBuilder, decodeRecords, markCompressed, markWaiting, setMaxTimestamp, validateBatch } from './index.js';
@@ -20,18 +20,21 @@ function batch(compression: CompressionType, ...dueMs: readonly (number | string
 
 const latest = (batches: Buffer) => validateBatch(batches).maxTimestamp - NOW;
 
-test.each(COMPRESSION_TYPES)('a batch says until when its records are kept; compression %s', (compression) => {
-  const sent = batch(compression, undefined, NOW + HOUR, NOW + 2 * HOUR);
-  const [before, records] = [Buffer.from(sent), decodeRecords(sent)];
-  const marked = markWaiting(sent, { decompresses: true });
-  expect([latest(marked), latest(sent)]).toEqual([4 * HOUR, 0]);
-  expect(decodeRecords(marked)).toEqual(records);
-  expect(sent).toEqual(before);
-  expect(markWaiting(marked, { decompresses: true })).toBe(marked);
-  expect(markWaiting(sent) === sent).toBe(compression !== 'none');
-});
+test.each(COMPRESSION_TYPES)(
+  'encodes the retention time of delayed records in the max timestamp (compression %s)',
+  (compression) => {
+    const sent = batch(compression, undefined, NOW + HOUR, NOW + 2 * HOUR);
+    const [before, records] = [Buffer.from(sent), decodeRecords(sent)];
+    const marked = markWaiting(sent, { decompresses: true });
+    expect([latest(marked), latest(sent)]).toEqual([4 * HOUR, 0]);
+    expect(decodeRecords(marked)).toEqual(records);
+    expect(sent).toEqual(before);
+    expect(markWaiting(marked, { decompresses: true })).toBe(marked);
+    expect(markWaiting(sent) === sent).toBe(compression !== 'none');
+  },
+);
 
-test('each batch for itself, and only where a record waits', () => {
+test('marks only the batches that contain a delayed record', () => {
   const [plain, waiting] = [batch('none', undefined), batch('none', NOW + HOUR)];
   const marked = markWaiting(Buffer.concat([plain, waiting, plain]));
   expect(marked.subarray(0, plain.length)).toEqual(plain);
@@ -40,13 +43,13 @@ test('each batch for itself, and only where a record waits', () => {
   for (const same of [plain, batch('none', NOW - HOUR), batch('none', 'soon')]) expect(markWaiting(same)).toBe(same);
 });
 
-test('a plain batch on its way to the leader stays as it is, and a compressed one is marked', () => {
+test('markCompressed marks a compressed batch, and leaves an uncompressed one to the leader', () => {
   const plain = batch('none', NOW + HOUR);
   expect(markCompressed(plain)).toBe(plain);
   expect(latest(markCompressed(batch('lz4', NOW + HOUR)))).toBe(2 * HOUR);
 });
 
-test('what is damaged stays so', () => {
+test('leaves a corrupt batch unchanged', () => {
   const sent = batch('none', NOW + HOUR);
   sent[sent.length - 1] = 7;
   expect(markWaiting(sent)).toBe(sent);

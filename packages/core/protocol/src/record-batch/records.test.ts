@@ -9,7 +9,7 @@ import type { Record } from './index.js';
 import { computeCrc } from './header.js';
 
 const NOW = 1_700_000_000_000;
-/** From -1 to here is just a safe integer. */
+/** The largest timestamp whose difference from -1 is still a safe integer. */
 const MAX_TIMESTAMP = Number.MAX_SAFE_INTEGER - 1;
 
 function named(name: ErrorName): Error {
@@ -39,7 +39,7 @@ const arbitraryRecord = fc.record({
 });
 const arbitraryRecords = fc.array(arbitraryRecord, { minLength: 1, maxLength: 30 });
 
-test.each(COMPRESSION_TYPES)('what is built with %s is decoded', (compression) => {
+test.each(COMPRESSION_TYPES)('round-trips records with compression %s', (compression) => {
   fc.assert(
     fc.property(arbitraryRecords, fc.nat(50), (records, prefix) => {
       const batch = build(records, compression);
@@ -54,7 +54,7 @@ test.each(COMPRESSION_TYPES)('what is built with %s is decoded', (compression) =
   );
 });
 
-test.each(COMPRESSION_TYPES)('a %s batch cut at any byte is refused', (compression) => {
+test.each(COMPRESSION_TYPES)('rejects a batch truncated at any byte (compression %s)', (compression) => {
   const batch = build(
     [record('one'), record('two'), { ...record('three'), headers: [{ key: 'k', value: null }] }],
     compression,
@@ -64,7 +64,7 @@ test.each(COMPRESSION_TYPES)('a %s batch cut at any byte is refused', (compressi
   }
 });
 
-test.each(COMPRESSION_TYPES)('any bit of a %s batch flipped is refused, save outside the CRC', (compression) => {
+test.each(COMPRESSION_TYPES)('rejects a flip of any bit that the CRC covers (compression %s)', (compression) => {
   const batch = build([record('one'.repeat(20)), record('two'), record(null)], compression);
   for (let bit = 16 * 8; bit < batch.length * 8; bit++) {
     const flipped = Buffer.from(batch);
@@ -73,7 +73,7 @@ test.each(COMPRESSION_TYPES)('any bit of a %s batch flipped is refused, save out
   }
 });
 
-test('a reader that stops early has decoded no more', () => {
+test('decodes records lazily, and throws when reading past the last one', () => {
   const records = iterateRecords(build([record('one'), record('two')]));
   expect(records.next().value).toMatchObject({ offset: 0, value: Buffer.from('one') });
   records.return();
@@ -84,7 +84,7 @@ test('a reader that stops early has decoded no more', () => {
   expect(() => reader.read()).toThrow(named('INVALID_RECORD'));
 });
 
-test('a decompression bomb is refused by name', () => {
+test('rejects a decompression bomb with MESSAGE_TOO_LARGE', () => {
   const large = { key: null, value: Buffer.alloc(900_000), headers: [], timestamp: NOW };
   for (const compression of COMPRESSION_TYPES.filter((type) => type !== 'none')) {
     const batch = build([large], compression);
@@ -93,7 +93,7 @@ test('a decompression bomb is refused by name', () => {
   }
 });
 
-/** Bytes of one record's body, field by field, so that each can be wrong on its own. */
+/** The fields of one record, each of which can be made invalid separately. */
 interface Fields {
   length?: number;
   timestampDelta?: number;
@@ -120,7 +120,7 @@ function encode(fields: Fields): Buffer {
   return Buffer.concat([length.subarray(0, lengthBytes), body.subarray(0, at)]);
 }
 
-/** A batch around records made by hand, with a right CRC. */
+/** Wraps hand-built records in a batch with a valid CRC. */
 function around(records: readonly Buffer[], compression: CompressionType = 'none', trailing = Buffer.alloc(0)): Buffer {
   const template = build(
     records.map(() => record('x')),
@@ -135,7 +135,7 @@ function around(records: readonly Buffer[], compression: CompressionType = 'none
 }
 
 describe.each(COMPRESSION_TYPES)('malformed records in a valid %s batch', (compression) => {
-  test('the frame of these tests is right', () => {
+  test('decodes well-formed records built by this suite’s helpers', () => {
     expect(decodeRecords(around([encode({}), encode({ offsetDelta: 1 })], compression))).toMatchObject([
       { offset: 0, timestamp: NOW, key: Buffer.from('k'), value: Buffer.from('v') },
       { offset: 1 },
@@ -159,18 +159,18 @@ describe.each(COMPRESSION_TYPES)('malformed records in a valid %s batch', (compr
     ['a header without a name', { headerCount: 1, tail: [0x01, 0x01] }],
     ['a header name beyond the record', { headerCount: 1, tail: [0x7e, 0x61] }],
     ['a header value beyond the record', { headerCount: 1, tail: [0x02, 0x61, 0x7e] }],
-    ['bytes behind the headers', { tail: [0] }],
+    ['trailing bytes after the headers', { tail: [0] }],
     ['a timestamp below -1', { timestampDelta: -NOW - 2 }],
     ['a timestamp beyond 2^53', { timestampDelta: Number.MAX_SAFE_INTEGER }],
     ['a first offset delta above the last', { offsetDelta: 1 }],
     ['a negative offset delta', { offsetDelta: -1 }],
-  ])('%s', (_what, fields) => {
+  ])('rejects a record with %s', (_what, fields) => {
     const batch = around([encode(fields)], compression);
     expect(() => decodeRecords(batch)).toThrow(named('INVALID_RECORD'));
     expect(() => [...iterateRecords(batch)]).toThrow(named('INVALID_RECORD'));
   });
 
-  test('offset deltas that repeat, fall back or jump', () => {
+  test('rejects offset deltas that repeat, decrease or exceed the batch', () => {
     for (const deltas of [
       [0, 0, 1],
       [1, 0, 2],
@@ -186,13 +186,13 @@ describe.each(COMPRESSION_TYPES)('malformed records in a valid %s batch', (compr
     }
   });
 
-  test('bytes behind the last record', () => {
+  test('rejects trailing bytes after the last record', () => {
     const batch = around([encode({})], compression, Buffer.alloc(1));
     expect(() => decodeRecords(batch)).toThrow(named('INVALID_RECORD'));
     expect(() => [...iterateRecords(batch)]).toThrow(named('INVALID_RECORD'));
   });
 
-  test('an overlong varint', () => {
+  test('rejects an overlong varint', () => {
     const body = encode({});
     body[0] = ((body[0] as number) + 2) | 0;
     const overlong = Buffer.concat([body.subarray(0, 2), Buffer.from([0x80, 0x00]), body.subarray(3)]);
@@ -200,21 +200,21 @@ describe.each(COMPRESSION_TYPES)('malformed records in a valid %s batch', (compr
   });
 });
 
-test('a count that compressed bytes cannot hold is refused before an array of it is made', () => {
+test('rejects a record count that the compressed bytes cannot hold, before allocating', () => {
   const batch = around([encode({})], 'gzip');
   batch.writeInt32BE(2 ** 31 - 2, 23);
   batch.writeInt32BE(2 ** 31 - 1, 57);
   expect(() => decodeRecords(batch)).toThrow(named('CORRUPT_MESSAGE'));
 });
 
-test('gaps of compaction are read', () => {
+test('decodes a batch with offset gaps from compaction', () => {
   const batch = around([encode({ offsetDelta: 2 }), encode({ offsetDelta: 7 })]);
   batch.writeInt32BE(9, 23);
   expect(decodeRecords(batch).map((each) => each.offset)).toEqual([2, 7]);
 });
 
-describe('builder', () => {
-  test('is full at maxBytes, to the byte', () => {
+describe('BatchBuilder', () => {
+  test('fills a batch to exactly maxBytes', () => {
     const size = build([record('one'), record('two')]).length;
     const exact = new BatchBuilder({ maxBytes: size });
     expect([exact.tryAppend(record('one')), exact.tryAppend(record('two'))]).toEqual([true, true]);
@@ -225,7 +225,7 @@ describe('builder', () => {
     expect(decodeRecords(tight.build())).toHaveLength(1);
   });
 
-  test('takes one record beyond maxBytes, never one beyond maxBatchBytes', () => {
+  test('accepts a single record above maxBytes, but never one above maxBatchBytes', () => {
     const builder = new BatchBuilder({ maxBytes: 100, maxBatchBytes: 1000 });
     expect(() => builder.tryAppend(record('x'.repeat(1000)))).toThrow(named('MESSAGE_TOO_LARGE'));
     expect(builder.tryAppend(record('x'.repeat(500)))).toBe(true);
@@ -234,7 +234,7 @@ describe('builder', () => {
     expect(decodeRecords(builder.build())).toHaveLength(1);
   });
 
-  test('refuses timestamps that are none', () => {
+  test('rejects invalid timestamps', () => {
     const builder = new BatchBuilder({ maxBytes: 100 });
     for (const timestamp of [-2, 0.5, NaN, MAX_TIMESTAMP + 1, 2 ** 53, Infinity]) {
       expect(() => builder.tryAppend(record('x', timestamp))).toThrow(named('INVALID_TIMESTAMP'));
@@ -242,7 +242,7 @@ describe('builder', () => {
     expect(builder.recordCount).toBe(0);
   });
 
-  test('makes one batch, and none without records', () => {
+  test('builds only one batch, and never an empty one', () => {
     const builder = new BatchBuilder({ maxBytes: 100 });
     expect(() => builder.build()).toThrow(/has records/);
     builder.tryAppend(record('x'));
@@ -251,7 +251,7 @@ describe('builder', () => {
     expect(() => builder.tryAppend(record('x'))).toThrow(/one batch/);
   });
 
-  test('refuses a level when it is made, not when it sends', () => {
+  test('rejects an invalid compression level in the constructor', () => {
     expect(() => new BatchBuilder({ compression: 'gzip', compressionLevel: 42, maxBytes: 100 })).toThrow(
       named('INVALID_CONFIG'),
     );
@@ -259,7 +259,7 @@ describe('builder', () => {
 });
 
 describe('transaction markers', () => {
-  test.each(['commit', 'abort'] as const)('%s', (outcome) => {
+  test.each(['commit', 'abort'] as const)('round-trips a marker with outcome %s', (outcome) => {
     const batch = buildTransactionMarker({
       outcome,
       coordinatorEpoch: 12,
@@ -278,7 +278,7 @@ describe('transaction markers', () => {
     expect(readControlRecord(marker as Record)).toEqual({ kind: outcome, coordinatorEpoch: 12 });
   });
 
-  test('other control records are told apart, short ones refused', () => {
+  test('distinguishes other control record types, and rejects malformed markers', () => {
     const key = (hex: string) => Buffer.from(hex, 'hex');
     expect(readControlRecord({ key: key('00000002'), value: null })).toEqual({ kind: 'other', type: 2 });
     expect(readControlRecord({ key: key('0000000100'), value: key('0001000000070000') })).toEqual({

@@ -46,7 +46,7 @@ function base64(bytes: Uint8Array | null): string | null {
   return bytes === null ? null : Buffer.from(bytes).toString('base64');
 }
 
-/** A record in the words of the vectors. */
+/** Converts a record to the JSON format of the vectors. */
 function asJava(record: StoredRecord, like: JavaRecord | undefined): JavaRecord {
   const { offset, timestamp, key, value, headers } = record;
   const common = { offset, timestamp, key: base64(key) };
@@ -72,7 +72,7 @@ test('there is a vector for each compression type and each kind of batch', () =>
   expect(vectors.length).toBeGreaterThan(40);
 });
 
-test.each(cases)('%s: is read as Java reads it', (_name, vector) => {
+test.each(cases)('decodes the batch "%s" as the Java client does', (_name, vector) => {
   const batch = Buffer.from(vector.batch, 'base64');
   const header = validateBatch(batch);
   expect(header).toMatchObject(vector.header);
@@ -82,7 +82,7 @@ test.each(cases)('%s: is read as Java reads it', (_name, vector) => {
 
 const rebuilt = cases.filter(([, vector]) => vector.header.compression === 'none' && vector.records.length > 0);
 
-test.each(rebuilt)('%s: is built to the same bytes', (_name, vector) => {
+test.each(rebuilt)('builds the batch "%s" byte for byte as the Java client does', (_name, vector) => {
   const expected = Buffer.from(vector.batch, 'base64');
   const { header } = vector;
   const builder = new BatchBuilder({ maxBytes: 1 << 20 });
@@ -94,7 +94,7 @@ test.each(rebuilt)('%s: is built to the same bytes', (_name, vector) => {
   expect(batch.toString('hex')).toBe(expected.toString('hex'));
 });
 
-/** A batch of log append time hides its records' own timestamps; this shows them. */
+/** Clears the LogAppendTime flag, which hides the records' own timestamps. */
 function createTime(batch: Buffer, isLogAppendTime: boolean): Buffer {
   const copy = Buffer.from(batch);
   if (isLogAppendTime) copy.writeUInt16BE(copy.readUInt16BE(21) & ~0x08, 21);

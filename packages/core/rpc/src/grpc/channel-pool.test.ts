@@ -1,4 +1,4 @@
-/** Streams beyond what one connection carries. */
+/** Opening more streams than one connection allows. */
 import type { v1 } from '@barnabas/protocol';
 import { Ear, overGrpc, record, text } from '../test-kit/index.js';
 import type { Pair } from '../test-kit/index.js';
@@ -8,7 +8,7 @@ type Chat = Ear<v1.Record, v1.Record>;
 
 let pair: Pair;
 
-/** The server allows ten streams on a connection, and tells each from which one it came. */
+/** The server allows ten streams per connection, and sends each stream the peer address of its connection. */
 beforeEach(async () => {
   const chat = (stream: Chat['stream'], { peer }: { readonly peer: string }): void => {
     stream.handle({ onMessage() {}, onEnd: () => stream.end(), onClose() {} });
@@ -35,14 +35,14 @@ async function end(chats: readonly Chat[]): Promise<void> {
   await Promise.all(chats.map(({ closed }) => closed));
 }
 
-test('streams that stay open hold up no other call', async () => {
+test('opens more connections so that long-lived streams do not block other calls', async () => {
   const chats = await open(25);
   expect(connections(chats)).toBe(4);
   expect(text(await pair.client.ask(record('passes')))).toBe('passes');
   await end(chats);
 });
 
-test('connections that streams have left are closed, and one is kept while the first is full', async () => {
+test('closes idle extra connections, but keeps a spare one while the first is full', async () => {
   const closed = jest.spyOn(GrpcChannel.prototype, 'close');
   const chats = await open(32);
   await end(chats.slice(8));

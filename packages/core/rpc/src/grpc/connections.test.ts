@@ -1,4 +1,4 @@
-/** How connections live and end, looked at over real sockets. */
+/** The lifecycle of connections, tested over real sockets. */
 import { connect, createServer } from 'node:net';
 import type { AddressInfo, Socket } from 'node:net';
 import { EventEmitter, once } from 'node:events';
@@ -54,7 +54,7 @@ afterEach(async () => {
   callers.length = 0;
 });
 
-test('a connection is taken at once, later or not at all, and told of when it has closed', async () => {
+test('the connection gate can delay or reject a connection, and is notified when it closes', async () => {
   const open: string[] = [];
   let verdict: number | undefined = 1;
   const connectionGate = {
@@ -73,7 +73,7 @@ test('a connection is taken at once, later or not at all, and told of when it ha
   verdict = undefined;
   const refused = connect({ port: server?.port ?? 0, host: '127.0.0.1' }).on('error', () => {});
   await once(refused, 'close');
-  // One that waits does not keep the server from stopping.
+  // A delayed connection does not prevent the server from stopping.
   verdict = 1_000_000;
   const waiting = connect({ port: server?.port ?? 0, host: '127.0.0.1' }).on('error', () => {});
   await until(() => open.length >= 2);
@@ -81,7 +81,7 @@ test('a connection is taken at once, later or not at all, and told of when it ha
   if (!waiting.destroyed) await once(waiting, 'close');
 });
 
-/** Node 20 does not let its limit on cancelled calls be raised. */
+/** Node 20 does not allow raising its limit on cancelled calls. */
 const sinceNode22 = Number(process.versions.node.split('.')[0]) < 22 ? test.skip : test;
 
 sinceNode22('many cancelled calls do not end the connection that others use', async () => {
@@ -89,7 +89,7 @@ sinceNode22('many cancelled calls do not end the connection that others use', as
   const chat = new Ear(client.chat());
   chat.stream.write(record('before'));
   await chat.until(() => chat.messages.length === 1);
-  // Node ends a connection by itself after 1,000.
+  // By default, Node closes a connection after 1,000 cancellations.
   for (let round = 0; round < 3; round += 1) {
     const streams = Array.from({ length: 400 }, () => new Ear(client.list(record(''))));
     await client.ask(record('all of them are there'));
@@ -102,7 +102,7 @@ sinceNode22('many cancelled calls do not end the connection that others use', as
   expect(chat.events).not.toContain('close');
 });
 
-test('a connection of the greatest age ends, no call fails by it, and streams end with the grace', async () => {
+test('closes a connection at its maximum age without failing unary calls, and ends streams after the grace', async () => {
   const client = await start({ connectionAge: { maxAgeMs: 150, maxAgeGraceMs: 150 } });
   const chat = new Ear(client.chat());
   let isOver = false;
@@ -138,7 +138,7 @@ test('pings are answered during the grace period, so keepalive does not end its 
   expect(chat.messages.map(text)).toEqual(['before', 'after']);
 });
 
-describe('the life of a connection', () => {
+describe('connection lifetime', () => {
   const fakeSession = () =>
     Object.assign(new EventEmitter(), { destroyed: false, close: jest.fn(), destroy: jest.fn() });
   const live = (session: ReturnType<typeof fakeSession>, age: ConnectionAge) =>
@@ -147,7 +147,7 @@ describe('the life of a connection', () => {
   beforeEach(() => void jest.useFakeTimers());
   afterEach(() => void jest.useRealTimers());
 
-  test('without calls it ends, and not while one is open', () => {
+  test('closes a connection after maxIdleMs without calls, but not while a call is open', () => {
     const session = fakeSession();
     live(session, { maxIdleMs: 1_000 });
     jest.advanceTimersByTime(900);
@@ -161,7 +161,7 @@ describe('the life of a connection', () => {
     expect(session.close).toHaveBeenCalledTimes(1);
   });
 
-  test('old, it ends in good order, and with the grace at once; one that has closed leaves no timers', () => {
+  test('closes a connection gracefully at maxAgeMs, destroys it after the grace period, and leaves no timers', () => {
     const [old, closed] = [fakeSession(), fakeSession()];
     for (const session of [old, closed]) live(session, { maxAgeMs: 1_000, maxAgeGraceMs: 500, maxIdleMs: 60_000 });
     closed.emit('close');
@@ -175,7 +175,7 @@ describe('the life of a connection', () => {
   });
 });
 
-test('a server that accepts connections and says nothing is given up', async () => {
+test('a call fails after connectTimeoutMs if the server accepts the connection but never responds', async () => {
   const sockets: Socket[] = [];
   const silent = createServer((socket) => sockets.push(socket)).listen(0, '127.0.0.1');
   await once(silent, 'listening');
@@ -210,7 +210,7 @@ describe('callers', () => {
     mayForward: (principal) => principal === 'User:gateway',
   };
 
-  test('without authentication a gateway may name the client id of its client, and no principal', async () => {
+  test('without authentication, a gateway can forward a client ID but not a principal', async () => {
     const server = await start({ identity: { name: 'INTERNAL' } });
     await server.ask(record(''), { onBehalfOf: client });
     expect(callers[0]).toEqual({
@@ -222,7 +222,7 @@ describe('callers', () => {
     });
   });
 
-  test('a client that says to be a node is not believed where only clients call', async () => {
+  test('a client listener ignores headers that claim the caller is a node', async () => {
     const server = await start({ identity: { name: 'CLIENT', isForClients: true } });
     await server.ask(record(''), { onBehalfOf: client, headers: NODE_HEADERS });
     await server.ask(record(''), { headers: NODE_HEADERS });
@@ -233,7 +233,7 @@ describe('callers', () => {
     ]);
   });
 
-  test('a principal that may speak for others is believed, and any other is refused', async () => {
+  test('accepts a forwarded identity only from a principal that may forward', async () => {
     const server = await start({ identity });
     await server.ask(record(''), { onBehalfOf: client, headers: { authorization: 'gateway' } });
     expect(callers[0]).toEqual({ ...client, listener: 'INTERNAL', gateway: 'User:gateway' });
@@ -244,7 +244,7 @@ describe('callers', () => {
     expect(callers[1]).toMatchObject({ principal: 'User:Frieda', clientId: 'gateway-1', gateway: undefined });
   });
 
-  test('without credentials nothing is called, and streams are refused as well', async () => {
+  test('rejects unary calls and streams without credentials', async () => {
     const server = await start({ identity });
     await expect(server.ask(record(''))).rejects.toMatchObject({ errorName: 'SASL_AUTHENTICATION_FAILED' });
     expect((await new Ear(server.chat()).closed)?.errorName).toBe('SASL_AUTHENTICATION_FAILED');
@@ -252,7 +252,7 @@ describe('callers', () => {
   });
 });
 
-test('a stream ends soon after the credentials that opened it', () => {
+test('closes a stream soon after its credentials become invalid', () => {
   const time = new VirtualTime();
   let isValid = true;
   const authenticator = { authenticate: () => ({ principal: 'User:Olga', isValid: () => isValid }) };

@@ -1,4 +1,4 @@
-/** Looks at the wire with a bare HTTP/2 client: what grpc-internals.ts changes in grpc-js must really arrive there. */
+/** Uses a plain HTTP/2 client to verify that the changes of grpc-internals.ts to grpc-js take effect on the wire. */
 import { once } from 'node:events';
 import { connect } from 'node:http2';
 import type { ClientHttp2Session, IncomingHttpHeaders, Settings } from 'node:http2';
@@ -23,7 +23,7 @@ function frame(bytes: Uint8Array): Buffer {
   return Buffer.concat([head, bytes]);
 }
 
-describe('a server as a bare HTTP/2 client sees it', () => {
+describe('a server, as seen by a plain HTTP/2 client', () => {
   let server: RunningServer;
   let session: ClientHttp2Session;
   let onChat: TestHandlers['chat'] = () => {};
@@ -59,7 +59,7 @@ describe('a server as a bare HTTP/2 client sees it', () => {
     await server.stop(0);
   });
 
-  test('names no address where every interface is meant: a machine may have no IPv6', async () => {
+  test('listens without a host when given the wildcard address, because IPv6 may be unavailable', async () => {
     const listen = jest.spyOn(Server.prototype, 'listen');
     listen.mockImplementationOnce(function (this: Server, options: unknown, onListening: unknown) {
       expect(options).toEqual({ port: 0 });
@@ -71,17 +71,17 @@ describe('a server as a bare HTTP/2 client sees it', () => {
     await start({});
   });
 
-  test('announces wide windows and its limits', async () => {
+  test('announces its flow control windows and limits in SETTINGS', async () => {
     const settings = await start({});
     expect(settings.initialWindowSize).toBe(1 * MiB);
     expect(settings.maxConcurrentStreams).toBe(1_000);
     expect(settings.maxHeaderListSize).toBe(16 * KiB);
-    // The connection's window is widened by a WINDOW_UPDATE behind the settings.
+    // A WINDOW_UPDATE after the settings enlarges the connection's window.
     await until(() => (session.state.remoteWindowSize ?? 0) >= 8 * MiB);
     expect(session.state.remoteWindowSize).toBe(8 * MiB);
   });
 
-  test('tells at any time whether the caller is still connected', async () => {
+  test('can ping a caller at any time to check that it is still connected', async () => {
     await start({});
     const stream = deferred<Parameters<TestHandlers['chat']>[0]>();
     onChat = (given) => {
@@ -92,17 +92,17 @@ describe('a server as a bare HTTP/2 client sees it', () => {
     open.on('error', () => {});
     const given = await stream.promise;
     const ping = () => given.ping?.() ?? Promise.reject(new Error('it cannot be asked'));
-    // More at once than HTTP/2 has room for.
+    // More concurrent pings than HTTP/2 allows.
     await expect(Promise.all(Array.from({ length: 30 }, ping))).resolves.toHaveLength(30);
     await ping();
-    // In one turn: the caller is gone before it could answer.
+    // The caller disconnects in the same event loop turn, before it can respond.
     const unanswered = ping();
     session.destroy();
     await expect(unanswered).rejects.toMatchObject({ errorName: 'NETWORK_EXCEPTION' });
     await expect(ping()).rejects.toMatchObject({ errorName: 'NETWORK_EXCEPTION' });
   });
 
-  test('does not take a lost connection for a half-close', async () => {
+  test('does not report a lost connection as a half-close', async () => {
     await start({});
     const heard = deferred<Ear<v1.Record, v1.Record>>();
     onChat = (given) => heard.resolve(new Ear(given, (message) => given.write(message)));
@@ -118,7 +118,7 @@ describe('a server as a bare HTTP/2 client sees it', () => {
     expect(ear.events).toEqual(['message', 'close']);
   });
 
-  test('lets a sender go exactly one window ahead of a reader that does not read', async () => {
+  test('lets a sender get only one flow control window ahead of a paused reader', async () => {
     await start({ streamWindowBytes: 256 * KiB, connectionWindowBytes: 2 * MiB });
     onChat = (stream) => {
       stream.handle({ onMessage() {}, onClose() {} });
@@ -141,7 +141,7 @@ describe('a server as a bare HTTP/2 client sees it', () => {
     stream.close();
   });
 
-  test('lets others have their turn when messages take long, and delivers all, in order, with the end', async () => {
+  test('yields to the event loop between slow messages, and still delivers all of them in order', async () => {
     await start({});
     const heard: string[] = [];
     const turns = new Set<number>();
@@ -170,11 +170,11 @@ describe('a server as a bare HTTP/2 client sees it', () => {
     await ended.promise;
     stream.close();
     expect(heard).toEqual(sent);
-    // 80 ms of work; a turn has 5, and goes over it by a message at most.
+    // There are 80 ms of work. Each turn has a budget of 5 ms, which it exceeds by at most one message.
     expect(turns.size).toBeGreaterThanOrEqual(10);
   });
 
-  test('refuses headers above the limit without harm to other calls', async () => {
+  test('rejects oversized headers without affecting other calls', async () => {
     await start({ maxHeaderBytes: 4 * KiB });
     const large = call('Ask', { 'x-large': 'x'.repeat(8 * KiB) });
     const failed = deferred<void>();
@@ -187,12 +187,12 @@ describe('a server as a bare HTTP/2 client sees it', () => {
 
   test.each([
     ['a call that does not exist', { ':path': '/nowhere/To%20go' }],
-    ['a deadline that is nonsense', { 'grpc-timeout': 'soon' }],
-    ['a deadline beyond all bounds', { 'grpc-timeout': '99999999H' }],
+    ['a malformed deadline', { 'grpc-timeout': 'soon' }],
+    ['an extremely long deadline', { 'grpc-timeout': '99999999H' }],
     ['an unknown encoding', { 'grpc-encoding': 'brotli' }],
     ['a content type of another protocol', { 'content-type': 'text/html' }],
     ['binary headers that are not base64', { 'x-data-bin': '%%%' }],
-  ])('survives %s', async (_what, headers) => {
+  ])('keeps serving after %s', async (_what, headers) => {
     await start({});
     const odd = call('Ask', headers);
     const over = once(odd, 'close');
@@ -205,12 +205,12 @@ describe('a server as a bare HTTP/2 client sees it', () => {
 
   test.each([
     ['garbage', Buffer.from('this is not a message at all')],
-    ['a length of 4 GiB', Buffer.from([0, 255, 255, 255, 255, 1])],
-    ['a message cut short', frame(Buffer.alloc(100)).subarray(0, 50)],
+    ['prefixed with a length of 4 GiB', Buffer.from([0, 255, 255, 255, 255, 1])],
+    ['a truncated message', frame(Buffer.alloc(100)).subarray(0, 50)],
     ['a compressed message without an encoding', Buffer.concat([Buffer.from([1, 0, 0, 0, 1]), Buffer.from([9])])],
     ['two messages to a unary call', Buffer.concat([frame(Buffer.alloc(0)), frame(Buffer.alloc(0))])],
-    ['nothing', Buffer.alloc(0)],
-  ])('survives %s', async (_what, body) => {
+    ['empty', Buffer.alloc(0)],
+  ])('keeps serving after a request body that is %s', async (_what, body) => {
     await start({});
     const odd = call('Ask');
     const over = once(odd, 'close');
@@ -222,11 +222,11 @@ describe('a server as a bare HTTP/2 client sees it', () => {
   });
 
   test.each([
-    ['bytes that are no message', Buffer.from([0xff, 0xff, 0xff])],
-    ['a varint without an end', Buffer.concat([Buffer.from([0x20]), Buffer.alloc(12, 0xff)])],
+    ['an undecodable message', Buffer.from([0xff, 0xff, 0xff])],
+    ['an unterminated varint', Buffer.concat([Buffer.from([0x20]), Buffer.alloc(12, 0xff)])],
     // Record.timestamp_ms = 2^53
     ['an integer beyond 2^53', Buffer.from([0x20, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x10])],
-  ])('answers INVALID_ARGUMENT and INVALID_REQUEST to %s', async (_what, message) => {
+  ])('responds with INVALID_ARGUMENT and INVALID_REQUEST to %s', async (_what, message) => {
     await start({});
     onChat = (stream) => stream.handle({ onMessage() {}, onClose() {} });
     for (const method of ['Ask', 'List', 'Chat']) {
@@ -239,7 +239,7 @@ describe('a server as a bare HTTP/2 client sees it', () => {
     }
   });
 
-  test('says which error in grpc-status-details-bin and barnabas-error-code', async () => {
+  test('reports the error in grpc-status-details-bin and barnabas-error-code', async () => {
     await start({});
     const odd = call('Ask');
     const trailers = trailersOf(odd);
@@ -252,7 +252,7 @@ describe('a server as a bare HTTP/2 client sees it', () => {
     expect(bytes.includes('type.googleapis.com/barnabas.v1.Error')).toBe(true);
   });
 
-  test('keeps one error of a session or stream from ending the process', async () => {
+  test('keeps serving after an error on one session or stream', async () => {
     await start({});
     const odd = call('Chat');
     odd.on('error', () => {});

@@ -35,15 +35,15 @@ test('every stream of the public API has heartbeats, with the same encoding in b
   expect(lacking.map(({ name }) => name)).toEqual([]);
 });
 
-describe('a client that does not know heartbeats', () => {
+describe('a client that does not support heartbeats', () => {
   const sourceOf = (method: string) => planHeartbeats(`barnabas.v1.${method}`, undefined)?.source;
 
-  test('gets none where it would take one for the outcome of a write', () => {
+  test('gets no heartbeat on streams where it could be mistaken for a write result', () => {
     expect(sourceOf('LogService/ProduceStream')?.next()).toBeUndefined();
     expect(sourceOf('TransactionService/TransactStream')?.next()).toBeUndefined();
   });
 
-  test('gets the last state of an open subscription on Fetch', () => {
+  test('gets the last state of an open subscription as a heartbeat on Fetch', () => {
     const source = sourceOf('LogService/Fetch');
     const state = v1.FetchResponse.create({ subscriptionId: 7, nextOffset: 12, highWatermark: 12 });
     const more = { responses: [{ ...state, subscriptionId: 8, batches: Buffer.from('bundled') }] };
@@ -53,7 +53,7 @@ describe('a client that does not know heartbeats', () => {
     expect(source?.next()).toBeUndefined();
   });
 
-  test('gets a change of nothing on WatchMetadata', () => {
+  test('gets an empty update as a heartbeat on WatchMetadata', () => {
     const source = sourceOf('MetadataService/WatchMetadata');
     const unchanged = v1.WatchMetadataResponse.create({ clusterId: 'c', controllerId: 3, metadataOffset: 9 });
     source?.observe?.({ ...unchanged, full: true, removedTopics: ['t'] });
@@ -64,7 +64,7 @@ describe('a client that does not know heartbeats', () => {
   });
 });
 
-describe('the timer', () => {
+describe('the heartbeat timer', () => {
   function start() {
     const time = new VirtualTime();
     const seen = { idle: 0, silent: 0, isListening: true };
@@ -76,7 +76,7 @@ describe('the timer', () => {
     return { time, seen, timer };
   }
 
-  test('sends once an interval, and not while other messages are sent', () => {
+  test('sends one heartbeat per interval, and none while other messages are sent', () => {
     const { time, seen, timer } = start();
     time.advance(3_000);
     expect(seen.idle).toBe(3);
@@ -89,7 +89,7 @@ describe('the timer', () => {
     expect(time.nextDeadline()).toBeUndefined();
   });
 
-  test('gives up only a watched peer, and only for silence while this end listens', () => {
+  test('times out only a watched peer, and counts silence only while this side is reading', () => {
     const { time, seen, timer } = start();
     time.advance(60_000);
     expect(timer.isOverdue).toBe(false);
@@ -139,7 +139,7 @@ describe('on the wire', () => {
     return { stream, response };
   }
 
-  test('response headers come before any message, with the interval in force', async () => {
+  test('response headers precede any message, and carry the negotiated heartbeat interval', async () => {
     const intervals = [];
     for (const headers of [{}, { [HEARTBEAT_HEADER]: '1' }, { [HEARTBEAT_HEADER]: '0' }]) {
       intervals.push((await fetch(headers)).response[HEARTBEAT_HEADER]);
@@ -160,7 +160,7 @@ describe('on the wire', () => {
     expect(received).toEqual([]);
   });
 
-  test('our client gives up a server that agreed to heartbeats and sends none', async () => {
+  test('the client fails a stream whose server agreed to heartbeats but sends none', async () => {
     const frozen = createServer().listen(0, '127.0.0.1');
     const sent: Buffer[] = [];
     frozen.on('stream', (stream) => {
@@ -178,7 +178,7 @@ describe('on the wire', () => {
     await new Promise((resolve) => frozen.close(resolve));
   });
 
-  test("our client waits one interval for headers behind a proxy, also after the proxy's error page", async () => {
+  test("the client waits one interval for headers behind a proxy, also after the proxy's error page", async () => {
     const responses = [
       { ':status': 200, 'content-type': 'application/grpc', [HEARTBEAT_HEADER]: '500' },
       { ':status': 502, 'content-type': 'text/html' },

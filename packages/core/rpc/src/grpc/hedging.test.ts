@@ -11,7 +11,7 @@ import type { Channel, Connector } from '../types.js';
 import { HEARTBEAT_HEADER } from './heartbeats.js';
 import { Hedging } from './hedging.js';
 
-describe('timing', () => {
+describe('hedging timing', () => {
   let time: VirtualTime;
   let hedging: Hedging;
   let copies: { atMs: number; signal: AbortSignal | undefined; outcome: Deferred<unknown> }[];
@@ -30,7 +30,7 @@ describe('timing', () => {
     });
   const sentAtMs = (): number[] => copies.map(({ atMs }) => atMs);
 
-  test('copies follow at growing intervals, and the first response cancels the others', async () => {
+  test('sends hedged requests at growing intervals, and cancels the others on the first response', async () => {
     hedging.activate();
     const response = call('GroupService/CommitOffsets');
     time.advance(750);
@@ -52,7 +52,7 @@ describe('timing', () => {
     expect(hedging.isActive).toBe(false);
   });
 
-  test('a long poll gets its full wait first', () => {
+  test('hedges a long poll only after its maximum wait time', () => {
     hedging.activate();
     void call('GroupService/ConsumerGroupHeartbeat', { maxWaitMs: 5_000 });
     time.advance(5_100);
@@ -64,14 +64,14 @@ describe('timing', () => {
     ['AdminService/CreateTopics', {}],
     ['LogService/Produce', {}],
     ['AuthenticationService/Authenticate', { mechanism: 'GSSAPI' }],
-  ])('%s %j is sent only once', (method, request) => {
+  ])('does not hedge %s %j', (method, request) => {
     hedging.activate();
     void call(method, request);
     time.advance(30_000);
     expect(sentAtMs()).toEqual([0]);
   });
 
-  test("the caller's cancellation reaches every copy", () => {
+  test('cancels every hedged request when the caller cancels', () => {
     hedging.activate();
     const caller = new AbortController();
     void call('MetadataService/GetMetadata', {}, caller.signal);
@@ -118,7 +118,7 @@ describe('through a round-robin proxy with a frozen gateway', () => {
     for (let count = 0; count < 3; count++) expect(await getMetadata()).toMatchObject({ topics: [] });
   });
 
-  test('a stream gives up early, and gets through although a successful call precedes each attempt', async () => {
+  test('a stream times out early, and succeeds on retry even if a successful call precedes each attempt', async () => {
     const outcomes: unknown[] = [];
     for (let attempt = 0; attempt < 2; attempt++) {
       await getMetadata();

@@ -19,7 +19,7 @@ describe('a Kafka client on a gRPC port', () => {
 
   afterEach(() => server.stop(0));
 
-  test('is closed, and the log says once what to do', async () => {
+  test('is disconnected, and a warning with the remedy is logged once', async () => {
     const brokers = [`127.0.0.1:${server.port}`];
     for (let round = 0; round < 2; round++) {
       const admin = new Kafka({ brokers, logLevel: logLevel.NOTHING, retry: { retries: 0 } }).admin();
@@ -39,7 +39,7 @@ describe('a Kafka client on a gRPC port', () => {
     ]);
   });
 
-  test('hands on a gRPC client whose first bytes come in pieces', async () => {
+  test('does not affect a gRPC client whose preface arrives in several packets', async () => {
     const socket = connect({ port: server.port, host: '127.0.0.1', noDelay: true });
     await once(socket, 'connect');
     socket.write('PRI');
@@ -54,14 +54,14 @@ describe('a Kafka client on a gRPC port', () => {
     socket.destroy();
   });
 
-  test('a connection that ends without a word is closed', async () => {
+  test('a connection that ends without sending data is closed', async () => {
     const socket = connect(server.port, '127.0.0.1');
     const closed = once(socket, 'close');
     socket.resume().end();
     await closed;
   });
 
-  test('a connection that says nothing does not hold a server that stops', async () => {
+  test('a silent connection does not delay server shutdown', async () => {
     const socket = connect(server.port, '127.0.0.1');
     await once(socket, 'connect');
     const closed = once(socket, 'close');
@@ -76,7 +76,7 @@ test.each([
   ["HTTP/2's preface", Buffer.from('PRI * HTTP/2.0\r\n').toString('hex'), false],
   ['HTTP/1', Buffer.from('GET / HTTP/1.1\r\n').toString('hex'), false],
   ['TLS', '1603010200010001', false],
-  ['too little to tell', '00000034', false],
-])('%s', (_what, bytes, expected) => {
+  ['too few bytes', '00000034', false],
+])('detects whether the first bytes are a Kafka request: %s', (_what, bytes, expected) => {
   expect(isKafkaRequest(Buffer.from(bytes, 'hex'))).toBe(expected);
 });

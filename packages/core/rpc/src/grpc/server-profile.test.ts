@@ -2,7 +2,7 @@ import { ServerProfile } from './server-profile.js';
 
 const MiB = 1024 * 1024;
 
-test("nginx's default limit is assumed from its header, and none for other servers", () => {
+test("assumes nginx's default body size limit from its Server header, and no limit for other servers", () => {
   const profile = new ServerProfile(() => 0);
   const limits = ['envoy', 'nginx/1.22.1', 'undefined'].map((server) => {
     profile.responded(server);
@@ -11,7 +11,7 @@ test("nginx's default limit is assumed from its header, and none for other serve
   expect(limits).toEqual([Infinity, MiB, Infinity]);
 });
 
-test('a limit is inferred from the reset of a large stream, and forgotten later', () => {
+test('infers a size limit from the reset of a large stream, and forgets it later', () => {
   let nowMs = 0;
   const profile = new ServerProfile(() => nowMs);
   expect([profile.wasReset(1_000), profile.maxStreamBytes]).toEqual([false, Infinity]);

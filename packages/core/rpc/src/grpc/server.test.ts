@@ -34,7 +34,7 @@ describe('a server', () => {
     server = undefined;
   });
 
-  test('says which address it cannot have', async () => {
+  test('fails with INVALID_CONFIG if its address is already in use', async () => {
     server = await serve({ listen, services });
     const again = serve({ listen: { host: '127.0.0.1', port: server.port }, services });
     await expect(again).rejects.toMatchObject({
@@ -43,7 +43,7 @@ describe('a server', () => {
     });
   });
 
-  test('reports health for itself and for each service: checked, watched, listed', async () => {
+  test('reports its own health and that of each service through Check and Watch', async () => {
     server = await serve({ listen, services });
     const health = connector.channel(`127.0.0.1:${server.port}`).client(HealthDefinition);
     const name = TestDefinition.fullName;
@@ -65,7 +65,7 @@ describe('a server', () => {
     expect(watch.messages.map(({ status }) => status)).toEqual([2, 1, 2]);
   });
 
-  test('lists health as a generated client reads it', async () => {
+  test('lists health statuses in a form that a generated client can read', async () => {
     server = await serve({ listen, services });
     server.setServing('', true);
     const { service: generated } = await import('grpc-health-check');
@@ -83,7 +83,7 @@ describe('a server', () => {
     });
   });
 
-  test('lets a running call finish within the grace, and breaks off what outlives it', async () => {
+  test('lets a running call finish during graceful shutdown, and rejects later calls', async () => {
     let finish: () => void = () => {};
     const begun = new Promise<void>((started) => {
       handlersOfStop.ask = (request) =>
@@ -104,7 +104,7 @@ describe('a server', () => {
   });
   const handlersOfStop = { ...handlers };
 
-  test('does not use its grace up for a client that leaves as it stops', async () => {
+  test('does not wait out the grace period for a client that disconnects during shutdown', async () => {
     server = await serve({ listen, services });
     const client = connector.channel(`127.0.0.1:${server.port}`).client(TestDefinition);
     await client.ask(record('x'));
@@ -121,7 +121,7 @@ describe('a server', () => {
     server = undefined;
   });
 
-  test('does not wait without end for connections that the transport has lost track of', async () => {
+  test('stops even if grpc-js never completes its graceful shutdown', async () => {
     server = await serve({ listen, services });
     const shutdown = jest.spyOn(Server.prototype, 'tryShutdown').mockImplementation(() => {});
     await server.stop(0);
@@ -130,7 +130,7 @@ describe('a server', () => {
     server = undefined;
   });
 
-  test('closes connections beyond the limit', async () => {
+  test('closes connections beyond maxConnections', async () => {
     server = await serve({ listen, services, limits: { maxConnections: 1 } });
     const address = `127.0.0.1:${server.port}`;
     await connector.channel(address).client(TestDefinition).ask(record('first'));
@@ -187,7 +187,7 @@ describe('TLS', () => {
     await server.stop(0);
   });
 
-  test('asks for a client certificate where it should', async () => {
+  test('rejects a client without a certificate if requireClientCertificate is set', async () => {
     const server = await serve({ listen, services, tls: { ...tls, requireClientCertificate: true } });
     const address = `127.0.0.1:${server.port}`;
     const known = createConnector({ tls: { ca, cert: tls.cert, key: tls.key, serverName: 'localhost' } });

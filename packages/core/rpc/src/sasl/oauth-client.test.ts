@@ -1,4 +1,4 @@
-/** Tokens from an authorization server, which here is a small HTTP server of the test. */
+/** Fetching tokens from an OAuth authorization server, which a local HTTP server simulates. */
 import { createServer } from 'node:http';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -44,7 +44,7 @@ const client = {
 };
 const basic = (text: string) => `Basic ${Buffer.from(text).toString('base64')}`;
 
-test('a client gets a token by its id and secret, once for as long as it holds', async () => {
+test('fetches a token with the client ID and secret, and caches it while it is valid', async () => {
   answer = json({ access_token: 'abc.def', expires_in: 60 });
   expect(await headers({ ...client, 'sasl.oauthbearer.scope': 'read write' })).toEqual({
     authorization: 'Bearer abc.def',
@@ -56,7 +56,7 @@ test('a client gets a token by its id and secret, once for as long as it holds',
   expect(asked[1]).toEqual({ authorization: basic('shop%3A1:a%20secret'), body: 'grant_type=client_credentials' });
 });
 
-test('the id and the secret may stand in a JAAS line', async () => {
+test('reads the client ID and secret from sasl.jaas.config', async () => {
   answer = json({ access_token: 'abc' });
   const line =
     'org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required clientId="a" clientSecret="b";';
@@ -65,18 +65,23 @@ test('the id and the secret may stand in a JAAS line', async () => {
 });
 
 test.each<[string, (response: ServerResponse) => void, string, string]>([
-  ['says no', json({ error_description: 'unknown client' }, 401), 'SASL_AUTHENTICATION_FAILED', '401 unknown client'],
-  ['is in trouble', json({}, 503), 'NETWORK_EXCEPTION', 'HTTP 503'],
-  ['gives no token', json({ access_token: 'a\r\nb: c' }), 'SASL_AUTHENTICATION_FAILED', 'has no token'],
-  ['hangs up', (response) => response.destroy(), 'NETWORK_EXCEPTION', 'Cannot get a token from http'],
-])('a server that %s', async (_, said, errorName, message) => {
+  [
+    'rejects the client',
+    json({ error_description: 'unknown client' }, 401),
+    'SASL_AUTHENTICATION_FAILED',
+    '401 unknown client',
+  ],
+  ['is unavailable', json({}, 503), 'NETWORK_EXCEPTION', 'HTTP 503'],
+  ['returns no valid token', json({ access_token: 'a\r\nb: c' }), 'SASL_AUTHENTICATION_FAILED', 'has no token'],
+  ['closes the connection', (response) => response.destroy(), 'NETWORK_EXCEPTION', 'Cannot get a token from http'],
+])('fails without revealing the secret if the token endpoint %s', async (_, said, errorName, message) => {
   answer = said;
   const failure = await headers(client).catch((error: unknown) => error);
   expect(failure).toMatchObject({ errorName, message: expect.stringContaining(message) });
   expect(String(failure)).not.toContain('a secret');
 });
 
-test('without an id and a secret no request is sent', async () => {
+test('sends no token request without a client ID and secret', async () => {
   await expect(headers({})).rejects.toThrow('client.credentials.client.id');
   expect(asked).toEqual([]);
 });

@@ -16,7 +16,7 @@ const directory = mkdtempSync(path.join(tmpdir(), 'barnabas-sasl-'));
 afterAll(() => rmSync(directory, { recursive: true }));
 
 describe('PLAIN', () => {
-  test('passwords of the configuration: right ones pass, all others get the same answer', async () => {
+  test('accepts a configured password, and returns the same error for every kind of failure', async () => {
     const authenticator = new CredentialsAuthenticator([new PlainMechanism(new Map([['alice', 'se:cret']]))]);
     expect(await authenticator.authenticate(basic('alice:se:cret'))).toMatchObject({ principal: 'User:alice' });
     const answers = await Promise.all(
@@ -29,13 +29,13 @@ describe('PLAIN', () => {
     expect(() => authenticator.authenticate(undefined)).toThrow('requires authentication');
   });
 
-  test('users of the metadata log are checked once, and gone at once when they are removed', async () => {
+  test('caches the check of a user in the metadata log, and invalidates it when the user is removed', async () => {
     const users = new Map<string, readonly ScramCredential[]>();
     users.set('olga', [await makeScramCredential('SCRAM-SHA-512', 'pickle')]);
     const credentialsOf = (user: string) => users.get(user) ?? [];
     const authenticator = new CredentialsAuthenticator([new PlainMechanism(new Map(), { credentialsOf })]);
     const identity = await authenticator.authenticate(basic('olga:pickle'));
-    // Remembered: no promise.
+    // The result is cached, so it is returned synchronously.
     expect(authenticator.authenticate(basic('olga:pickle'))).toBe(identity);
     users.delete('olga');
     expect(identity.isValid()).toBe(false);
@@ -43,7 +43,7 @@ describe('PLAIN', () => {
   });
 });
 
-test('PLAIN takes a password as it is, also where the credential is that of the normalized one', async () => {
+test('PLAIN accepts a password whether its stored credential was normalized or not', async () => {
   const users = new Map([
     ['old', [await makeScramCredential('SCRAM-SHA-256', 'm2')]],
     ['new', [await makeScramCredential('SCRAM-SHA-256', 'm²')]],
@@ -57,8 +57,8 @@ test('PLAIN takes a password as it is, also where the credential is that of the 
   expect(parseScramCredential('SCRAM-SHA-256', formatScramCredential(credential))).toEqual(credential);
 });
 
-test('credentials are derived as RFC 7677 has them, and read back as they were written', async () => {
-  // The example of the RFC: user "user", password "pencil"; its exchange is checked in scram-exchange.test.ts.
+test('SCRAM credentials are derived as in RFC 7677, and round-trip as text', async () => {
+  // The RFC's example: user "user", password "pencil". scram.test.ts checks its exchange.
   const salt = Buffer.from('W22ZaJ0SNY7soEsUEjb6gQ==', 'base64');
   const credential = await makeScramCredential('SCRAM-SHA-256', 'pencil', { salt });
   expect(credential.storedKey.toString('base64')).toBe('WG5d8oPm3OtcPnkdi4Uo7BkeZkBFzpcXkuLmtbsT4qY=');
@@ -69,7 +69,7 @@ test('credentials are derived as RFC 7677 has them, and read back as they were w
   expect(parseScramCredential('SCRAM-SHA-256', text.replace('4096', '1'))).toBeUndefined();
 });
 
-test('a JAAS line holds users and a login, and is not shown when it is wrong', () => {
+test('parses users and a login from a JAAS line, and does not echo an invalid line', () => {
   const logins = parseJaas(
     'org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="a \\"b\\";" user_alice="x" user_bob=y;',
   );
@@ -87,15 +87,15 @@ test.each([
   ['M REQUIRED password="a\\tb\\101" // a comment\n username="x"/* another */;', { username: 'x', password: 'a\tbA' }],
   ['M required username="ann"password=\'"\' ;', { username: 'ann', password: '"' }],
   ['A required;\nB optional username=ann\n password=a=b/c;', { username: 'ann', password: 'a=b/c' }],
-])('%j logs in as %j', (text, login) => expect(loginOf(parseJaas(text))).toEqual(login));
+])('parses the JAAS line %j as %j', (text, login) => expect(loginOf(parseJaas(text))).toEqual(login));
 
 test.each(['M required username="ann"', 'M required username;', 'M username="ann";', 'M required =x;', 'M;', ';'])(
-  '%j is refused',
+  'rejects the invalid JAAS line %j',
   (text) => expect(() => parseJaas(text)).toThrow('must be a JAAS line'),
 );
 
-describe('what a client is told in Kafka’s keys', () => {
-  test('credentials become headers', () => {
+describe('client security settings with Kafka’s keys', () => {
+  test('sends PLAIN and OAUTHBEARER credentials as an authorization header', () => {
     const { interceptors } = clientSecurity({
       'security.protocol': 'SASL_PLAINTEXT',
       'sasl.username': 'alice',
@@ -127,7 +127,7 @@ describe('what a client is told in Kafka’s keys', () => {
       'no cipher suite for the versions in ssl.enabled.protocols (TLSv1.2)',
     ],
     [{ 'ssl.protocol': 'TLS' }, 'ssl.protocol is not a client security setting'],
-  ])('%j is refused', (settings, message) => {
+  ])('rejects the settings %j', (settings, message) => {
     expect(() => clientSecurity(settings)).toThrow(message);
   });
 });

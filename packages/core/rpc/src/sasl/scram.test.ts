@@ -15,7 +15,7 @@ import { scramLogin } from './token-login.js';
 
 const refused = { errorName: 'SASL_AUTHENTICATION_FAILED' };
 
-test('the exchange of RFC 7677, from both sides', async () => {
+test('client and server reproduce the SCRAM example exchange of RFC 7677', async () => {
   const client = new ScramClient('SCRAM-SHA-256', 'user', 'pencil', 'rOprNGfwEbeRWgbNEkqO');
   expect(client.first).toBe('n,,n=user,r=rOprNGfwEbeRWgbNEkqO');
   const salt = Buffer.from('W22ZaJ0SNY7soEsUEjb6gQ==', 'base64');
@@ -33,7 +33,7 @@ test('the exchange of RFC 7677, from both sides', async () => {
   expect(() => client.check('v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G5=')).toThrow('credentials');
 });
 
-test('a client is not led on by a false server', async () => {
+test('a SCRAM client rejects a server message with a wrong nonce or iteration count', async () => {
   const client = new ScramClient('SCRAM-SHA-256', 'user', 'pencil', 'abc');
   await expect(client.final('r=xyz,s=QSXCR+Q6sek8bf92,i=4096')).rejects.toMatchObject(refused);
   await expect(client.final('r=abcd,s=QSXCR+Q6sek8bf92,i=1')).rejects.toMatchObject(refused);
@@ -61,7 +61,7 @@ test("a connection's exchange cannot be replayed to obtain a token", async () =>
   await expect(authenticate({ mechanism: 'SCRAM-SHA-256', message, state }, {})).rejects.toMatchObject(refused);
 });
 
-test('a connection logs in by the same exchange, and a delegation token by its extension', async () => {
+test('authenticates a connection with SCRAM, and parses the delegation token extension', async () => {
   const users = new Map([['ann', [await makeScramCredential('SCRAM-SHA-256', 'secret')]]]);
   const directory = { credentialsOf: (name: string) => users.get(name) ?? [], users: () => users.keys() };
   const { begin } = new ScramService({ users: directory, mechanisms: [] }).login('SCRAM-SHA-256');
@@ -82,7 +82,7 @@ test('a connection logs in by the same exchange, and a delegation token by its e
   });
 });
 
-test('a password logs in as its bytes, as for Kafka, and normalized, as for PostgreSQL', async () => {
+test('accepts a password as raw bytes, like Kafka, or normalized, like PostgreSQL', async () => {
   const credential = await makeScramCredential('SCRAM-SHA-512', 'so…long m²');
   for (const [password, isRight] of [
     ['so…long m²', true],
@@ -102,7 +102,7 @@ test('a password logs in as its bytes, as for Kafka, and normalized, as for Post
   }
 });
 
-test('the header of the first message comes again in the second, and extensions are passed over', async () => {
+test('requires the final SCRAM message to repeat the GS2 header, and ignores extensions', async () => {
   const credential = await makeScramCredential('SCRAM-SHA-256', 'secret');
   const outcome = async (header: string, repeated: string, more = '') => {
     const client = new ScramClient('SCRAM-SHA-256', 'a=b', 'secret', 'abc');
@@ -124,7 +124,7 @@ test('the header of the first message comes again in the second, and extensions 
   for (const name of ['a=b', 'a=2c', '=']) expect(() => readClientFirst(`n,,n=${name},r=abc`)).toThrow('credentials');
 });
 
-test('malformed messages are refused by each mechanism', async () => {
+test('every SASL mechanism rejects malformed messages', async () => {
   const users = { credentialsOf: () => [], users: () => [] };
   const identity = { principal: 'User:ann', isValid: () => true };
   const mechanisms = [
@@ -137,7 +137,7 @@ test('malformed messages are refused by each mechanism', async () => {
   for (let round = 0; round < 2_000; round++) {
     const text = Array.from({ length: random.below(8) }, () => parts[random.below(parts.length)]).join('');
     for (const { name, begin } of mechanisms) {
-      // What is whole has a user, and that is all: a nonce for SCRAM, two zero bytes for PLAIN.
+      // Skip inputs that happen to be well formed: a user and a nonce for SCRAM, two zero bytes for PLAIN.
       const isWhole = name === 'PLAIN' ? /^(.*)\0[^\0]*\0[^\0]*$/s.test(text) : /^n,(a=[^,]+)?,n=[^,]+,r=/.test(text);
       if (!isWhole) await expect(begin().answer(Buffer.from(text))).rejects.toMatchObject(refused);
     }
@@ -156,7 +156,7 @@ test('malformed messages are refused by each mechanism', async () => {
   await expect(bearer('n,a=bob,')).rejects.toMatchObject(refused);
 });
 
-describe('logging in over gRPC', () => {
+describe('SCRAM authentication over gRPC', () => {
   const users = new Map<string, readonly ScramCredential[]>();
   const directory = { credentialsOf: (name: string) => users.get(name) ?? [], users: () => users.keys() };
   const options = { users: directory, mechanisms: ['SCRAM-SHA-512'] as const };
@@ -192,10 +192,10 @@ describe('logging in over gRPC', () => {
     users.set('a=b,c', [await makeScramCredential('SCRAM-SHA-512', 'pencil')]);
   });
 
-  test('once for all calls, and the token holds at other nodes until the password changes', async () => {
+  test('authenticates once for all calls, until the password changes', async () => {
     const { channel, client, principals, close } = await start({ username: 'a=b,c', password: 'pencil' });
     try {
-      // A stream cannot wait for the login: it is to be opened again.
+      // A stream cannot wait for authentication, so it fails and must be reopened.
       expect(await new Ear(client.chat()).closed).toMatchObject({ errorName: 'NETWORK_EXCEPTION' });
       await client.ask(record('1'));
       await client.ask(record('2'));
@@ -214,7 +214,7 @@ describe('logging in over gRPC', () => {
     }
   });
 
-  test('a credential of an earlier release is that of the normalized password', async () => {
+  test('accepts a credential that an earlier release derived from the normalized password', async () => {
     users.set('ann', [await makeScramCredential('SCRAM-SHA-512', 'm2')]);
     const { client, principals, close } = await start({ username: 'ann', password: 'm²' });
     try {
@@ -227,8 +227,8 @@ describe('logging in over gRPC', () => {
 
   test.each([
     ['a wrong password', { username: 'a=b,c', password: 'pencils' }],
-    ['no such user', { username: 'nobody', password: 'pencil' }],
-  ])('%s: the same refusal', async (_, login) => {
+    ['an unknown user', { username: 'nobody', password: 'pencil' }],
+  ])('returns the same authentication error for %s', async (_, login) => {
     const { client, principals, close } = await start(login);
     try {
       await expect(client.ask(record(''))).rejects.toMatchObject(refused);
@@ -238,7 +238,7 @@ describe('logging in over gRPC', () => {
     }
   });
 
-  test('the steps may reach different nodes; neither a state nor a token can be altered, and both expire', async () => {
+  test('lets the two steps reach different nodes, and rejects an altered or expired state or token', async () => {
     let now = Date.now();
     const [one, other] = [0, 1].map(() => new ScramService({ ...options, now: () => now }));
     const call = (scram: ScramService | undefined, request: v1.AuthenticateRequest) =>

@@ -1,4 +1,4 @@
-/** Connections to a port beside gRPC: each says hello with who it is, and then echoes. */
+/** Connections to a non-gRPC port. The test server sends each client its identity, and then echoes. */
 import { once } from 'node:events';
 import { connect as connectPlain } from 'node:net';
 import type { Socket } from 'node:net';
@@ -60,7 +60,7 @@ const plain = () => kept(connectPlain(port, '127.0.0.1'));
 const secure = (options: ConnectionOptions = {}): TLSSocket =>
   kept(connectTls({ port, host: '127.0.0.1', servername: 'localhost', ca: authority.certificate, ...options }));
 
-/** What comes next; 'closed' where the connection ends instead. */
+/** Returns the next data received, or 'closed' if the connection ends first. */
 function heard(socket: Socket): Promise<string> {
   return new Promise((resolve) => {
     socket.once('data', (data: Buffer) => resolve(data.toString()));
@@ -70,12 +70,12 @@ function heard(socket: Socket): Promise<string> {
 
 const asAnn = { cert: ann.certificate, key: ann.key };
 
-test('a client is known by its certificate, over both versions of TLS, and anonymous without one', async () => {
+test('identifies a client by its certificate over TLS 1.2 and 1.3, and as anonymous without one', async () => {
   await listen({ clientAuth: 'requested' });
   for (const version of ['TLSv1.2', 'TLSv1.3'] satisfies TlsVersion[]) {
     const socket = secure({ ...asAnn, minVersion: version, maxVersion: version });
     expect([await heard(socket), socket.getProtocol()]).toEqual(['CN=ann true', version]);
-    // Told again by a session that is resumed.
+    // A resumed session has the same identity.
     const session = socket.getSession();
     expect(await heard(secure({ ...asAnn, session, maxVersion: version }))).toBe('CN=ann true');
   }
@@ -84,7 +84,7 @@ test('a client is known by its certificate, over both versions of TLS, and anony
   expect(await heard(secure({ cert: stranger.certificate, key: stranger.key }))).toBe('CN=ann false');
 });
 
-test('who must show a certificate and has none, or speaks no TLS, is refused, and told of once', async () => {
+test('rejects a client without a required certificate or without TLS, and logs it once', async () => {
   await listen({ clientAuth: 'required' });
   expect(await heard(secure(asAnn))).toBe('CN=ann true');
   expect(await heard(secure())).toBe('closed');
@@ -95,7 +95,7 @@ test('who must show a certificate and has none, or speaks no TLS, is refused, an
   expect(warnings).toHaveLength(1);
 });
 
-test('renewed certificates are for new connections, and open ones go on', async () => {
+test('uses a renewed certificate for new connections, and keeps existing ones open', async () => {
   const listeners: (() => void)[] = [];
   let { current } = storeOf(serverKey);
   const certificates = {
@@ -122,7 +122,7 @@ test('renewed certificates are for new connections, and open ones go on', async 
   expect(listeners).toEqual([]);
 });
 
-test('while clients move to TLS, both are taken on one port', async () => {
+test('accepts both plaintext and TLS on one port during a migration', async () => {
   await listen({ acceptsPlaintext: true, clientAuth: 'required' });
   const socket = plain();
   socket.write('hello');
@@ -134,7 +134,7 @@ test('while clients move to TLS, both are taken on one port', async () => {
   expect(await heard(silent)).toBe('closed');
 });
 
-test('connections count towards the limits of their address', async () => {
+test('counts connections toward the connection limit of their address', async () => {
   let open = 0;
   const gate = { opened: () => (open === 1 ? undefined : open++), closed: () => void open-- };
   await listen(undefined, { gate });

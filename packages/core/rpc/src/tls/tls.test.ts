@@ -83,7 +83,7 @@ afterEach(async () => {
   connector = server = undefined;
 });
 
-test('a server with a certificate of a trusted authority is spoken to, by address and by name', async () => {
+test('connects to a server with a certificate from a trusted CA, by address and by host name', async () => {
   await listen({ certificates: store(own(serverKey)) });
   const certificates = store({ truststoreCertificates: authority.certificate });
   expect(text(await client({ certificates }).ask(record('by address')))).toBe('by address');
@@ -91,7 +91,7 @@ test('a server with a certificate of a trusted authority is spoken to, by addres
   expect(callers[0]).toMatchObject({ principal: 'User:ANONYMOUS', address: '127.0.0.1' });
 });
 
-test('a server of another authority or another name is not spoken to, and none in plaintext', async () => {
+test('fails to connect with an untrusted CA, a wrong host name, or plaintext', async () => {
   await listen({ certificates: store(own(serverKey)) });
   const certificates = store({ truststoreCertificates: other.certificate });
   expect((await refusal(client({ certificates }).ask(record('')))).errorName).toBe('NETWORK_EXCEPTION');
@@ -103,7 +103,7 @@ test('a server of another authority or another name is not spoken to, and none i
   expect(callers).toHaveLength(1);
 });
 
-test('a client is the subject of its certificate, changed by the rules', async () => {
+test('derives the principal from the client certificate’s subject and the mapping rules', async () => {
   const mapper = new PrincipalMapper('RULE:^CN=([^,]+).*$/$1/U,DEFAULT');
   const identity = { name: 'SECURE', principalOf: (subject: string) => mapper.principalOf(subject) };
   await listen({ certificates: store(own(serverKey)), clientAuth: 'required' }, identity);
@@ -114,7 +114,7 @@ test('a client is the subject of its certificate, changed by the rules', async (
   expect(callers).toHaveLength(1);
 });
 
-test('where certificates are requested only, a client may have none, but not one that is not trusted', async () => {
+test('with optional client authentication, accepts no certificate but rejects an untrusted one', async () => {
   const identity = { name: 'SECURE', principalOf: (subject: string) => `User:${subject}` };
   await listen({ certificates: store(own(serverKey)), clientAuth: 'requested' }, identity);
   await client({ certificates: store({ truststoreCertificates: authority.certificate }) }).ask(record(''));
@@ -124,7 +124,7 @@ test('where certificates are requested only, a client may have none, but not one
   expect(error.errorName).toBe('SASL_AUTHENTICATION_FAILED');
 });
 
-test('only the versions that are enabled are spoken', async () => {
+test('negotiates only the enabled TLS versions', async () => {
   await listen({ certificates: store(own(serverKey)), versions: ['TLSv1.3'] });
   const certificates = store({ truststoreCertificates: authority.certificate });
   await refusal(client({ certificates, versions: ['TLSv1.2'] }).ask(record('')));
@@ -135,7 +135,7 @@ test.each<[CipherSuite, string]>([
   ['TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256', 'TLSv1.2'],
   ['TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256', 'TLSv1.2'],
   ['TLS_CHACHA20_POLY1305_SHA256', 'TLSv1.3'],
-])('only the cipher suites that are named are used: %s', async (suite, version) => {
+])('negotiates only the configured cipher suite %s', async (suite, version) => {
   await listen({ certificates: store(own(serverKey)), cipherSuites: [suite] });
   const socket = connectTls({ port: server?.port, ca: authority.certificate, ALPNProtocols: ['h2'] });
   await once(socket, 'secureConnect');
@@ -146,7 +146,7 @@ test.each<[CipherSuite, string]>([
   await refusal(client({ certificates, cipherSuites: ['TLS_AES_128_GCM_SHA256'] }).ask(record('')));
 });
 
-test('a listener that takes both tells its callers apart, and stops with both connected', async () => {
+test('a listener for both TLS and plaintext identifies each caller, and stops with both connected', async () => {
   const identity = { name: 'MOVING', principalOf: (subject: string) => `User:${subject}` };
   await listen({ certificates: store(own(serverKey)), clientAuth: 'required', acceptsPlaintext: true }, identity);
   const plain = createConnector();
@@ -173,13 +173,13 @@ async function certificateShown(): Promise<PeerCertificate> {
   return certificate;
 }
 
-describe('renewal', () => {
+describe('certificate renewal', () => {
   const directory = mkdtempSync(path.join(tmpdir(), 'barnabas-tls-'));
   const file = path.join(directory, 'server.pem');
   const write = (key: typeof serverKey) => writeFileSync(file, key.key + key.certificate);
   afterAll(() => rmSync(directory, { recursive: true }));
 
-  test('is taken up for new connections, while open streams go on', async () => {
+  test('uses a valid renewed certificate for new connections, and keeps existing streams open', async () => {
     write(serverKey);
     const time = new VirtualTime();
     const renewed = store({ keystoreLocation: file }, { timers: time, refreshMs: 100 });
@@ -205,14 +205,14 @@ describe('renewal', () => {
     expect((await certificateShown()).subject.CN).toBe('renewed');
   });
 
-  test('reads key and certificate of a directory, as Kubernetes mounts a Secret', () => {
+  test('reads the key and certificate from a directory laid out as a Kubernetes Secret', () => {
     const secret = mkdtempSync(path.join(directory, 'secret-'));
     writeFileSync(path.join(secret, 'tls.key'), serverKey.key);
     writeFileSync(path.join(secret, 'tls.crt'), serverKey.certificate);
     expect(store({ keystoreLocation: secret }).current.cert?.toString()).toBe(serverKey.certificate.trim());
   });
 
-  test('tells once what is wrong, and the days that are left', () => {
+  test('warns once about an unusable keystore, and reports the days until expiry', () => {
     write(serverKey);
     const warnings: string[] = [];
     const days: number[] = [];
@@ -243,7 +243,7 @@ test.each<[CertificateSources, string]>([
   [{ certificateChain: serverKey.certificate }, 'contains no PEM private key'],
   [{ certificateChain: serverKey.certificate, key: clientKey.key }, 'key values mismatch'],
   [{ truststoreCertificates: 'none' }, 'the truststore contains no PEM certificate'],
-])('certificates that cannot be used are refused at once: %#', (sources, message) => {
+])('rejects unusable certificates at startup (case %#)', (sources, message) => {
   expect(() => new CertificateStore({ name: 'TEST', sources })).toThrow(message);
 });
 
@@ -257,15 +257,18 @@ describe('ssl.principal.mapping.rules', () => {
     ['RULE:^CN=(.*?),OU=ServiceUsers.*$/$1/,RULE:^CN=(.*?),OU=(.*?),.*$/$1@$2/U,DEFAULT', 'User:KAFKA1@SME'],
     ['RULE:^cn=(.*?),ou=(.*?).*$/$1/L, DEFAULT', `User:${subject}`],
     ['RULE:^.*[Cc][Nn]=([a-zA-Z0-9.]*).*$/$1/L', 'User:kafka1'],
-  ])('%s', (rules, principal) => {
+  ])('maps a subject to a principal with %s', (rules, principal) => {
     expect(new PrincipalMapper(rules).principalOf(subject)).toBe(principal);
   });
 
-  test.each(['', 'RULE:^CN=(.*)$', 'RULE:^CN=(.*$/$1/', 'DEFAULTS', 'RULE:a/b/X'])('refuses %j', (rules) => {
-    expect(() => new PrincipalMapper(rules)).toThrow(/Invalid rule .* in ssl.principal.mapping.rules/);
-  });
+  test.each(['', 'RULE:^CN=(.*)$', 'RULE:^CN=(.*$/$1/', 'DEFAULTS', 'RULE:a/b/X'])(
+    'rejects the invalid rule %j',
+    (rules) => {
+      expect(() => new PrincipalMapper(rules)).toThrow(/Invalid rule .* in ssl.principal.mapping.rules/);
+    },
+  );
 
-  test('a subject that no rule matches is refused', () => {
+  test('rejects a subject that no rule matches', () => {
     const ofKafka = new PrincipalMapper('RULE:^1.2.840.113549.1.9.1=#[0-9a-f]+,CN=(.*)$/$1/');
     expect(ofKafka.principalOf('emailAddress=a@b,CN=ann')).toBe('User:ann');
     expect(() => new PrincipalMapper('RULE:^CN=(a)$/$1/').principalOf(subject)).toThrow('No rule in');

@@ -1,4 +1,4 @@
-/** Requests of Kafka's administration clients, in every version that is taken: nothing that they send costs more than its answer. */
+/** Fuzzes admin requests in every supported version: no input causes an unexpected error or an oversized response. */
 import { SeededRandom } from '@barnabas/common';
 import { BarnabasError, KafkaReader, KafkaWriter } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
@@ -7,7 +7,7 @@ import { API } from '../listener/apis.js';
 import type { Api } from '../listener/apis.js';
 import { SeenCluster } from '../cluster/seen-cluster.js';
 
-/** Services that refuse everything, as they do where a caller may do nothing. */
+/** Services that reject every call, as they do for an unauthorized caller. */
 const refusing: Channel = {
   client: () =>
     new Proxy({}, { get: () => () => Promise.reject(new BarnabasError('CLUSTER_AUTHORIZATION_FAILED', 'no')) }),
@@ -17,29 +17,32 @@ const cases = Object.entries<Api>(API).flatMap(([name, { key, version, oldest = 
   const answer = ADMINISTRATION.get(key);
   if (answer === undefined) return [];
   return Array.from({ length: version - oldest + 1 }, (_, at) => {
-    const now = oldest + at;
-    return { name, now, answer, isFlexible: now >= flexible };
+    const current = oldest + at;
+    return { name, version: current, answer, isFlexible: current >= flexible };
   });
 });
 
-test.each(cases)('$name $now answers, or says that the request cannot be read', async ({ now, answer, isFlexible }) => {
-  const random = new SeededRandom(now + 1);
-  const metadata = { topicName: () => undefined, leaderOf: () => undefined, partitionsOf: () => 0 };
-  const cluster = new SeenCluster({ host: 'here', port: 1 }, metadata);
-  const client = { software: { name: '', version: '' }, permits: () => true, nowMs: () => 0 };
-  for (let round = 0; round < 100; round++) {
-    // Small numbers are lengths that fit, more often than not.
-    const bytes = Array.from({ length: random.below(60) }, () => random.below(random.below(4) === 0 ? 256 : 3));
-    const [reader, writer] = [new KafkaReader(Buffer.from(bytes)), new KafkaWriter()];
-    if (isFlexible) {
-      reader.flexible();
-      writer.flexible();
+test.each(cases)(
+  '$name v$version responds to random bytes or rejects them with a protocol error',
+  async ({ version, answer, isFlexible }) => {
+    const random = new SeededRandom(version + 1);
+    const metadata = { topicName: () => undefined, leaderOf: () => undefined, partitionsOf: () => 0 };
+    const cluster = new SeenCluster({ host: 'here', port: 1 }, metadata);
+    const client = { software: { name: '', version: '' }, permits: () => true, nowMs: () => 0 };
+    for (let round = 0; round < 100; round++) {
+      // Prefer small numbers, which are more often valid lengths.
+      const bytes = Array.from({ length: random.below(60) }, () => random.below(random.below(4) === 0 ? 256 : 3));
+      const [reader, writer] = [new KafkaReader(Buffer.from(bytes)), new KafkaWriter()];
+      if (isFlexible) {
+        reader.flexible();
+        writer.flexible();
+      }
+      try {
+        const given = await answer({ channel: refusing, version, cluster, ...client }, reader, writer);
+        expect(given.build().length).toBeLessThan(20_000);
+      } catch (error) {
+        expect(error).toBeInstanceOf(BarnabasError);
+      }
     }
-    try {
-      const given = await answer({ channel: refusing, version: now, cluster, ...client }, reader, writer);
-      expect(given.build().length).toBeLessThan(20_000);
-    } catch (error) {
-      expect(error).toBeInstanceOf(BarnabasError);
-    }
-  }
-});
+  },
+);

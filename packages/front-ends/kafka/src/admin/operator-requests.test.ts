@@ -1,4 +1,4 @@
-/** Quotas, passwords, metrics and features: what Kafka's tools send, as the services that keep it are asked. */
+/** How admin requests from Kafka's tools (quotas, credentials, metrics, features) are translated to service calls. */
 import { BarnabasError, KafkaReader, KafkaWriter, v1 } from '@barnabas/protocol';
 import type { Access } from '@barnabas/metadata/acls';
 import type { Channel } from '@barnabas/rpc';
@@ -37,7 +37,7 @@ function ask<Key extends RequestKey>(key: Key, request: Given<Requests[Key]>, ve
   return askFor(ADMINISTRATION, ports, key, request, version);
 }
 
-/** A field of a Protobuf message that has a length. */
+/** Encodes a length-delimited Protobuf field. */
 const field = (number: number, content: Buffer): Buffer =>
   new KafkaWriter()
     .unsigned(number * 8 + 2)
@@ -47,7 +47,7 @@ const field = (number: number, content: Buffer): Buffer =>
 
 const [GAUGE, SUM] = [5, 7];
 
-/** In OpenTelemetry's format, with points that may say of what they are. */
+/** Encodes a metric in OpenTelemetry's format. A data point may have an attribute. */
 function metric(name: string, kind: number, points: readonly (readonly [value: number, of?: string])[]): Buffer {
   const written = points.map(([value, of]) => {
     const number = Buffer.alloc(9, 4 * 8 + 1);
@@ -63,7 +63,7 @@ beforeEach(() => {
   forbidden = new Set();
 });
 
-test('the state of share groups is for those who may CLUSTER_ACTION', async () => {
+test('share group state requests require the CLUSTER_ACTION permission', async () => {
   forbidden = new Set(['CLUSTER_ACTION']);
   const request = { groupId: 'jobs', topics: [{ topicId: 'QgCigXAeQ6CwUtSqFhh1Sg', partitions: [{ partition: 0 }] }] };
   for (const key of [83, 84, 85, 86, 87] as const) {
@@ -73,9 +73,9 @@ test('the state of share groups is for those who may CLUSTER_ACTION', async () =
   expect(heard).toEqual([]);
 });
 
-test('a quota is set by its path, and found by what it is of', async () => {
+test('translates AlterClientQuotas to an entity path, and DescribeClientQuotas to filters', async () => {
   answer = { results: [{}] };
-  // In whatever order; null is the default of all.
+  // The order of the components does not matter. A null name means the default entity.
   const entity = [
     { entityType: 'client-id', entityName: null },
     { entityType: 'user', entityName: 'a/b' },
@@ -97,7 +97,7 @@ test('a quota is set by its path, and found by what it is of', async () => {
   ]);
 });
 
-test('settings of share groups are set by themselves, and leave others as they were', async () => {
+test('alters share group settings separately from other group settings, and keeps unchanged ones', async () => {
   answer = { results: [{}], groups: [{ config: { deliveryCountLimit: 3, deadLetterTopic: 'dead' } }] };
   const alter = async (settings: Readonly<Record<string, string | null>>) => {
     const [SET, DELETE, GROUP] = [0, 1, 32];
@@ -118,7 +118,7 @@ test('settings of share groups are set by themselves, and leave others as they w
   expect(heard).toHaveLength(4);
 });
 
-test('a transaction that hangs is aborted, and none committed', async () => {
+test('WriteTxnMarkers aborts a hanging transaction, and rejects a commit', async () => {
   answer = {};
   const topics = [{ name: 'paid', partitionIndexes: [2] }];
   const markers = [false, true].map((transactionResult) => ({ producerId: 7, transactionResult, topics }));
@@ -130,7 +130,7 @@ test('a transaction that hangs is aborted, and none committed', async () => {
   expect(heard).toEqual([{ transactionalId: '', partition: { topic: 'paid', partition: 2 }, producerId: 7 }]);
 });
 
-test('a topic is told with its size, id and settings to clients that know of them', async () => {
+test('CreateTopics returns the topic ID, partition count and configs in versions that have them', async () => {
   const topic = { name: 'a', topicId: 'A'.repeat(21) + 'Q', partitions: 3, replicationFactor: 2 };
   const entry = { key: 'retention.ms', value: '7', source: v1.ConfigSource.DYNAMIC_TOPIC_CONFIG, type: 'LONG' };
   answer = { results: [{ ...topic, entries: [entry] }] };
@@ -143,7 +143,7 @@ test('a topic is told with its size, id and settings to clients that know of the
   expect(heard).toHaveLength(3);
 });
 
-test('a topic with a gap in its partitions, or a null for a setting, is refused', async () => {
+test('CreateTopics rejects a gap in the replica assignments, and a null config value', async () => {
   answer = { results: [] };
   const assignments = [0, 2].map((partitionIndex) => ({ partitionIndex, brokerIds: [1] }));
   const topics = [
@@ -162,7 +162,7 @@ test('a topic with a gap in its partitions, or a null for a setting, is refused'
   expect(heard).toMatchObject([{ topics: [] }]);
 });
 
-test('a number that is not set is null, and hours follow from milliseconds', async () => {
+test('DescribeConfigs returns null for an unset number, and derives hours from milliseconds', async () => {
   const entries = [
     { key: 'log.retention.ms', value: '604800000', type: 'LONG' },
     { key: 'log.retention.minutes', value: '', type: 'INT' },
@@ -177,7 +177,7 @@ test('a number that is not set is null, and hours follow from milliseconds', asy
   expect(heard).toMatchObject([{ keys: expect.arrayContaining(['log.retention.ms']) as string[] }]);
 });
 
-test('throttles are cleared as kafka-reassign-partitions does it, with a key that brokers do not have', async () => {
+test('ignores the unsupported throttle key that kafka-reassign-partitions deletes with the others', async () => {
   answer = { results: [{}] };
   const names = ['leader.replication.throttled.rate', 'replica.alter.log.dirs.io.max.bytes.per.second'];
   const configs = names.map((name) => ({ name, configOperation: 1, value: null }));
@@ -185,7 +185,7 @@ test('throttles are cleared as kafka-reassign-partitions does it, with a key tha
   expect(heard).toMatchObject([{ resources: [{ ops: [{ key: names[0], type: v1.AlterConfigOpType.DELETE }] }] }]);
 });
 
-test('clients that do not know of quotas for changes try again', async () => {
+test('reports an exceeded controller mutation quota as a timeout to older clients', async () => {
   const message = 'too many changes';
   answer = { throttleTimeMs: 9, results: [{ error: { code: v1.ErrorCode.THROTTLING_QUOTA_EXCEEDED, message } }] };
   const codeIn = async (version: number) => {
@@ -199,7 +199,7 @@ test('clients that do not know of quotas for changes try again', async () => {
   ]);
 });
 
-test('topics are deleted by their ids', async () => {
+test('DeleteTopics deletes topics by ID', async () => {
   const [one, other] = ['A'.repeat(21) + 'Q', 'A'.repeat(21) + 'g'];
   answer = { topics: [{ name: 'a', topicId: one }], results: [{ name: 'a', topicId: one }] };
   const topics = [one, other].map((topicId) => ({ name: null, topicId }));
@@ -210,7 +210,7 @@ test('topics are deleted by their ids', async () => {
   expect(heard[1]).toEqual({ names: ['a'], timeoutMs: 0 });
 });
 
-test('clients that want to know are told what they may do', async () => {
+test('DescribeGroups returns the authorized operations when the client requests them', async () => {
   answer = { groups: [{ groupId: 'g', members: [], protocolType: '' }] };
   const tell = async (includeAuthorizedOperations: boolean) =>
     (await ask(KEYS.describeGroups, { groups: ['g'], includeAuthorizedOperations })).groups[0]?.authorizedOperations;
@@ -221,7 +221,7 @@ test('clients that want to know are told what they may do', async () => {
   expect(await tell(false)).toBe(-(2 ** 31));
 });
 
-test('voters are changed in the cluster that is meant', async () => {
+test('AddRaftVoter rejects a request with another cluster ID', async () => {
   answer = { clusterId: 'this' };
   const voter = { voterId: 4, voterDirectoryId: `${'A'.repeat(21)}Q` };
   const listeners = [{ name: 'CONTROLLER', host: 'here', port: 9093 }];
@@ -232,7 +232,7 @@ test('voters are changed in the cluster that is meant', async () => {
   expect(heard).toHaveLength(4);
 });
 
-test('transactions are found by a pattern of their ids', async () => {
+test('ListTransactions filters transactional IDs by a regular expression', async () => {
   answer = { transactions: ['orders-1', 'bills-1'].map((transactionalId) => ({ transactionalId })), errors: [] };
   const found = await ask(KEYS.listTransactions, { transactionalIdPattern: 'orders-.*' });
   expect(found.transactionStates).toMatchObject([{ transactionalId: 'orders-1' }]);
@@ -240,7 +240,7 @@ test('transactions are found by a pattern of their ids', async () => {
   expect(refused.errorCode).toBe(v1.ErrorCode.INVALID_REGULAR_EXPRESSION);
 });
 
-test('a password that a client has salted is kept like others', async () => {
+test('AlterUserScramCredentials derives the stored keys from a salted password', async () => {
   answer = { results: [{}] };
   // The example of RFC 7677.
   const salt = Buffer.from('W22ZaJ0SNY7soEsUEjb6gQ==', 'base64');
@@ -259,7 +259,7 @@ test('a password that a client has salted is kept like others', async () => {
   ]);
 });
 
-test('metrics are pushed under the names that they have here, until others are wanted', async () => {
+test('PushTelemetry renames client metrics, and rejects a stale subscription or an invalid payload', async () => {
   answer = { pushIntervalMs: 5_000, requestedMetrics: ['consumer.', '*'] };
   const { errorCode, clientInstanceId: id, subscriptionId, ...wanted } = await ask(KEYS.getTelemetrySubscriptions, {});
   expect([errorCode, id.length]).toEqual([0, 22]);
@@ -307,7 +307,7 @@ test.each([
   expect(response).toMatchObject({ errorCode: v1.ErrorCode[returned], errorMessage: 'Cannot update "other"' });
 });
 
-test('features are told in newer forms alone, and level 0 to clients that know it', () => {
+test('ApiVersions lists features only in newer versions, and level 0 only where it is supported', () => {
   const features = [
     { name: 'metadata.version', level: 5, min: 1, max: 6 },
     { name: 'transaction.version', level: 2, min: 0, max: 2 },
@@ -327,11 +327,11 @@ test('features are told in newer forms alone, and level 0 to clients that know i
   expect(toldIn(0)).toMatchObject({ apiKeys: told.apiKeys, finalizedFeatures: [] });
 });
 
-test('a static broker key that DescribeConfigs shows is not called unknown', async () => {
+test('rejects a dynamic update of a static broker key with a remedy, instead of calling it unknown', async () => {
   const error = { code: v1.ErrorCode.INVALID_CONFIG, message: 'Unknown configuration key', details: {} };
   const entries = [v1.ConfigEntry.create({ key: 'log.retention.hours', readOnly: true })];
   const alter = async (name: string) => {
-    // The same answer serves the request to alter, the metadata request and the request to describe.
+    // One stubbed response serves the alter, metadata and describe calls.
     const failures = [error];
     const result = {
       entries,

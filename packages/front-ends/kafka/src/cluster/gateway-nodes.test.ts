@@ -11,7 +11,7 @@ const seenAt = (own: Address, alive: () => readonly Address[]) =>
   new SeenCluster(own, { ...NOTHING_KNOWN, gateways: knownGateways(own, alive) });
 const nodesOf = (...addresses: readonly [Address, ...Address[]]) => seenAt(addresses[0], () => addresses).nodes;
 
-test('a gateway is broker 1 until it hears of another, and then keeps the id of its address', () => {
+test('a gateway is broker 1 until it discovers another, and then keeps an ID derived from its address', () => {
   let alive = [at(1)];
   const cluster = seenAt(at(1), () => alive);
   expect(cluster.nodes).toMatchObject([{ id: 1, ...at(1) }]);
@@ -23,7 +23,7 @@ test('a gateway is broker 1 until it hears of another, and then keeps the id of 
   expect(cluster.nodes).toEqual([own]);
 });
 
-test('ids and choices stay as they are from release to release', () => {
+test('gateway IDs and partition placement stay the same across releases', () => {
   const nodes = nodesOf(at(1), at(2), at(3));
   expect(nodes.map(({ id, host }) => `${id} ${host}`)).toEqual([
     '174619 gateway-1',
@@ -37,12 +37,12 @@ test('ids and choices stay as they are from release to release', () => {
   ).toBe('231133132123');
 });
 
-test('addresses with one hash have different ids', () => {
+test('addresses with colliding hashes get different IDs', () => {
   const [first, ...others] = Array.from({ length: 3_000 }, (_, number) => at(number));
   expect(new Set(nodesOf(first ?? at(0), ...others).map(({ id }) => id)).size).toBe(3_000);
 });
 
-test('each gateway has about its share, and keeps it when another goes', () => {
+test('each gateway gets an even share of partitions, and keeps them when another gateway leaves', () => {
   const nodes = nodesOf(at(1), at(2), at(3));
   for (const node of nodes) {
     const own = NAMES.filter((name) => chosenFor(name, nodes) === node);
@@ -52,7 +52,7 @@ test('each gateway has about its share, and keeps it when another goes', () => {
   }
 });
 
-test('one gateway tells of each group and of the disks of each broker', () => {
+test('exactly one gateway lists each group and each broker’s log directories', () => {
   const alive = [at(1), at(2), at(3)];
   const clusters = alive.map((own) => seenAt(own, () => alive));
   for (let number = 0; number < 20; number++) {
@@ -62,7 +62,7 @@ test('one gateway tells of each group and of the disks of each broker', () => {
   }
 });
 
-test('a gateway that leaves names the others, and answers for its share to those who still ask it', () => {
+test('a draining gateway advertises only the others, but still lists its own groups', () => {
   const [all, others] = [[at(1), at(2)], [at(2)]];
   const [before, leaving] = [seenAt(at(1), () => all), seenAt(at(1), () => others)];
   expect(leaving.nodes).toMatchObject([{ id: leaving.controllerId, ...at(2) }]);

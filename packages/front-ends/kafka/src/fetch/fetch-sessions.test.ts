@@ -1,4 +1,4 @@
-/** Fetch sessions as KIP-227 has them. */
+/** Incremental fetch sessions (KIP-227). */
 import { FetchSessions } from './fetch-sessions.js';
 import type { FetchRefusal, FetchTurn } from './fetch-sessions.js';
 
@@ -48,13 +48,13 @@ const turnOf = (turn: FetchTurn | FetchRefusal): FetchTurn => {
 };
 const partitionsOf = (turn: FetchTurn | FetchRefusal) => turnOf(turn).named.map(({ partition }) => partition);
 
-test('after the first request a client names only what has changed', () => {
+test('an incremental fetch lists only the added and forgotten partitions', () => {
   expect(ask(0, 0, [0, 1, 2])).toMatchObject({ sessionId: 1, isIncremental: false });
   expect(ask(1, 1, [])).toEqual({ sessionId: 1, isIncremental: true, named: [], forgotten: [] });
   expect(ask(1, 2, [3], [1])).toMatchObject({ named: [{ key: 't/3' }], forgotten: ['t/1'] });
 });
 
-test('what is not the next request of the session is refused, and the client begins anew', () => {
+test('rejects an unknown session ID or a wrong session epoch, and lets the client start a new session', () => {
   expect(ask(7, 1, [])).toEqual({ errorCode: 70 });
   ask(0, 0, [0]);
   expect(ask(1, 2, [])).toEqual({ errorCode: 71 });
@@ -63,7 +63,7 @@ test('what is not the next request of the session is refused, and the client beg
   expect(ask(1, 2, [])).toEqual({ errorCode: 70 });
 });
 
-test('a session does not grow without end', () => {
+test('closes a fetch session that exceeds the partition limit', () => {
   const many = (from: number) => Array.from({ length: 6_000 }, (_, index) => from + index);
   expect(turnOf(ask(0, 0, many(0))).sessionId).toBe(1);
   expect(ask(1, 1, many(6_000))).toEqual({ errorCode: 70 });
@@ -72,7 +72,7 @@ test('a session does not grow without end', () => {
   expect([all.sessionId, all.named.length]).toEqual([0, 12_000]);
 });
 
-test('a client without a session is told of all that it names', () => {
+test('session epoch -1 closes the session and makes a full fetch', () => {
   ask(0, 0, [0]);
   const last = turnOf(ask(1, -1, [1, 2]));
   expect([last.sessionId, partitionsOf(last)]).toEqual([0, [1, 2]]);

@@ -1,4 +1,4 @@
-/** For what a Kafka client waits when it fetches, in virtual time, and how much it gets. */
+/** How long a Kafka client's fetch waits, in virtual time, and how much data it returns. */
 import { VirtualTime } from '@barnabas/common';
 import { BatchBuilder, NO_PRODUCER, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
@@ -14,7 +14,7 @@ function batchOf(bytes: number): Buffer {
 const BATCH = batchOf(1_000);
 const WITH_BATCH = v1.FetchResponse.create({ batches: BATCH, nextOffset: 1, highWatermark: 1 });
 
-/** `leaders`: what pushes to the reader of each partition. */
+/** `leaders` has one function per partition that pushes a message to its reader. */
 function fetch(
   count: number,
   terms: { maxBytes?: number; maxWaitMs?: number; sessionId?: number; sessionEpoch?: number } = {},
@@ -65,11 +65,11 @@ function fetch(
   return { time, leaders, answer, told, next };
 }
 
-test('who names no partition, as to end a session, is answered at once', async () => {
+test('responds immediately to a fetch without partitions, such as one that closes a session', async () => {
   expect(await fetch(0, { sessionId: 5 }).answer).toMatchObject({ sessionId: 0, responses: [] });
 });
 
-test('the first answer tells of every partition, also to a client that does not wait', async () => {
+test('the first fetch response covers every partition, even with a maximum wait of 0', async () => {
   const { leaders, told } = fetch(2, { maxWaitMs: 0 });
   leaders[0]?.(WITH_BATCH);
   leaders[1]?.(v1.FetchResponse.create({ highWatermark: 1 }));
@@ -81,7 +81,7 @@ test('the first answer tells of every partition, also to a client that does not 
   ]);
 });
 
-test('a silent leader holds up the other partitions only briefly', async () => {
+test('an unresponsive leader delays the other partitions only briefly', async () => {
   const { time, leaders, told } = fetch(2);
   leaders[0]?.(WITH_BATCH);
   time.advance(200);
@@ -91,7 +91,7 @@ test('a silent leader holds up the other partitions only briefly', async () => {
   ]);
 });
 
-test.each([0, BATCH.length + 1])('only the first batch of an answer may exceed its %i bytes', async (maxBytes) => {
+test.each([0, BATCH.length + 1])('only the first batch of a response may exceed max_bytes=%i', async (maxBytes) => {
   const { leaders, told } = fetch(2, { maxBytes });
   for (const push of leaders) push(WITH_BATCH);
   expect(await told()).toEqual([
@@ -100,11 +100,11 @@ test.each([0, BATCH.length + 1])('only the first batch of an answer may exceed i
   ]);
 });
 
-describe('in a session', () => {
+describe('in a fetch session', () => {
   const EMPTY = v1.FetchResponse.create({});
   const batchAt = (offset: number) => ({ ...WITH_BATCH, nextOffset: offset + 1, highWatermark: offset + 1 });
 
-  /** Three partitions, of which the client has received one batch of the first. */
+  /** Starts a session of three partitions, in which the client has received one batch of the first. */
   async function session(maxBytes = 1_000_000) {
     const started = fetch(3, { sessionEpoch: 0, maxBytes });
     started.leaders.forEach((push, partition) => push(partition === 0 ? WITH_BATCH : EMPTY));
@@ -112,7 +112,7 @@ describe('in a session', () => {
     return started;
   }
 
-  test('a response has only the partitions that changed, all of one turn together', async () => {
+  test('a response has only the changed partitions, including all that changed in the same event loop turn', async () => {
     const { leaders, next } = await session();
     const response = next({ 0: 1 });
     await new Promise(setImmediate);
@@ -132,7 +132,7 @@ describe('in a session', () => {
     expect(await response).toEqual([[0, 1, 0]]);
   });
 
-  test('partitions take turns under max_bytes', async () => {
+  test('partitions are served round-robin under max_bytes', async () => {
     const { leaders, next } = await session(1);
     for (const offset of [1, 2]) leaders[0]?.(batchAt(offset));
     leaders[1]?.(WITH_BATCH);
@@ -150,7 +150,7 @@ describe('in a session', () => {
     expect(leaders).toHaveLength(3);
   });
 
-  test('an error follows the buffered records, and the next request reads the partition anew', async () => {
+  test('an error follows the buffered records, and the next request reopens the partition', async () => {
     const { leaders, next } = await session();
     leaders[1]?.(WITH_BATCH);
     leaders[1]?.(v1.FetchResponse.create({ ended: true }));

@@ -1,4 +1,4 @@
-/** ListOffsets and OffsetForLeaderEpoch: whom each partition is asked of, and what the log is asked for. */
+/** ListOffsets and OffsetForLeaderEpoch: where each partition's lookup is routed, and what it requests. */
 import type { v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import type { AdministrationPorts } from '../listener/apis.js';
@@ -7,7 +7,7 @@ import { SeenCluster } from '../cluster/seen-cluster.js';
 
 type Heard = { at: string; entries: object[]; call: object };
 
-/** Broker 1 leads partition 0, and has no port for Kafka's clients; this is broker 2, which leads partition 1. */
+/** Broker 1 leads partition 0 and has no Kafka listener. The node under test is broker 2, which leads partition 1. */
 function ports(heard: Heard[], version = 11): AdministrationPorts {
   const channel = (at: string): Channel => {
     const service = {
@@ -47,7 +47,7 @@ test.each([
   [-4, 'earliestLocal', 0],
   [-5, 'latestTiered', 1_500],
   [-6, 'earliestPendingUpload', 1_500],
-])('%i asks for %s', async (timestamp, spec, timeoutMs) => {
+])('ListOffsets maps timestamp %i to the %s lookup', async (timestamp, spec, timeoutMs) => {
   const heard: Heard[] = [];
   const partitions = [{ partitionIndex: 1, errorCode: 0, timestamp: 5, offset: 17, leaderEpoch: 3 }];
   expect(await listOffsets(ports(heard), asked(timestamp, timeoutMs))).toEqual({ topics: [{ name: 't', partitions }] });
@@ -55,7 +55,7 @@ test.each([
   expect(heard).toEqual([{ at: 'own', entries: [{ partition: 1, spec: { $case: spec, [spec]: true } }], call }]);
 });
 
-test('a partition whose leader Kafka’s clients do not reach is asked for elsewhere, and answers keep their order', async () => {
+test('forwards a lookup whose leader has no Kafka listener, and keeps the order of the results', async () => {
   const heard: Heard[] = [];
   const partitions = [0, 1].map((partition) => ({ partition, currentLeaderEpoch: -1, leaderEpoch: 2 }));
   const answer = await offsetForLeaderEpoch(ports(heard), { replicaId: -1, topics: [{ topic: 't', partitions }] });

@@ -1,4 +1,4 @@
-/** How much of a partition a Kafka client gets at a time, of batches that the leader pushes together. */
+/** How many of the batches that a leader pushes together a Kafka client gets in one fetch. */
 import { BatchBuilder, forEachBatch, NO_PRODUCER, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import { PartitionReader } from './partition-reader.js';
@@ -30,14 +30,14 @@ function offsetsIn({ pieces }: ReturnType<PartitionReader['take']>): readonly nu
   return found;
 }
 
-test('a client gets the batches that fit, but one in any case', () => {
+test('returns the batches that fit the byte limit, but always at least one', () => {
   const reader = readerOf(10, 50_000, 50, 50);
   const taken = Array.from({ length: 4 }, () => offsetsIn(reader.take(4_000, true)));
   expect(taken).toEqual([[0], [1], [2, 3], []]);
   expect(reader.bytes).toBe(0);
 });
 
-test('it goes on behind the last batch that it got', () => {
+test('continues only from the offset after the last batch returned', () => {
   const reader = readerOf(10, 50_000, 50);
   const place = { topic: 'clicks', topicId: '', partition: 0, leaderEpoch: -1, lastFetchedEpoch: -1, maxBytes: 1 };
   reader.take(4_000, true);

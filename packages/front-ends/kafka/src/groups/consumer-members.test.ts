@@ -1,4 +1,4 @@
-/** ConsumerGroupHeartbeat of Kafka's protocol, before a coordinator that remembers what it is asked. */
+/** Kafka's ConsumerGroupHeartbeat, with a fake coordinator that records its requests. */
 import { randomUUID } from 'node:crypto';
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
@@ -34,7 +34,7 @@ interface Said {
   readonly owned?: readonly number[];
 }
 
-/** The answer's error, epoch, and partitions where there is an assignment. */
+/** Returns the response's error code and epoch, and the partitions if it has an assignment. */
 async function beat(members: ConsumerMembers, { memberId = 'm', epoch = 3, ...said }: Said, version = 1) {
   const answer = await members.heartbeat(
     { channel, version, clientId: 'ann', address: 'here' },
@@ -60,7 +60,7 @@ beforeEach(() => {
   next = { epoch: 3, version: 1, partitions: [0, 1] };
 });
 
-test('an assignment is told when it is new to the client, and to a client that says all', async () => {
+test('sends the assignment only when it has changed or the client reports its owned partitions', async () => {
   const members = new ConsumerMembers();
   const whole = [{ topicId, partitions: [0, 1] }];
   expect(await beat(members, { epoch: 0, topics: ['clicks'], owned: [] })).toMatchObject({
@@ -71,14 +71,14 @@ test('an assignment is told when it is new to the client, and to a client that s
   expect((await beat(members, { owned: [0, 1] })).assignment).toEqual(whole);
   next = { epoch: 3, version: 2, partitions: [1] };
   expect((await beat(members, {})).assignment).toEqual([{ topicId, partitions: [1] }]);
-  // Of another connection nothing is known.
+  // A new connection does not know what the client has already received.
   expect((await beat(new ConsumerMembers(), {})).assignment).toEqual([{ topicId, partitions: [1] }]);
   const versions = heard.map((request) => request.owned?.appliedVersion);
   expect(versions).toEqual([0, undefined, 1, undefined, undefined]);
   expect(heard[0]).toMatchObject({ incarnation: 0, clientId: 'ann', clientHost: 'here', rebalanceTimeoutMs: 9_000 });
 });
 
-test('what a client leaves out is as it was', async () => {
+test('treats omitted subscription fields as unchanged', async () => {
   const members = new ConsumerMembers();
   await beat(members, {});
   await beat(members, { topics: ['a'] });
@@ -97,15 +97,15 @@ test.each<[ErrorName, Said, keyof typeof v1.ErrorCode]>([
   ['NOT_COORDINATOR', {}, 'NOT_COORDINATOR'],
   ['UNKNOWN_MEMBER_ID', {}, 'UNKNOWN_MEMBER_ID'],
   ['UNRELEASED_INSTANCE_ID', { epoch: 0 }, 'UNRELEASED_INSTANCE_ID'],
-  // It may have missed an answer alone, and is asked to say what it owns.
+  // The client may only have missed a response, so it is asked to retry with its owned partitions.
   ['FENCED_MEMBER_EPOCH', {}, 'COORDINATOR_LOAD_IN_PROGRESS'],
   ['FENCED_MEMBER_EPOCH', { owned: [0] }, 'FENCED_MEMBER_EPOCH'],
-])('%s of %j is told as %3$s', async (error, said, code) => {
+])('maps %s for the heartbeat %j to %s', async (error, said, code) => {
   next = error;
   expect(await beat(new ConsumerMembers(), said)).toMatchObject({ code: v1.ErrorCode[code], assignment: undefined });
 });
 
-test('a client of the first version is given an id, and no other', async () => {
+test('generates a member ID for version 0, and requires one in later versions', async () => {
   const { id } = await beat(new ConsumerMembers(), { memberId: '', epoch: 0, topics: ['a'] }, 0);
   expect(id).toMatch(/^[\da-f-]{36}$/);
   const refused = await beat(new ConsumerMembers(), { memberId: '', epoch: 0, topics: ['a'] });

@@ -1,4 +1,4 @@
-/** A member that comes from another gateway, before a coordinator that remembers what it is told. */
+/** A group member that moves from another gateway, with a fake coordinator that records its heartbeats. */
 import { VirtualTime } from '@barnabas/common';
 import { errorToProto, BarnabasError, v1 } from '@barnabas/protocol';
 import type { OfTopic } from '@barnabas/protocol';
@@ -11,11 +11,11 @@ const partitions = [0, 1].map((partition) => v1.GroupPartition.create({ topic: '
 const owned = [{ topic: 'clicks', partitions: [0, 1] }];
 const heard: v1.ConsumerGroupHeartbeatRequest[] = [];
 
-/** Another member gives the partitions up after so many heartbeats. */
+/** Another member releases the partitions after this many heartbeats. */
 let heldFor = 0;
-/** This heartbeat is not answered. */
+/** The heartbeat with this number times out. */
 let failsAt = 0;
-/** What a member is to get. */
+/** The member's target assignment. */
 let target = partitions;
 
 /** A coordinator that fences lower incarnations, and assigns all partitions to each member that joins. */
@@ -63,7 +63,7 @@ beforeEach(() => {
   target = partitions;
 });
 
-test('it joins again, and has its partitions at once', async () => {
+test('a member that moves to another gateway rejoins and gets its partitions immediately', async () => {
   const { memberId, generation } = await join(gateway(), '');
   expect(memberId).toMatch(/^ann-[\da-f-]{36}\.1$/);
   const next = gateway();
@@ -71,7 +71,7 @@ test('it joins again, and has its partitions at once', async () => {
   const stranger = next.get('readers', memberId, generation);
   await expect(next.heartbeat(groups, stranger)).rejects.toMatchObject(again);
   expect(() => next.assignmentOf(stranger)).toThrow('Rejoin');
-  // What it has read until now counts.
+  // The member can still commit what it has consumed so far.
   const member = { groupId: 'readers', memberId, generation, instanceId: '' };
   expect(committerOf(next, member)).toMatchObject({ memberId, memberEpoch: 5, incarnation: 1 });
 
@@ -80,12 +80,12 @@ test('it joins again, and has its partitions at once', async () => {
   expect(heard[0]).toMatchObject({ memberId, memberEpoch: 0, incarnation: 2, sessionTimeoutMs: 6_000 });
   expect([joined.memberId, next.assignmentOf(joined)]).toEqual([`${memberId}.2`, owned]);
   await next.heartbeat(groups, joined);
-  // And once more, as often as gateways end.
+  // This works again after every gateway failover.
   expect((await join(gateway(), joined.memberId)).memberId).toBe(`${memberId}.3`);
   await expect(next.heartbeat(groups, joined)).rejects.toMatchObject({ errorName: 'UNKNOWN_MEMBER_ID' });
 });
 
-test('a client that reads on while it joins gives everything up first', async () => {
+test('a member that rejoins with owned partitions at another gateway must first revoke them', async () => {
   const { memberId } = await join(gateway(), '');
   heard.length = 0;
   const next = gateway();
@@ -95,7 +95,7 @@ test('a client that reads on while it joins gives everything up first', async ()
   expect(next.assignmentOf(await join(next, memberId))).toEqual(owned);
 });
 
-/** Lets time pass while a member joins. */
+/** Advances time while a member joins. */
 async function joined(): Promise<OfTopic<number>[]> {
   const node = gateway();
   let member: GroupMember | undefined;
@@ -107,12 +107,12 @@ async function joined(): Promise<OfTopic<number>[]> {
   return node.assignmentOf(await joining);
 }
 
-test('a new member has joined when others have given up what it is to get', async () => {
+test('a new member’s join completes once other members have released its target partitions', async () => {
   [heldFor, failsAt] = [4, 3];
   expect(await joined()).toEqual(owned);
 });
 
-test('a new member for which there is nothing has joined at once', async () => {
+test('a new member with an empty target assignment joins immediately', async () => {
   [heldFor, target] = [Infinity, []];
   expect(await joined()).toEqual([]);
   expect(heard.length).toBeLessThan(4);

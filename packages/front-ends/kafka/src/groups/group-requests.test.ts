@@ -1,4 +1,4 @@
-/** What the clients of groups are told while their coordinator cannot be asked: Java's consumers end after errors they do not know. */
+/** The errors that group clients get while their coordinator is unavailable. Java consumers stop on unknown errors. */
 import { VirtualTime } from '@barnabas/common';
 import { BarnabasError, KafkaWriter, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
@@ -12,7 +12,7 @@ import { ask } from '../test-kit/asking.js';
 
 const time = new VirtualTime();
 
-/** Each request is refused with this error, whichever it is. */
+/** Creates ports that reject every request with this error. */
 function portsOf(error: ErrorName): ClientPorts {
   const refuse = async () => {
     throw new BarnabasError(error, 'not now');
@@ -54,9 +54,12 @@ test.each<[ErrorName, readonly number[]]>([
   ['COORDINATOR_LOAD_IN_PROGRESS', [GONE, GONE, GONE, BUSY, BUSY]],
   ['NOT_COORDINATOR', [MOVED, MOVED, MOVED, MOVED, MOVED]],
   ['GROUP_AUTHORIZATION_FAILED', [REFUSED, REFUSED, REFUSED, REFUSED, REFUSED]],
-])('%s as JoinGroup, SyncGroup, Heartbeat, OffsetFetch and OffsetCommit tell it', async (error, codes) => {
-  expect(await codesOf(error)).toEqual(codes);
-});
+])(
+  'maps %s to a known error in JoinGroup, SyncGroup, Heartbeat, OffsetFetch and OffsetCommit',
+  async (error, codes) => {
+    expect(await codesOf(error)).toEqual(codes);
+  },
+);
 
 describe('JoinGroup of a consumer', () => {
   /** As kafka-go writes it: version 1, without owned partitions. */
@@ -66,7 +69,7 @@ describe('JoinGroup of a consumer', () => {
     .int32(-1)
     .build();
 
-  /** Returns the error code and the calls that the coordinator got. It rejects what is not in `offered`. */
+  /** Returns the error code and the calls that the coordinator received. It rejects assignors not in `offered`. */
   async function join(names: readonly string[], metadata = subscription, offered = ['', 'range']) {
     const calls: string[] = [];
     const consumerGroupHeartbeat = async ({ assignor = '', subscription: sent }: v1.ConsumerGroupHeartbeatRequest) => {

@@ -1,4 +1,4 @@
-/** Offsets that a Kafka client commits, before a coordinator and a log that has offsets 100 to 102. */
+/** Offset commits from a Kafka client, with a fake coordinator and a log that has offsets 100 to 102. */
 import { v1 } from '@barnabas/protocol';
 import type { ServiceClient } from '@barnabas/rpc';
 import { GroupOffsets } from './offsets.js';
@@ -27,11 +27,14 @@ const log = {
 const place = { topic: 'clicks', partition: 0 };
 
 test.each([
-  ['the earliest offset is the log start', { before: 101, offset: -2, expected: 100 }],
-  ['the latest offset is the log end', { before: 101, offset: -1, expected: 103 }],
-  ['the latest offset leaves out none of those behind deleted records', { before: 10, offset: -1, expected: 100 }],
-  ['others are committed as they are', { before: 10, offset: 102, expected: 102 }],
-])('%s', async (_, { before, offset, expected }) => {
+  ['the earliest marker (-2) as the log start offset', { before: 101, offset: -2, expected: 100 }],
+  ['the latest marker (-1) as the log end offset', { before: 101, offset: -1, expected: 103 }],
+  [
+    'the latest marker as the log start offset if the previous offset was deleted',
+    { before: 10, offset: -1, expected: 100 },
+  ],
+  ['any other offset unchanged', { before: 10, offset: 102, expected: 102 }],
+])('commits %s', async (_, { before, offset, expected }) => {
   stored = before;
   committed.length = 0;
   const offsets = new GroupOffsets(

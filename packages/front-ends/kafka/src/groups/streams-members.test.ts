@@ -1,4 +1,4 @@
-/** StreamsGroupHeartbeat of Kafka's protocol, before a coordinator and controllers that remember what they are asked. */
+/** Kafka's StreamsGroupHeartbeat, with a fake coordinator and controller that record their requests. */
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
@@ -43,7 +43,7 @@ beforeEach(() => {
   next = { memberEpoch: 3, assignment: assigned(0, 1), assignmentVersion: 1 };
 });
 
-test('tasks are told when they are new to the client, and to one that says that it has others', async () => {
+test('sends the task assignment only when it has changed or differs from what the client reports', async () => {
   const members = new StreamsMembers();
   const told = async (said?: Parameters<typeof beat>[1]) => (await beat(members, said)).activeTasks;
   const none = { activeTasks: [], standbyTasks: [], warmupTasks: [] };
@@ -64,7 +64,7 @@ test('tasks are told when they are new to the client, and to one that says that 
   ]);
 });
 
-test('topics that the application needs are made in its name, and it hears why they are not', async () => {
+test('creates missing internal topics on behalf of the client, and reports why creation failed', async () => {
   const topicConfigs = [{ key: 'cleanup.policy', value: 'compact' }];
   const changelog = { name: 'state', partitions: 0, replicationFactor: -1, topicConfigs };
   const source = { name: 'again', partitions: 2, replicationFactor: 3 };
@@ -89,7 +89,7 @@ test('topics that the application needs are made in its name, and it hears why t
   expect(made[0]?.topics).toMatchObject([{ name: 'state', partitions, configs, replicationFactor: undefined }]);
   creation = v1.Error.create({ code: v1.ErrorCode.TOPIC_AUTHORIZATION_FAILED, message: 'ann may not' });
   expect((await join()).status).toEqual([{ statusCode: 3, statusDetail: 'state is to be made: ann may not' }]);
-  // Another member was faster.
+  // Another member created the topic first.
   creation = v1.Error.create({ code: v1.ErrorCode.TOPIC_ALREADY_EXISTS, message: 'there' });
   expect((await join()).status).toEqual([{ statusCode: 3, statusDetail: 'state is to be made' }]);
 });
@@ -97,10 +97,10 @@ test('topics that the application needs are made in its name, and it hears why t
 test.each<[ErrorName, boolean, keyof typeof v1.ErrorCode]>([
   ['REQUEST_TIMED_OUT', false, 'COORDINATOR_LOAD_IN_PROGRESS'],
   ['UNKNOWN_MEMBER_ID', false, 'UNKNOWN_MEMBER_ID'],
-  // It may have missed an answer alone, and is asked to say what it has.
+  // The client may only have missed a response, so it is asked to retry with its tasks.
   ['FENCED_MEMBER_EPOCH', false, 'COORDINATOR_LOAD_IN_PROGRESS'],
   ['FENCED_MEMBER_EPOCH', true, 'FENCED_MEMBER_EPOCH'],
-])('%s of a member that says its tasks (%s) is told as %s', async (error, saysAll, code) => {
+])('maps %s (tasks reported: %s) to %s', async (error, saysAll, code) => {
   next = error;
   const said = saysAll ? { activeTasks: tasks(0), standbyTasks: [], warmupTasks: [] } : {};
   expect(await beat(new StreamsMembers(), said)).toMatchObject({ errorCode: v1.ErrorCode[code], activeTasks: null });

@@ -1,4 +1,4 @@
-/** Producers and members of groups, in the versions that they speak: what they are told by services that answer as set here. */
+/** The responses that producers and group members get in each protocol version, with stubbed services. */
 import { VirtualTime } from '@barnabas/common';
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
@@ -21,7 +21,7 @@ import { KafkaTransactions } from '../transactions/transactions.js';
 
 const { ErrorCode } = v1;
 let heard: [call: string, request: unknown][];
-/** By call. */
+/** The stubbed response for each RPC. */
 let answers: Readonly<Record<string, object>>;
 const service = new Proxy(
   {},
@@ -70,25 +70,25 @@ beforeEach(() => {
 const ask = <Key extends RequestKey>(key: Key, request: Given<Requests[Key]>, version?: number) =>
   askFor(CLIENT_REQUESTS, ports, key, request, version);
 
-test('a producer that goes on after an error is not taken for a new one', async () => {
+test('InitProducerId forwards an existing producer ID and epoch, and reports fencing by version', async () => {
   answers = { initTransactions: { producerId: 7, producerEpoch: 3 } };
   const begun = await ask(KEYS.initProducerId, { transactionalId: 'till', transactionTimeoutMs: 9 });
   expect(begun).toMatchObject({ errorCode: 0, producerId: 7, producerEpoch: 3 });
   await ask(KEYS.initProducerId, { transactionalId: 'till', producerId: 7, producerEpoch: 3 });
   const [, [, again] = []] = heard;
   expect(again).toMatchObject({ transactionalId: 'till', producerId: 7, producerEpoch: 3 });
-  // Another has begun since.
+  // Another producer has since initialized the same transactional ID.
   answers = { initTransactions: refusal('PRODUCER_FENCED') };
   const late = { transactionalId: 'till', producerId: 7, producerEpoch: 2 };
   expect((await ask(KEYS.initProducerId, late)).errorCode).toBe(ErrorCode.PRODUCER_FENCED);
   expect((await ask(KEYS.initProducerId, late, 3)).errorCode).toBe(ErrorCode.INVALID_PRODUCER_EPOCH);
 });
 
-test('the producer of a transaction that took too long is fenced', async () => {
+test('fences the producer of a transaction that has timed out', async () => {
   answers = {
     endTransaction: refusal('INVALID_TXN_STATE'),
     commitOffsets: refusal('INVALID_TXN_STATE'),
-    // The coordinator does not take what the client has for a producer of now.
+    // The coordinator no longer considers the client's epoch current.
     describeTransactions: { transactions: [v1.DescribedTransaction.create({ producerId: 7, producerEpoch: 4 })] },
   };
   const who = { transactionalId: 'till', producerId: 7, producerEpoch: 3 };
@@ -106,7 +106,7 @@ test('the producer of a transaction that took too long is fenced', async () => {
   ]);
 });
 
-test('a consumer that assigns itself commits as no member, whatever id it has', async () => {
+test('commits offsets without a member ID if the generation is -1, as with manual assignment', async () => {
   answers = { commitOffsets: { results: [{}] } };
   const topics = [{ name: 'paid', partitions: [{ partitionIndex: 0, committedOffset: 5, committedMetadata: null }] }];
   const commit = (memberId: string) =>
@@ -118,7 +118,7 @@ test('a consumer that assigns itself commits as no member, whatever id it has', 
   ]);
 });
 
-test('offsets come in the form of each version, by name or by id', async () => {
+test('OffsetFetch returns offsets and errors in the format of each version, by topic name or ID', async () => {
   const topicId = `${'A'.repeat(21)}Q`;
   const partition = { topic: 'paid', topicId, partition: 1 };
   answers = { fetchOffsets: { offsets: [{ partition, offset: 5, leaderEpoch: 2, metadata: 'm' }] } };
@@ -130,21 +130,21 @@ test('offsets come in the form of each version, by name or by id', async () => {
   expect(group).toMatchObject({ groupId: 'g', topics: [{ name: '', topicId, partitions: [committed] }] });
   answers = { fetchOffsets: refusal('NOT_COORDINATOR') };
   const topics = [{ name: 'paid', partitionIndexes: [1] }];
-  // Where the oldest clients look for it.
+  // The oldest clients expect the error on each partition.
   expect(await ask(KEYS.offsetFetch, { groupId: 'g', topics }, 1)).toMatchObject({
     topics: [{ partitions: [{ committedOffset: -1, errorCode: ErrorCode.NOT_COORDINATOR }] }],
   });
   expect((await ask(KEYS.offsetFetch, { groupId: 'g', topics }, 2)).errorCode).toBe(ErrorCode.NOT_COORDINATOR);
 });
 
-test('members hear which protocol they have agreed on', async () => {
+test('JoinGroup and SyncGroup return the selected protocol type and name', async () => {
   answers = { joinGroup: { generation: 4, protocol: 'stream', leaderId: 'm', members: [] }, syncGroup: {} };
   const protocols = [{ name: 'stream', metadata: Buffer.from('s') }];
   const request = { groupId: 'g', sessionTimeoutMs: 6_000, protocolType: 'stream', protocols };
   const joined = await ask(KEYS.joinGroup, request);
   const agreed = { protocolType: 'stream', protocolName: 'stream' };
   expect(joined).toMatchObject({ errorCode: 0, generationId: 4, leader: 'm', ...agreed });
-  // Of the oldest clients there is one time-out.
+  // The oldest clients send only a session timeout.
   await ask(KEYS.joinGroup, request, 0);
   expect(heard[1]?.[1]).toMatchObject({ sessionTimeoutMs: 6_000, rebalanceTimeoutMs: 6_000 });
   const member = { groupId: 'g', memberId: joined.memberId, generationId: 4 };

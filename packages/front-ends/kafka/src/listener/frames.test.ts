@@ -1,14 +1,14 @@
 import { SeededRandom } from '@barnabas/common';
 import { Frames } from './frames.js';
 
-/** Behind its length. */
+/** Prefixes a frame with its length. */
 function framed(frame: Buffer): Buffer {
   const length = Buffer.alloc(4);
   length.writeInt32BE(frame.length);
   return Buffer.concat([length, frame]);
 }
 
-test('requests come out as they went in, however the network cuts them', () => {
+test('reassembles requests however the network splits them', () => {
   const random = new SeededRandom(7);
   for (let round = 0; round < 200; round++) {
     const sent = Array.from({ length: 1 + random.below(6) }, (_, at) => Buffer.alloc(random.below(40), at + 1));
@@ -19,7 +19,7 @@ test('requests come out as they went in, however the network cuts them', () => {
       const end = at + 1 + random.below(round % 2 === 0 ? 5 : 60);
       frames.add(bytes.subarray(at, end));
       at = end;
-      // Some look twice before they take one.
+      // Sometimes peek twice before taking a frame.
       if (random.below(2) === 0) frames.peek();
       for (let frame = frames.peek(); frame !== undefined && random.below(4) > 0; frame = frames.peek()) {
         expect(frames.nextLength).toBe(frame.length);

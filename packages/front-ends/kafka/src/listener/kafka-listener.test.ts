@@ -1,4 +1,4 @@
-/** What the port for Kafka clients asks of a connection before it serves it, and for how long it does; in bytes, and in virtual time. */
+/** Authentication and timeouts of the Kafka listener, tested with raw bytes in virtual time. */
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import type { AddressInfo, Socket } from 'node:net';
@@ -13,13 +13,13 @@ import { until } from '../../../../../test/support/until.js';
 import { API } from './apis.js';
 import { KafkaListener } from './kafka-listener.js';
 
-/** In the oldest forms, which requests without tagged fields have. */
+/** An old version, whose requests have no tagged fields. */
 const AUTHENTICATE = { key: API.saslAuthenticate.key, version: 1 };
 const { ErrorCode } = v1;
 let time: VirtualTime;
 let listener: KafkaListener;
 let warnings: string[];
-/** Users that may come in, with the end of their tokens. */
+/** The users that can authenticate, with the expiry time of their tokens. */
 let users: Map<string, number | undefined>;
 const clients: Client[] = [];
 
@@ -28,7 +28,7 @@ async function listen(access: Partial<PortAccess> = {}, at = { host: '127.0.0.1'
   serve();
 }
 
-/** Returns what lets it serve. */
+/** Listens without serving. Returns a function that starts serving. */
 async function listenEarly(access: Partial<PortAccess> = {}, at = { host: '127.0.0.1', port: 0 }): Promise<() => void> {
   time = new VirtualTime();
   warnings = [];
@@ -92,7 +92,7 @@ class Client {
     });
   }
 
-  /** The answer behind its correlation id. */
+  /** Sends a request, and returns the response after its correlation ID. */
   async ask({ key, version }: { key: number; version: number }, write: (body: KafkaWriter) => void = () => undefined) {
     const request = new KafkaWriter().int16(key).int16(version).int32(7).string('test');
     write(request);
@@ -120,19 +120,19 @@ class Client {
     return [code, version === 0 ? -1 : answer.int64()];
   }
 
-  /** A request that needs a caller, and no service to answer it. */
+  /** Sends a request that requires authentication but no backing service. */
   async isServed(): Promise<boolean> {
     return (await this.ask({ key: API.findCoordinator.key, version: 0 }, (body) => body.string('group'))) !== 'closed';
   }
 }
 
-/** Timers that were set since are due. */
+/** Advances time, including for timers that were just set. */
 async function pass(ms: number): Promise<void> {
   await new Promise(setImmediate);
   time.advance(ms);
 }
 
-test('a client waits a moment for a node that starts, and is turned away where that takes longer', async () => {
+test('holds a connection briefly while the node starts, and closes it if startup takes longer', async () => {
   const serve = await listenEarly();
   const askEarly = async () => {
     const answer = new Client().ask({ ...API.apiVersions, version: 0 });
@@ -150,7 +150,7 @@ test('a client waits a moment for a node that starts, and is turned away where t
   expect(answer === 'closed' || answer.int16()).toBe(0);
 });
 
-test('a handshake names the mechanisms, and no login goes without it', async () => {
+test('SaslHandshake lists the enabled mechanisms, and must succeed before SaslAuthenticate', async () => {
   await listen();
   const client = new Client();
   const answer = await client.ask(API.saslHandshake, (body) => body.string('GSSAPI'));
@@ -164,7 +164,7 @@ test('a handshake names the mechanisms, and no login goes without it', async () 
   expect(await client.isServed()).toBe(false);
 });
 
-test('a refused login is answered late, and ends its connection', async () => {
+test('delays the response to a failed authentication, and then closes the connection', async () => {
   await listen();
   const client = new Client();
   await client.ask(API.saslHandshake, (body) => body.string('PLAIN'));
@@ -176,7 +176,7 @@ test('a refused login is answered late, and ends its connection', async () => {
   expect(await client.closed).toBe('closed');
 });
 
-test('who does not log in costs little, and not for long', async () => {
+test('limits the request size and the lifetime of an unauthenticated connection', async () => {
   await listen();
   const large = new Client();
   await large.ask({ ...API.apiVersions, version: 0 });
@@ -190,7 +190,7 @@ test('who does not log in costs little, and not for long', async () => {
   expect(await known.isServed()).toBe(true);
 });
 
-test('a connection ends within five seconds of the credentials that it has logged in with', async () => {
+test('closes a connection within five seconds after its credentials are revoked', async () => {
   await listen();
   const client = new Client();
   await client.logIn('ann');
@@ -199,7 +199,7 @@ test('a connection ends within five seconds of the credentials that it has logge
   expect(await client.closed).toBe('closed');
 });
 
-test('a login is renewed in its time, by the same user', async () => {
+test('requires reauthentication before the session expires, and as the same user', async () => {
   await listen({ maxReauthMs: 60_000 });
   const [client, old] = [new Client(), new Client()];
   expect(await client.logIn('ann')).toEqual([0, 60_000]);
@@ -208,7 +208,7 @@ test('a login is renewed in its time, by the same user', async () => {
   expect([await old.isServed(), await client.logIn('ann')]).toEqual([true, [0, 60_000]]);
   await pass(20_000);
   expect([await client.isServed(), await old.isServed()]).toEqual([true, false]);
-  // A token that ends sooner decides.
+  // A token that expires sooner shortens the session.
   users.set('olga', time.now() + 10_000);
   const other = new Client();
   expect(await other.logIn('olga')).toEqual([0, 10_000]);
@@ -223,12 +223,15 @@ test.each([
   [true, '127.0.0.1', []],
   [false, '0.0.0.0', ['local address']],
   [true, '0.0.0.0', ['full access', 'local address']],
-])('a port that is open to the network says so: %j at %s', async (isOpen, host, expected) => {
-  // The port is taken: nothing is to be open to the network here.
-  const taken = createServer().listen(0, '127.0.0.1');
-  await once(taken, 'listening');
-  const { port } = taken.address() as AddressInfo;
-  await expect(listen({ isOpen }, { host, port })).rejects.toThrow(`Cannot listen on ${host}:${port}`);
-  taken.close();
-  expect(warnings).toEqual(expected.map((text) => expect.stringContaining(text)));
-});
+])(
+  'warns about a listener that is exposed to the network (no authentication: %j, host %s)',
+  async (isOpen, host, expected) => {
+    // The port is already in use, so the test never actually listens on the network.
+    const taken = createServer().listen(0, '127.0.0.1');
+    await once(taken, 'listening');
+    const { port } = taken.address() as AddressInfo;
+    await expect(listen({ isOpen }, { host, port })).rejects.toThrow(`Cannot listen on ${host}:${port}`);
+    taken.close();
+    expect(warnings).toEqual(expected.map((text) => expect.stringContaining(text)));
+  },
+);

@@ -1,6 +1,6 @@
 /**
- * Messages against those that Kafka's own classes have written (messages.vec: random ones of kafka-clients 4.4, each with its
- * key, version, bytes and content), and against bytes that are none.
+ * Checks the codec against messages written by Kafka's own classes (messages.vec: random messages from
+ * kafka-clients 4.4, each with its API key, version, bytes and content), and against invalid bytes.
  */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -43,7 +43,7 @@ const writeAny = (side: string, key: Key, version: number, message: unknown): Bu
 
 const ZERO_UUID = 'A'.repeat(22);
 
-/** What is read, as Kafka's classes show the same. They leave out what a version does not have, and what records there are. */
+/** Converts a decoded value to the JSON of Kafka's classes, which omit records and fields absent from a version. */
 function shown(value: unknown, like: unknown): unknown {
   if (Buffer.isBuffer(value)) return value.toString('base64');
   if (Array.isArray(value) && Array.isArray(like)) return value.map((item, index) => shown(item, like[index]));
@@ -59,7 +59,7 @@ const withoutRecords = (content: unknown): unknown =>
     name === 'records' || name === 'recordsSizeInBytes' ? undefined : value,
   );
 
-test.each(RECORDED)('$side $key in version $version is read and written as by Kafka', (one) => {
+test.each(RECORDED)('decodes and encodes $side $key v$version exactly as Kafka does', (one) => {
   const { key, version, side, bytes, content } = one;
   const message = readAny(side, key, version, bytes);
   const expected = withoutRecords(content);
@@ -67,7 +67,7 @@ test.each(RECORDED)('$side $key in version $version is read and written as by Ka
   expect(writeAny(side, key, version, message).toString('hex')).toBe(bytes.toString('hex'));
 });
 
-test('each version of each message is written from nothing, and read again', () => {
+test('round-trips every version of every message with default values', () => {
   for (const { key, versions } of MESSAGES) {
     for (let version = versions[0]; version <= versions[1]; version++) {
       for (const side of ['request', 'response']) {
@@ -79,7 +79,7 @@ test('each version of each message is written from nothing, and read again', () 
   }
 });
 
-test('what a version does not have is read as its default', () => {
+test('decodes a field that a version lacks as its default', () => {
   const written = writeRequest(3, 0, new KafkaWriter(), { topics: [{ name: 'a' }], allowAutoTopicCreation: false });
   expect(readRequest(3, 0, new KafkaReader(written.build()))).toEqual({
     topics: [{ name: 'a', topicId: '' }],
@@ -89,7 +89,7 @@ test('what a version does not have is read as its default', () => {
   });
 });
 
-test('records are not copied', () => {
+test('decodes records without copying them', () => {
   const records = Buffer.alloc(1000, 7);
   const topicData = [{ name: 'a', partitionData: [{ records }] }];
   const bytes = writeRequest(0, 3, new KafkaWriter(), { topicData }).build();
@@ -98,23 +98,23 @@ test('records are not copied', () => {
   expect(read?.buffer).toBe(bytes.buffer);
 });
 
-test('null where none may be, versions that are not served, and integers above 2^53 are refused', () => {
+test('rejects a null in a non-nullable field, an unsupported version, and an integer above 2^53', () => {
   expect(() => readRequest(3, 0, new KafkaReader(Buffer.from('ffffffff', 'hex')))).toThrow(/topics must not be null/);
   expect(() => readRequest(3, 14, new KafkaReader(Buffer.alloc(4)))).toThrow(/Metadata version 14 is not supported/);
   const renewal = Buffer.from('00000000' + '7ffffffffffff000', 'hex');
   expect(() => readRequest(39, 1, new KafkaReader(renewal))).toThrow(/out of range/);
 });
 
-/** How many values there are in it. */
+/** Counts the values in a decoded message. */
 function sizeOf(value: unknown): number {
   if (typeof value !== 'object' || value === null || Buffer.isBuffer(value)) return 1;
   return Object.values(value).reduce((size: number, one) => size + sizeOf(one), 1);
 }
 
-/** A structure has at least one byte, and at most so many values. */
+/** A structure takes at least one byte, and has at most this many values. */
 const MAX_VALUES_OF_BYTE = 40;
 
-test('random bytes end in a message or an error, and cost no more than they are long', () => {
+test('decodes random bytes to an error or to a message of proportional size', () => {
   const random = new SeededRandom(1);
   for (let round = 0; round < runs(10_000); round++) {
     const one = RECORDED[random.below(RECORDED.length)];

@@ -4,10 +4,10 @@ import { ShareMembers } from './share-members.js';
 
 const UNKNOWN_MEMBER_ID = 25;
 
-test('members are told how often to come, and forgotten when they stay away for too long', async () => {
+test('returns the heartbeat interval to a share group member, and expires it after the session timeout', async () => {
   const time = new VirtualTime();
   const members = new ShareMembers(time, { heartbeatIntervalMs: 1_000, sessionTimeoutMs: 10_000 });
-  // Nothing is asked there for members without topics.
+  // The channel is never used for a member without topics.
   const channel = createConnector({ local: new LocalNetwork() }).channel('127.0.0.1:1');
   const beat = async (memberEpoch: number) => {
     const request = { groupId: 'g', memberId: 'm', memberEpoch, rackId: null, subscribedTopicNames: [] };

@@ -1,4 +1,4 @@
-/** Kafka's share consumers before a coordinator that gives out what is asked for, and remembers what became of it. */
+/** Kafka's share consumers, with a fake coordinator that delivers records on demand and records acknowledgements. */
 import { VirtualTime } from '@barnabas/common';
 import type { Timers } from '@barnabas/common';
 import { BarnabasError, decodeRecords, splitBatches, v1 } from '@barnabas/protocol';
@@ -18,7 +18,7 @@ let heard: string[];
 let wanted: string[];
 let refusal: BarnabasError | undefined;
 
-/** Time that is over at once, behind all that happens now. */
+/** Timers that fire on the next event loop turn, whatever their delay. */
 const timers: Timers = {
   after(_ms, run) {
     const timer = setImmediate(run);
@@ -98,7 +98,7 @@ beforeEach(() => {
   members = new ShareMembers(new VirtualTime());
 });
 
-test('records come with their offsets and deliveries, and go as the client says', async () => {
+test('ShareFetch returns records with delivery counts, and forwards each acknowledgement type', async () => {
   const at = sessions();
   ready = [7, 5, 6, 9].map((offset) => ({ offset, deliveryCount: offset === 7 ? 2 : 1 }));
   const first = await fetch(at, 0);
@@ -126,7 +126,7 @@ test('records come with their offsets and deliveries, and go as the client says'
   expect(heard).toEqual(['start jobs', 'ACCEPT 5', 'RELEASE 6', 'REJECT 7', 'RENEW 9', 'ACCEPT 200,201']);
 });
 
-test('a session has its epochs, and ends in good order or with its connection', async () => {
+test('checks the share session epoch, and closes a session on request or with its connection', async () => {
   const at = sessions();
   expect((await fetch(at, 1)).code).toBe(122);
   await fetch(at, 0);
@@ -139,7 +139,7 @@ test('a session has its epochs, and ends in good order or with its connection', 
   expect(heard.slice(3)).toEqual(['start jobs', 'cancel']);
 });
 
-test('a client acknowledges over another connection than it fetches, and no other user does', async () => {
+test('accepts acknowledgements on another connection, but not from another user', async () => {
   const [at, other] = [sessions(), sessions()];
   await fetch(at, 0);
   expect((await sessions('User:bob').acknowledge(request(1, [[1, 2, 1]]))).errorCode).toBe(122);
@@ -151,7 +151,7 @@ test('a client acknowledges over another connection than it fetches, and no othe
   expect(heard).toEqual(['start jobs', 'ACCEPT 1,2', 'end']);
 });
 
-test('only records of partitions in the session are asked for', async () => {
+test('requests records only for the partitions in the share session', async () => {
   const at = sessions();
   await fetch(at, 0);
   expect(wanted).toEqual(['jobs 1']);
@@ -164,7 +164,7 @@ test('only records of partitions in the session are asked for', async () => {
   expect(wanted).toEqual(['jobs 1', 'jobs 2']);
 });
 
-test('what keeps a member from consuming is told in its heartbeat, where clients take it for final', async () => {
+test('repeats a fatal ShareFetch error in the member’s heartbeat, where clients treat it as fatal', async () => {
   const beat = async (epoch: number) => {
     const who = { groupId: 'g', memberId: 'm', memberEpoch: epoch, rackId: null };
     return (await members.heartbeat(channel, { ...who, subscribedTopicNames: ['jobs'] })).errorCode ?? 0;
@@ -175,7 +175,7 @@ test('what keeps a member from consuming is told in its heartbeat, where clients
   expect(await beat(1)).toBe(v1.ErrorCode.GROUP_AUTHORIZATION_FAILED);
 });
 
-test('a batch of acknowledgements that cannot be is refused', async () => {
+test('rejects an invalid acknowledgement batch', async () => {
   for (const batch of [
     [5, 4, 1],
     [0, 20_000, 1],
@@ -186,7 +186,7 @@ test('a batch of acknowledgements that cannot be is refused', async () => {
   }
 });
 
-test('of two topics one is deleted, and the other goes on', async () => {
+test('keeps consuming one topic after another topic in the session is deleted', async () => {
   topics = [jobs, others];
   const at = sessions();
   const batch = { firstOffset: 1, lastOffset: 1, acknowledgeTypes: [1] };
@@ -204,7 +204,7 @@ test('of two topics one is deleted, and the other goes on', async () => {
   expect(heard).toEqual(['start jobs,others', 'ACCEPT 1', 'ACCEPT 1', 'end', 'start jobs']);
 });
 
-test('all that a client acknowledges at once waits for the same stream', async () => {
+test('sends concurrent acknowledgements for several partitions over one stream', async () => {
   const at = sessions();
   await at.fetch({
     ...request(0, []),

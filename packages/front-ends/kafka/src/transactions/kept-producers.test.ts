@@ -8,7 +8,7 @@ import type { Coordinator } from './kept-producers.js';
 const producer = { transactionalId: 'pay', producerId: 8, producerEpoch: 0 };
 const PLACE = 'orders/0';
 
-/** The transaction of epoch 3 is opened at `openedAtMs`. Requests arrive at 1,000 ms, and take `delayMs` to the coordinator. */
+/** The transaction of epoch 3 opens at `openedAtMs`. Requests arrive at 1,000 ms. The coordinator takes `delayMs`. */
 function setUp(openedAtMs: number, delayMs: number) {
   const time = new VirtualTime();
   time.advance(1_000);
@@ -53,7 +53,7 @@ test('pipelined batches reach the open transaction in order, with their own sequ
   expect(sent).toEqual(['3/7', '3/8', '3/9']);
 });
 
-test('a batch does not take the place of a predecessor that has failed', async () => {
+test('a pipelined batch is not written if the batch before it has failed', async () => {
   const { write, sent } = setUp(999, 1);
   const results = await Promise.all([write(7, new BarnabasError('REQUEST_TIMED_OUT', 'late')), write(8)]);
   expect(results).toMatchObject([{ errorName: 'REQUEST_TIMED_OUT' }, { errorName: 'NOT_ENOUGH_REPLICAS' }]);

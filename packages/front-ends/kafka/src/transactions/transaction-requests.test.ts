@@ -1,4 +1,4 @@
-/** Offsets in a transaction of a client that keeps its epoch, at a broker that has not seen its last transaction end. */
+/** Transactional offset commits of a client with a fixed epoch, at a broker that missed its last transaction end. */
 import { VirtualTime } from '@barnabas/common';
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
@@ -24,7 +24,7 @@ const request = {
 const time = new VirtualTime();
 const WITH_LEADER_EPOCH = 2;
 
-/** `open`: the epoch of the transaction that is open, where the producer began with `began`. */
+/** `open` is the epoch of the open transaction, and `began` the epoch at which the producer was initialized. */
 async function commit({ open, began }: { readonly open: number; readonly began: number }, leaderEpoch = -1) {
   const heard: (number | undefined)[] = [];
   const leaderEpochs: (number | undefined)[] = [];
@@ -63,21 +63,21 @@ async function commit({ open, began }: { readonly open: number; readonly began: 
   };
 }
 
-test('the coordinator is asked which epoch is open', async () => {
+test('TxnOffsetCommit looks up the current epoch and retries when its epoch is stale', async () => {
   expect(await commit({ open: 3, began: 0 })).toMatchObject({ heard: [0, 3], codes: [0] });
 });
 
-test('a producer whose id another has taken is refused as clients of all versions know it', async () => {
+test('TxnOffsetCommit rejects a fenced producer with INVALID_PRODUCER_EPOCH', async () => {
   const codes = [v1.ErrorCode.INVALID_PRODUCER_EPOCH];
   expect(await commit({ open: 3, began: 3 })).toMatchObject({ heard: [0], codes });
 });
 
-test('offsets keep the leader epoch of their records', async () => {
+test('TxnOffsetCommit preserves the leader epoch of each offset', async () => {
   expect(await commit({ open: 0, began: 0 }, 4)).toEqual({ heard: [0], leaderEpochs: [4], codes: [0] });
 });
 
-describe('a producer that may not write hears it as its version knows it', () => {
-  /** `found`: the producer that has the id. */
+describe('a fenced producer gets the error that its protocol version expects', () => {
+  /** `found` is the producer that currently holds the transactional ID. */
   const portsWith = (found: Partial<v1.DescribedTransaction>) => {
     const transactions = [v1.DescribedTransaction.create({ transactionalId: 'pay', ...found })];
     const services = {
@@ -104,7 +104,7 @@ describe('a producer that may not write hears it as its version knows it', () =>
   test.each([
     [1, INVALID_PRODUCER_EPOCH],
     [3, PRODUCER_FENCED],
-  ])('with partitions and offsets, in version %d', async (version, expected) => {
+  ])('AddPartitionsToTxn and AddOffsetsToTxn v%d reject a fenced producer', async (version, expected) => {
     const request = {
       v3AndBelowTransactionalId: 'pay',
       v3AndBelowProducerId: 8,
@@ -119,7 +119,7 @@ describe('a producer that may not write hears it as its version knows it', () =>
     expect(offsets.errorCode).toBe(expected);
   });
 
-  test('for each of several transactions', async () => {
+  test('AddPartitionsToTxn v4 reports an unknown producer ID per transaction', async () => {
     const asked = { transactions: [{ ...producer, producerId: 7, topics }] };
     const { resultsByTransaction } = await ask(CLIENT_REQUESTS, portsWith(replaced), KEYS.addPartitionsToTxn, asked, 4);
     expect(resultsByTransaction[0]?.topicResults[0]?.resultsByPartition[0]).toEqual({
@@ -128,7 +128,7 @@ describe('a producer that may not write hears it as its version knows it', () =>
     });
   });
 
-  test('when it goes on after an error, and another has its id', async () => {
+  test('InitProducerId returns PRODUCER_FENCED if another producer has taken the transactional ID', async () => {
     const ports = portsWith({});
     const begin = { transactionalId: 'pay', transactionTimeoutMs: 1_000 };
     await ask(CLIENT_REQUESTS, ports, KEYS.initProducerId, { ...begin, producerId: -1, producerEpoch: -1 });

@@ -1,11 +1,11 @@
-/** Which producers go on at a gateway that has not seen them begin. */
+/** Which transactional producers can continue at a gateway that did not initialize them. */
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import type { ServiceClient } from '@barnabas/rpc';
 import { coded } from '../listener/apis.js';
 import { KafkaTransactions } from './transactions.js';
 
-/** Gives each transaction the next epoch, up to the last. */
+/** Increments the epoch after each transaction, until the epochs are exhausted. */
 const service = {
   initTransactions: async () => v1.InitTransactionsResponse.create({ producerId: 8, producerEpoch: 0 }),
   endTransaction: async ({ producerId, producerEpoch }: v1.EndTransactionRequest) =>
@@ -15,20 +15,20 @@ const service = {
 const fenced = /another producer/i;
 const learning = { commit: true, learns: true };
 
-test('a client that learns its epochs goes on at any gateway', async () => {
+test('a client that receives a new epoch after each transaction can continue at any gateway', async () => {
   const [one, other] = [new KafkaTransactions(), new KafkaTransactions()];
   await one.init(service, 'pay', 1_000);
   expect(await one.end(service, 'pay', one.get('pay', 8, 0), learning)).toMatchObject({ clientId: 8, clientEpoch: 1 });
   expect(await other.end(service, 'pay', other.get('pay', 8, 1), learning)).toMatchObject({ clientEpoch: 2 });
-  // The answer was lost: the coordinator hears the same again.
+  // The response was lost, so the client retries with the same epoch.
   expect(other.get('pay', 8, 1)).toMatchObject({ producerId: 8, epoch: 1 });
   expect(() => other.get('pay', 8, 0)).toThrow(fenced);
   expect(one.get('pay', 8, 5)).toMatchObject({ producerId: 8, epoch: 5 });
-  // No epoch is left: it goes on as another producer.
+  // The epochs are exhausted, so the client continues as a newly initialized producer.
   expect(await one.end(service, 'pay', one.get('pay', 8, 9), learning)).toMatchObject({ clientId: 8, clientEpoch: 0 });
 });
 
-test('a client that keeps its epoch is known by that', async () => {
+test('a client with a fixed epoch is mapped to the coordinator’s current epoch', async () => {
   const transactions = new KafkaTransactions();
   await transactions.init(service, 'pay', 1_000);
   const ended = await transactions.end(service, 'pay', transactions.get('pay', 8, 0), { commit: true, learns: false });
@@ -37,7 +37,7 @@ test('a client that keeps its epoch is known by that', async () => {
   expect(() => transactions.get('pay', 7, 3)).toThrow(fenced);
 });
 
-test('what one claims to be refuses no other', async () => {
+test('a request with a wrong producer ID does not fence the real producer', async () => {
   const transactions = new KafkaTransactions();
   await transactions.init(service, 'pay', 1_000);
   expect(transactions.get('pay', 99, 0)).toMatchObject({ producerId: 99 });
@@ -47,7 +47,7 @@ test('what one claims to be refuses no other', async () => {
   expect(elsewhere.get('pay', 8, 0)).toMatchObject({ producerId: 8, epoch: 0 });
 });
 
-describe('the coordinator tells whether a producer may write', () => {
+describe('checking a producer with the coordinator', () => {
   const codeOf = async (found: Partial<v1.DescribedTransaction>, producerEpoch: number) => {
     const transactions = [v1.DescribedTransaction.create({ transactionalId: 'pay', ...found })];
     const coordinator = { describeTransactions: async () => v1.DescribeTransactionsResponse.create({ transactions }) };
@@ -58,38 +58,48 @@ describe('the coordinator tells whether a producer may write', () => {
   const failed = (name: ErrorName) => ({ error: errorToProto(new BarnabasError(name, 'so')) });
 
   test.each([
-    ['one that has just begun', { producerId: 8, producerEpoch: 0, beganEpoch: 0 }, 0, 'NONE'],
-    ['one that keeps its epoch', { producerId: 8, producerEpoch: 3, beganEpoch: 0 }, 0, 'NONE'],
-    ['one that learns its epochs', { producerId: 8, producerEpoch: 3, beganEpoch: 0 }, 3, 'NONE'],
-    ['one that is replaced', { producerId: 8, producerEpoch: 3, beganEpoch: 3 }, 0, 'PRODUCER_FENCED'],
-    ['one whose transaction has timed out', { producerId: 8, producerEpoch: 1 }, 0, 'PRODUCER_FENCED'],
-    ['one with another id', { producerId: 9, producerEpoch: 0, beganEpoch: 0 }, 0, 'INVALID_PRODUCER_ID_MAPPING'],
-    ['one that has never begun', failed('TRANSACTIONAL_ID_NOT_FOUND'), 0, 'INVALID_PRODUCER_ID_MAPPING'],
-    ['one without access', failed('TRANSACTIONAL_ID_AUTHORIZATION_FAILED'), 0, 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED'],
+    ['a newly initialized producer', { producerId: 8, producerEpoch: 0, beganEpoch: 0 }, 0, 'NONE'],
+    ['a producer with a fixed epoch', { producerId: 8, producerEpoch: 3, beganEpoch: 0 }, 0, 'NONE'],
+    ['a producer with the current epoch', { producerId: 8, producerEpoch: 3, beganEpoch: 0 }, 3, 'NONE'],
+    ['a fenced producer', { producerId: 8, producerEpoch: 3, beganEpoch: 3 }, 0, 'PRODUCER_FENCED'],
+    ['a producer whose transaction has timed out', { producerId: 8, producerEpoch: 1 }, 0, 'PRODUCER_FENCED'],
     [
-      'any, while the coordinator is loading',
+      'a producer with another ID',
+      { producerId: 9, producerEpoch: 0, beganEpoch: 0 },
+      0,
+      'INVALID_PRODUCER_ID_MAPPING',
+    ],
+    ['an uninitialized producer', failed('TRANSACTIONAL_ID_NOT_FOUND'), 0, 'INVALID_PRODUCER_ID_MAPPING'],
+    [
+      'an unauthorized producer',
+      failed('TRANSACTIONAL_ID_AUTHORIZATION_FAILED'),
+      0,
+      'TRANSACTIONAL_ID_AUTHORIZATION_FAILED',
+    ],
+    [
+      'any producer while the coordinator is loading',
       failed('COORDINATOR_LOAD_IN_PROGRESS'),
       0,
       'COORDINATOR_LOAD_IN_PROGRESS',
     ],
     [
-      'one whose commit markers are being written',
+      'a producer whose commit markers are being written',
       { ...ending, state: v1.TransactionState.PREPARE_COMMIT },
       0,
       'CONCURRENT_TRANSACTIONS',
     ],
     [
-      'one whose abort markers are being written',
+      'a producer whose abort markers are being written',
       { ...ending, state: v1.TransactionState.PREPARE_ABORT },
       0,
       'CONCURRENT_TRANSACTIONS',
     ],
-  ] as const)('%s', async (_, found, producerEpoch, expected) => {
+  ] as const)('returns the expected error code for %s', async (_, found, producerEpoch, expected) => {
     expect(v1.ErrorCode[await codeOf(found, producerEpoch)]).toBe(expected);
   });
 });
 
-test('a client that has not heard of its commit is not told that it has aborted', async () => {
+test('rejects an abort of a transaction that has already committed', async () => {
   let state = v1.TransactionState.COMPLETE_COMMIT;
   const describeTransactions = async () => ({
     transactions: [v1.DescribedTransaction.create({ producerId: 8, producerEpoch: 1, beganEpoch: 0, state })],
@@ -107,6 +117,6 @@ test('a client that has not heard of its commit is not told that it has aborted'
   expect(await abortAfter(() => {})).toBe(v1.ErrorCode.INVALID_TXN_STATE);
   const producer = { transactionalId: 'pay', producerId: 8, producerEpoch: 0 };
   expect(await abortAfter((transactions) => transactions.check(coordinator, producer))).toBe(0);
-  // It has begun the next one at another node.
+  // The client has started its next transaction at another node.
   expect(await abortAfter(() => (state = v1.TransactionState.ONGOING))).toBe(0);
 });

@@ -1,4 +1,4 @@
-/** Logins by GSSAPI, of a client whose tickets are made here as a KDC makes them. With a real one: test/compatibility/kerberos. */
+/** GSSAPI authentication with tickets built here as a KDC would. test/compatibility/kerberos uses a real KDC. */
 import type { SaslMechanism } from '@barnabas/rpc';
 import { KerberosAcceptor } from './acceptor.js';
 import { DerFields, readOne, TAG, write, writeInteger, writeSequence } from './der.js';
@@ -42,7 +42,7 @@ interface Facts {
   readonly type?: number;
 }
 
-/** What a client's GSSAPI sends first. */
+/** Builds the first GSSAPI message of a client. */
 function ticket(facts: Facts = {}): Buffer {
   const { client = 'ann', realm = REALM, service = 'kafka/gate', key = serviceKey.key, type = 18, way = '' } = facts;
   const sessionOf = writeSequence([
@@ -96,7 +96,7 @@ function ticket(facts: Facts = {}): Buffer {
   return write(0x60, start, write(0x60 + 14, request));
 }
 
-/** The client's last message, as RFC 4121 has it. */
+/** Builds the client's last message, as specified in RFC 4121. */
 function signed(body: Buffer, key = session): Buffer {
   const header = Buffer.from('050400ff00000000000000000000000a', 'hex');
   const signature = key.checksum(USAGE.initiatorSeal, Buffer.concat([body, header]));
@@ -119,7 +119,7 @@ async function logIn(at: SaslMechanism, given: Buffer): Promise<string | undefin
   return (await exchange.answer(signed(NO_LAYER))).identity?.principal;
 }
 
-test('a ticket lets its owner in, and its message counts once', async () => {
+test('authenticates the owner of a ticket, and rejects a replay', async () => {
   const at = server();
   const given = ticket();
   expect(await logIn(at, given)).toBe('User:ann');
@@ -127,7 +127,7 @@ test('a ticket lets its owner in, and its message counts once', async () => {
   await expect(at.begin().answer(given)).rejects.toThrow('was replayed');
 });
 
-test('a client that wants to know the server gets proof first', async () => {
+test('proves the server’s identity first if the client requests mutual authentication', async () => {
   const exchange = server().begin();
   const { message } = await exchange.answer(ticket({ wantsReply: true }));
   const reply = readOne(message, 0x60).subarray(13);
@@ -135,26 +135,26 @@ test('a client that wants to know the server gets proof first', async () => {
   expect(new DerFields(proof, 27).time(0)).toBe(NOW);
   const offer = await exchange.answer(Buffer.alloc(0));
   expect(offer.message.subarray(16, 20)).toEqual(NO_LAYER);
-  // Whatever the client says to whom it logs in, the ticket decides.
+  // The ticket determines the principal, whatever authorization ID the client sends.
   const last = await exchange.answer(signed(Buffer.concat([NO_LAYER, Buffer.from('root')])));
   expect([last.isDone, last.identity?.principal]).toEqual([true, 'User:ann']);
 });
 
 test.each([
-  ['an old one', { endsAt: NOW - 6 * MINUTE }, 'has expired'],
-  ['one of a slow clock', { madeAt: NOW - 6 * MINUTE }, 'Clock skew'],
-  ['one that is not valid yet', { ticketFlags: 1 << 24 }, 'is not valid yet'],
-  ['one for another service', { service: 'http/gate' }, 'no key for http/gate@CASTLE'],
-  ['one of an old type', { type: 23 }, 'encryption type 23'],
-  ['one of another key', { key: Buffer.alloc(32, 9) }, 'key that is not in the keytab'],
-  ['one of somebody else', { claims: 'bob' }, 'belongs to another client'],
-  ['one by unknown ways', { realm: 'ABROAD', way: 'BETWEEN' }, 'transited realms'],
-])('%s is refused', async (_, facts, why) => {
+  ['an expired ticket', { endsAt: NOW - 6 * MINUTE }, 'has expired'],
+  ['a ticket from a client with a skewed clock', { madeAt: NOW - 6 * MINUTE }, 'Clock skew'],
+  ['a ticket that is not valid yet', { ticketFlags: 1 << 24 }, 'is not valid yet'],
+  ['a ticket for another service', { service: 'http/gate' }, 'no key for http/gate@CASTLE'],
+  ['a ticket with a legacy encryption type', { type: 23 }, 'encryption type 23'],
+  ['a ticket encrypted with an unknown key', { key: Buffer.alloc(32, 9) }, 'key that is not in the keytab'],
+  ['a ticket of another client', { claims: 'bob' }, 'belongs to another client'],
+  ['a ticket with unchecked transited realms', { realm: 'ABROAD', way: 'BETWEEN' }, 'transited realms'],
+])('rejects %s', async (_, facts, why) => {
   const failure = { errorName: 'SASL_AUTHENTICATION_FAILED', message: expect.stringContaining(why) };
   await expect(server().begin().answer(ticket(facts))).rejects.toMatchObject(failure);
 });
 
-test('what is no ticket is refused, wherever it breaks off', async () => {
+test('rejects a truncated ticket, and a message that is not a ticket', async () => {
   const at = server();
   const given = ticket();
   const failure = { errorName: 'SASL_AUTHENTICATION_FAILED' };
@@ -164,7 +164,7 @@ test('what is no ticket is refused, wherever it breaks off', async () => {
   await expect(at.begin().answer(Buffer.from('\0ann\0secret'))).rejects.toMatchObject(failure);
 });
 
-test('a client proves that it has the ticket’s key, and gets no layer', async () => {
+test('requires the client to sign with the session key, and rejects a security layer', async () => {
   const begun = async () => {
     const exchange = server().begin();
     await exchange.answer(ticket());
@@ -176,7 +176,7 @@ test('a client proves that it has the ticket’s key, and gets no layer', async 
   await expect((await begun()).answer(signed(Buffer.from([4, 0, 0, 0])))).rejects.toThrow('Use TLS');
 });
 
-test('users are named as before, or by Kafka’s rules', async () => {
+test('maps Kerberos principals to user names by default or with Kafka’s principal.to.local rules', async () => {
   const nameBy = (rules?: string, facts?: Facts) => logIn(server(rules), ticket(facts));
   expect(await nameBy(undefined, { client: 'ann/admin' })).toBe('User:ann/admin');
   expect(await nameBy(undefined, { realm: 'ABROAD' })).toBe('User:ann@ABROAD');

@@ -1,4 +1,4 @@
-/** GSSAPI's part that is ours, with a Kerberos that believes every ticket. The real one: test/kerberos. */
+/** The GSSAPI service over a fake Kerberos library. test/compatibility/kerberos uses the real one. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -38,7 +38,7 @@ const service = (file: string, now = () => 0) =>
     names: new KerberosNames('CASTLE'),
   });
 
-test('a ticket gives a token that every node with the same keytab takes, for an hour', async () => {
+test('exchanges a ticket for an expiring token that every node with the same keytab accepts', async () => {
   const file = keytab('shared', 'one');
   const { token, lifetimeMs } = await service(file).accept('ann@CASTLE');
   const identity = await service(file, () => lifetimeMs - 1).authenticate(token);
@@ -50,13 +50,16 @@ test('a ticket gives a token that every node with the same keytab takes, for an 
   await expect(service(file).accept('forged')).rejects.toMatchObject(refused);
 });
 
-test('who comes from another realm, or has a second part, is another one', async () => {
+test('keeps a foreign realm or an instance component in the principal name', async () => {
   const own = service(keytab('names', 'x'));
   const nameOf = async (principal: string) => (await own.authenticate((await own.accept(principal)).token)).principal;
   expect(await nameOf('ann@ABROAD')).toBe('User:ann@ABROAD');
   expect(await nameOf('ann/admin@CASTLE')).toBe('User:ann/admin');
 });
 
-test.each(['barnabas', 'barnabas/', 'barnabas/host@CASTLE', 'a/b/c'])('%s is no service for all nodes', (name) => {
-  expect(() => hostBased(name)).toThrow('sasl.kerberos.service.name must be');
-});
+test.each(['barnabas', 'barnabas/', 'barnabas/host@CASTLE', 'a/b/c'])(
+  'rejects %s as sasl.kerberos.service.name',
+  (name) => {
+    expect(() => hostBased(name)).toThrow('sasl.kerberos.service.name must be');
+  },
+);

@@ -1,4 +1,4 @@
-/** Keytabs as MIT's tools write them. */
+/** Keytabs in the format of MIT Kerberos. */
 import { mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -25,7 +25,7 @@ function entry(host: string, version: number): Buffer {
 const hole = Buffer.concat([number(-3, 4), Buffer.alloc(3)]);
 const save = (...parts: readonly Buffer[]) => writeFileSync(file, Buffer.concat([Buffer.from([5, 2]), ...parts]));
 
-test('keys are read, past holes, and again when the file has changed', () => {
+test('reads keys from a keytab, skips deleted entries, and reloads the file when it changes', () => {
   save(hole, entry('gate', 300));
   const keytab = new Keytab(file);
   const key = { principal: 'kafka/gate', realm: 'CASTLE', version: 300, type: 18, key: Buffer.from('secret') };
@@ -42,7 +42,7 @@ test.each([
   ['contains no key', () => save()],
   ['is damaged', () => save(entry('gate', 1).subarray(0, 30))],
   ['cannot be read', () => rmSync(file)],
-])('a keytab that %s', (why, make) => {
+])('rejects a keytab that %s', (why, make) => {
   make();
   expect(() => new Keytab(file)).toThrow(why);
 });

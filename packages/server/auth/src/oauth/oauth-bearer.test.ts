@@ -60,7 +60,7 @@ describe('OAUTHBEARER', () => {
     expect((await bearer.authenticate(token(claims()))).principal).toBe('User:surveyor');
   });
 
-  test('a token of a known key names its principal until it ends', async () => {
+  test('a token signed by a known key authenticates its principal until it expires', async () => {
     const identity = await mechanism().authenticate(token(claims()));
     expect(identity.principal).toBe('User:surveyor');
     now += 89_000;
@@ -72,24 +72,24 @@ describe('OAUTHBEARER', () => {
   });
 
   test.each<[string, () => string]>([
-    ['has ended', () => token(claims({ exp: now / 1000 - 31 }))],
-    ['does not end', () => token(claims({ exp: undefined }))],
+    ['has expired', () => token(claims({ exp: now / 1000 - 31 }))],
+    ['has no expiry', () => token(claims({ exp: undefined }))],
     ['is not valid yet', () => token(claims({ nbf: now / 1000 + 31 }))],
-    ['has a start that is not a number', () => token(claims({ nbf: 'tomorrow' }))],
-    ['is for others', () => token(claims({ aud: 'other' }))],
-    ['is by others', () => token(claims({ iss: 'village' }))],
+    ['has a non-numeric nbf claim', () => token(claims({ nbf: 'tomorrow' }))],
+    ['has the wrong audience', () => token(claims({ aud: 'other' }))],
+    ['has the wrong issuer', () => token(claims({ iss: 'village' }))],
     ['lacks a scope', () => token(claims({ scope: 'read' }))],
-    ['names no user', () => token(claims({ sub: '' }))],
+    ['has an empty subject', () => token(claims({ sub: '' }))],
     ['is signed by another key', () => token(claims(), { kid: 'two', alg: 'ES256' })],
-    ['is changed', () => token(claims()).replace(/\.[^.]+\./, `.${encode(claims({ sub: 'Klamm' }))}.`)],
+    ['was modified', () => token(claims()).replace(/\.[^.]+\./, `.${encode(claims({ sub: 'Klamm' }))}.`)],
     ['is not signed', () => `${encode({ alg: 'none', kid: 'one' })}.${encode(claims())}.`],
-    ['is signed with what everybody knows', () => token(claims(), { alg: 'HS256' })],
-    ['is no token', () => 'x.y.z'],
-  ])('a token that %s is refused', async (_, make) => {
+    ['uses the symmetric algorithm HS256', () => token(claims(), { alg: 'HS256' })],
+    ['is not a valid JWT', () => 'x.y.z'],
+  ])('rejects a token that %s', async (_, make) => {
     await expect(mechanism().authenticate(make())).rejects.toMatchObject(refused);
   });
 
-  test('keys of a set that are of no use do not keep the others from being read', async () => {
+  test('skips unusable keys in a JWKS, and still uses the others', async () => {
     const key = { ...rsa.publicKey.export({ format: 'jwk' }), kid: 'one' };
     const unknown = { kty: 'AKP', alg: 'ML-DSA-44', kid: 'pq', pub: 'AAAA' };
     writeSet(unknown, {}, { kty: 'RSA', kid: 'broken' }, { ...key, use: 'enc' }, { ...key, use: 'sig', alg: 'RS256' });
@@ -100,7 +100,7 @@ describe('OAUTHBEARER', () => {
     );
   });
 
-  test('a key is for its algorithm alone', async () => {
+  test('does not use a key that is restricted to another algorithm or purpose', async () => {
     const key = { ...rsa.publicKey.export({ format: 'jwk' }), kid: 'one' };
     for (const more of [{ alg: 'PS256' }, { use: 'enc' }, { key_ops: ['encrypt'] }]) {
       writeSet({ ...key, ...more }, { ...ec.publicKey.export({ format: 'jwk' }), kid: 'two' });
@@ -141,7 +141,7 @@ describe('OAUTHBEARER', () => {
     await expect(mechanism().authenticate(token(claims()))).rejects.toThrow('has 1024 bits');
   });
 
-  test('keys and tokens without a kid are told by the signature, also after a rotation', async () => {
+  test('matches keys and tokens without a kid by signature, also after a rotation', async () => {
     const [one, other] = [rsa, ec].map(({ publicKey }) => publicKey.export({ format: 'jwk' }));
     const second = generateKeyPairSync('rsa', { modulusLength: 2048 });
     writeSet(one ?? {}, other ?? {});
@@ -154,13 +154,13 @@ describe('OAUTHBEARER', () => {
     expect(await checked.authenticate(rotated)).toBeDefined();
   });
 
-  test('a token with an extension that must be understood is refused', async () => {
+  test('rejects a token with a critical header extension', async () => {
     const text = `${encode({ alg: 'RS256', kid: 'one', crit: ['b64'], b64: false })}.${encode(claims())}`;
     const signature = sign('sha256', Buffer.from(text), rsa.privateKey).toString('base64url');
     await expect(mechanism().authenticate(`${text}.${signature}`)).rejects.toMatchObject(refused);
   });
 
-  test('a new key is found when a token names it, and lost keys leave those before', async () => {
+  test('reloads the JWKS for an unknown kid, and keeps the old keys if the reload fails', async () => {
     const checked = mechanism();
     await checked.authenticate(token(claims()));
     writeKeys({ three: rsa.publicKey });

@@ -1,14 +1,14 @@
 /**
  * The Raft paper ("In Search of an Understandable Consensus Algorithm", extended version, §5 to §8) and
  * Ongaro's dissertation ("Consensus: Bridging Theory and Practice", chapters 3, 4 and 6), section by
- * section: each test says what the text demands, and cites where. Inputs are those of transcripts.
+ * section. Each test states a requirement of the text and cites it. Inputs use the transcript commands.
  */
 import { EMPTY_STATE, memberOf, RaftCore } from './index.js';
 import type { Entry, Message, NodeId, RoleName } from './index.js';
 import { TranscriptRun } from './test-kit/transcript.js';
 import { bytesOf, memberNamed, votersNamed } from './test-kit/test-node.js';
 
-/** Nodes are 1 to n; node 1 loses patience after 10 ticks, node 2 after 12, and so on. */
+/** Nodes are 1 to n. The election timeout is 10 ticks for node 1, 12 for node 2, and so on. */
 class Scene {
   readonly run = new TranscriptRun();
 
@@ -16,22 +16,22 @@ class Scene {
     this.run.command(`nodes ${setting}`);
   }
 
-  /** Commands of a transcript; returns the output of the last. */
+  /** Runs transcript commands, and returns the output of the last one. */
   do(...commands: readonly string[]): string {
     return commands.map((command) => this.run.command(command).join('\n')).at(-1) ?? '';
   }
 
-  /** Node 1 is elected, and all agree. */
+  /** Elects node 1 and lets all nodes catch up. */
   lead(): this {
-    this.do('patience 1', 'settle');
+    this.do('timeout 1', 'settle');
     expect(this.role(1)).toBe('leader');
     return this;
   }
 
-  /** Makes a later leader, after the time-outs of all nodes have ended. */
+  /** Elects another leader after the other nodes have stopped hearing from the old one. */
   elect(id: NodeId, among: readonly NodeId[]): this {
     for (const other of among) if (other !== id) this.do(`tick ${other} 10`);
-    this.do(`patience ${id}`, `settle ${among.join(' ')}`);
+    this.do(`timeout ${id}`, `settle ${among.join(' ')}`);
     expect(this.role(id)).toBe('leader');
     return this;
   }
@@ -66,7 +66,7 @@ class Scene {
     node.start();
   }
 
-  /** A message from nowhere. */
+  /** Delivers a fabricated message. */
   say(message: Said<Message>): void {
     this.core(message.to).step(disks(message));
   }
@@ -74,7 +74,7 @@ class Scene {
 
 type Said<M> = M extends Message ? Omit<M, 'fromDirectory' | 'toDirectory'> : never;
 
-/** A message between first disks. */
+/** Adds the directory IDs of the nodes' original disks to a message. */
 function disks(message: Said<Message>): Message {
   const fromDirectory = memberNamed(message.from).directoryId;
   return { ...message, fromDirectory, toDirectory: memberNamed(message.to).directoryId } as Message;
@@ -89,19 +89,19 @@ const entry = (index: number, term: number, text = 'x'): Entry => ({
 const vote = { lastIndex: 9, lastTerm: 9, force: false };
 
 describe('paper 5.1, Raft basics', () => {
-  it('a server with a smaller term takes on the larger one, and a candidate or leader becomes a follower', () => {
+  it('a server adopts a higher term, and a candidate or leader then becomes a follower', () => {
     const scene = new Scene('3').lead();
     scene.say({ type: 'heartbeatResponse', from: 2, to: 1, term: 9, round: 0 });
     expect([scene.role(1), scene.term(1)]).toEqual(['follower', 9]);
     const other = new Scene('3');
-    other.do('patience 1', 'ready 1');
+    other.do('timeout 1', 'ready 1');
     other.say({ type: 'preVoteResponse', from: 2, to: 1, term: 1, granted: true });
     expect(other.role(1)).toBe('candidate');
     other.say({ type: 'append', from: 2, to: 1, term: 4, prevIndex: 0, prevTerm: 0, entries: [], commitIndex: 0 });
     expect([other.role(1), other.term(1), other.core(1).status.leaderId]).toEqual(['follower', 4, 2]);
   });
 
-  it('a request with a stale term is refused', () => {
+  it('a request with a stale term is rejected', () => {
     const scene = new Scene('3').lead();
     scene.elect(2, [2, 3]);
     scene.say({
@@ -121,7 +121,7 @@ describe('paper 5.1, Raft basics', () => {
 });
 
 describe('paper 5.2, leader election', () => {
-  it('servers start as followers, and stay followers while they hear a leader', () => {
+  it('servers start as followers, and remain followers while they receive heartbeats', () => {
     const scene = new Scene('3');
     expect([1, 2, 3].map((id) => scene.role(id))).toEqual(['follower', 'follower', 'follower']);
     scene.lead();
@@ -137,9 +137,9 @@ describe('paper 5.2, leader election', () => {
     expect(sent).toContain('1->3 term 1 heartbeat');
   });
 
-  it('a candidate raises its term, votes for itself and asks all others', () => {
+  it('a candidate increments its term, votes for itself and requests votes from all other servers', () => {
     const scene = new Scene('3');
-    scene.do('patience 1', 'ready 1', 'deliver 1->2', 'ready 2', 'deliver 2->1');
+    scene.do('timeout 1', 'ready 1', 'deliver 1->2', 'ready 2', 'deliver 2->1');
     const stored = scene.do('ready 1');
     expect(stored).toContain('store  term 1, vote 1');
     expect(stored).toContain('then 1->2 term 1 vote');
@@ -154,9 +154,9 @@ describe('paper 5.2, leader election', () => {
     [5, 2],
     [6, 3],
     [7, 3],
-  ])('of %d a candidate needs %d others: it wins by a majority of the whole cluster', (size, needed) => {
+  ])('in a cluster of %d, a candidate wins with the votes of %d other servers', (size, needed) => {
     const scene = new Scene(String(size));
-    if (size > 1) scene.do('patience 1');
+    if (size > 1) scene.do('timeout 1');
     for (let id = 2; id < 2 + needed; id++)
       scene.say({ type: 'preVoteResponse', from: id, to: 1, term: 1, granted: true });
     scene.do('ready 1', 'store 1');
@@ -176,9 +176,9 @@ describe('paper 5.2, leader election', () => {
     expect(answers).toContain('3->2 term 1 voteResponse refused');
   });
 
-  it('a split vote ends in no leader, and a new election in a later term', () => {
+  it('a split vote elects no leader, and a new election follows in a higher term', () => {
     const scene = new Scene('4');
-    scene.do('patience 1', 'patience 2', 'ready 1', 'ready 2');
+    scene.do('timeout 1', 'timeout 2', 'ready 1', 'ready 2');
     for (const [id, granted] of [
       [1, [3, 4]],
       [2, [3, 4]],
@@ -202,7 +202,7 @@ describe('paper 5.2, leader election', () => {
     expect([scene.role(1), scene.term(1)]).toEqual(['leader', 2]);
   });
 
-  it('time-outs are random in [T, 1.5T), and each election draws a new one', () => {
+  it('the election timeout is random in [T, 1.5T), and is redrawn for each election', () => {
     const draws = [0, 3, 4, 2];
     const random = { below: (bound: number) => (bound === 5 ? (draws.shift() ?? 0) : 0), float: () => 0 };
     const { options, disk } = new Scene('3').run.node(1);
@@ -214,7 +214,7 @@ describe('paper 5.2, leader election', () => {
       if (ticks < 10) continue;
       patience.push(ticks);
       ticks = 0;
-      // It is heard again and again, and refused: a follower, with patience for another time.
+      // Reject each pre-vote, so that the node returns to follower and draws a new timeout.
       for (const from of [2, 3]) core.step(disks({ type: 'preVoteResponse', from, to: 1, term: 0, granted: false }));
     }
     expect(patience).toEqual([10, 14, 10]);
@@ -236,7 +236,7 @@ describe('paper 5.3, log replication', () => {
     expect([1, 2, 3].map((id) => scene.applied(id))).toEqual([['a'], ['a'], ['a']]);
   });
 
-  it('a commit covers everything before it, entries of earlier leaders included', () => {
+  it('committing an entry also commits all earlier entries, including those of previous leaders', () => {
     const scene = new Scene('3').lead();
     scene.do('cut 2 3', 'propose 1 a', 'settle 1', 'join', 'crash 1', 'start 1');
     scene.elect(1, [1, 2, 3]);
@@ -244,7 +244,7 @@ describe('paper 5.3, log replication', () => {
     expect(scene.applied(3)).toEqual(['a']);
   });
 
-  it('a follower takes entries only where it holds the one before, and says so', () => {
+  it('a follower appends entries only if its log matches the previous index and term', () => {
     const scene = new Scene('3').lead();
     const append = (prevIndex: number, prevTerm: number, ...entries: Entry[]): string => {
       scene.say({ type: 'append', from: 1, to: 2, term: 1, prevIndex, prevTerm, entries, commitIndex: 0 });
@@ -266,7 +266,7 @@ describe('paper 5.3, log replication', () => {
     ['d', [1, 1, 1, 4, 4, 5, 5, 6, 6, 6, 7, 7]],
     ['e', [1, 1, 1, 4, 4, 4, 4]],
     ['f', [1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3]],
-  ])('figure 7: a leader brings follower (%s) into line with its own log', (_, terms) => {
+  ])('figure 7: a leader makes the log of follower (%s) match its own', (_, terms) => {
     const scene = new Scene('3');
     scene.give(1, FIGURE_7_LEADER, 7);
     scene.give(2, terms, 7);
@@ -286,7 +286,7 @@ describe('paper 5.3, log replication', () => {
 });
 
 describe('paper 5.4.1, election restriction', () => {
-  // (terms of the voter's log, last entry of the candidate)
+  // Columns: the terms in the voter's log, the candidate's last index and last term, and whether the vote is granted.
   it.each([
     [[1], 1, 1, true],
     [[1], 2, 1, true],
@@ -295,38 +295,41 @@ describe('paper 5.4.1, election restriction', () => {
     [[1, 2], 1, 2, false],
     [[1, 2], 5, 1, false],
     [[2], 2, 1, false],
-  ])('a voter with terms %j and a candidate that ends at %d of term %d', (terms, lastIndex, lastTerm, granted) => {
-    const scene = new Scene('3');
-    scene.give(2, terms, 2);
-    scene.say({ type: 'vote', from: 1, to: 2, term: 3, lastIndex, lastTerm, force: false });
-    expect(scene.do('ready 2')).toContain(granted ? 'granted' : 'refused');
-  });
+  ])(
+    'a voter with log terms %j and a candidate with last index %d and last term %d: granted is %s',
+    (terms, lastIndex, lastTerm, granted) => {
+      const scene = new Scene('3');
+      scene.give(2, terms, 2);
+      scene.say({ type: 'vote', from: 1, to: 2, term: 3, lastIndex, lastTerm, force: false });
+      expect(scene.do('ready 2')).toContain(granted ? 'granted' : 'refused');
+    },
+  );
 });
 
 describe('paper 5.4.2, entries from previous terms', () => {
-  it('figure 8: an entry of an earlier term on a majority is not committed by counting, and may be replaced', () => {
+  it('figure 8: an entry from an earlier term is not committed by counting its replicas', () => {
     const scene = new Scene('5');
-    // (c) S1 leads term 4 and has brought the entry of term 2 to S3; S5 holds one of term 3.
+    // (c) S1 is leader of term 4 and has replicated the entry of term 2 to S3. S5 holds an entry of term 3.
     for (const id of [1, 2]) scene.give(id, [1, 2], 3);
     for (const id of [3, 4]) scene.give(id, [1], 3);
     scene.give(5, [1, 3], 3);
     scene.do('cut 4 5');
-    scene.do('tick 2 10', 'tick 3 10', 'patience 1', 'settle 2 3');
+    scene.do('tick 2 10', 'tick 3 10', 'timeout 1', 'settle 2 3');
     scene.say({ type: 'preVoteResponse', from: 4, to: 1, term: 4, granted: true });
     scene.do('settle 1 2 3');
     expect([scene.role(1), scene.commit(1)]).toEqual(['leader', 3]);
-    // Entry 2 of term 2 is committed with entry 3 of term 4, and only so.
+    // Entry 2 of term 2 is committed only together with entry 3 of term 4.
     const counting = new Scene('3');
     counting.give(1, [1, 2], 3);
     counting.give(2, [1, 2], 3);
     counting.give(3, [1], 3);
-    counting.do('tick 2 10', 'patience 1', 'cut 3', 'settle 1 2');
+    counting.do('tick 2 10', 'timeout 1', 'cut 3', 'settle 1 2');
     expect(counting.terms(1)).toEqual([1, 2, 4]);
     expect(counting.commit(1)).toBe(3);
-    // An answer that covers the old entry alone commits nothing.
+    // A response that covers only the old entry commits nothing.
     const alone = new Scene('3');
     alone.give(1, [1, 2], 3);
-    alone.do('patience 1');
+    alone.do('timeout 1');
     alone.say({ type: 'preVoteResponse', from: 2, to: 1, term: 4, granted: true });
     alone.do('ready 1', 'store 1');
     alone.say({ type: 'voteResponse', from: 2, to: 1, term: 4, granted: true });
@@ -339,7 +342,7 @@ describe('paper 5.4.2, entries from previous terms', () => {
 });
 
 describe('paper 5.5, follower and candidate crashes', () => {
-  it('requests are idempotent: one that comes twice, or late, changes nothing', () => {
+  it('append requests are idempotent: a duplicate or delayed one changes nothing', () => {
     const scene = new Scene('3').lead();
     scene.do('propose 1 a b', 'settle');
     const old = { type: 'append', from: 1, to: 2, term: 1, prevIndex: 1, prevTerm: 1, commitIndex: 1 } as const;
@@ -348,7 +351,7 @@ describe('paper 5.5, follower and candidate crashes', () => {
     expect([scene.terms(2), scene.commit(2), scene.applied(2)]).toEqual([[1, 1, 1], 3, ['a', 'b']]);
   });
 
-  it('a server keeps its term, vote and log over a crash', () => {
+  it('a server keeps its term, vote and log across a crash', () => {
     const scene = new Scene('3').lead();
     scene.do('propose 1 a', 'settle', 'crash 2', 'start 2');
     expect(scene.core(2).status).toMatchObject({ term: 1, votedFor: 1, lastIndex: 2, role: 'follower' });
@@ -358,7 +361,7 @@ describe('paper 5.5, follower and candidate crashes', () => {
 });
 
 describe('paper 6 and dissertation 4.2.3, disruptive servers', () => {
-  it('a server that hears a leader disregards requests for votes', () => {
+  it('a server ignores vote requests within the election timeout after hearing from a leader', () => {
     const scene = new Scene('3').lead();
     scene.do('tick 2 9');
     scene.say({ type: 'vote', from: 3, to: 2, term: 7, ...vote });
@@ -370,7 +373,7 @@ describe('paper 6 and dissertation 4.2.3, disruptive servers', () => {
 });
 
 describe('paper 7, log compaction', () => {
-  it('a server snapshots what it has applied, on its own, and forgets the log behind it', () => {
+  it('a server snapshots its applied state independently, and discards the entries it covers', () => {
     const scene = new Scene('3').lead();
     scene.do('propose 1 a b', 'settle', 'compact 2');
     expect(scene.core(2).status).toMatchObject({ snapshot: { index: 3, term: 1 }, firstIndex: 4 });
@@ -385,7 +388,7 @@ describe('paper 7, log compaction', () => {
     expect([scene.core(3).status.snapshot.index, scene.applied(3)]).toEqual([3, ['a', 'b']]);
   });
 
-  it('a snapshot of a prefix of the log leaves what follows it', () => {
+  it('a follower keeps the entries after a snapshot that covers only a prefix of its log', () => {
     const scene = new Scene('3').lead();
     scene.do('propose 1 a b c', 'settle 1 2 3');
     const configuration = votersNamed(1, 2, 3);
@@ -395,7 +398,7 @@ describe('paper 7, log compaction', () => {
 });
 
 describe('paper 8 and dissertation 6.4, client interaction', () => {
-  it('a leader begins its term with an entry without a command, and so learns what is committed', () => {
+  it('a new leader appends a no-op entry to commit the entries of earlier terms', () => {
     const scene = new Scene('3').lead();
     expect(scene.terms(1)).toEqual([1]);
     scene.do('propose 1 a', 'settle 1 2', 'crash 1');
@@ -405,7 +408,7 @@ describe('paper 8 and dissertation 6.4, client interaction', () => {
 
   it('a read waits for an entry of the leader’s term, and for a majority that confirms the leader', () => {
     const scene = new Scene('3');
-    scene.do('patience 1', 'ready 1', 'deliver 1->2', 'ready 2', 'deliver 2->1', 'ready 1', 'store 1');
+    scene.do('timeout 1', 'ready 1', 'deliver 1->2', 'ready 2', 'deliver 2->1', 'ready 1', 'store 1');
     scene.do('deliver 1->2', 'ready 2', 'store 2', 'deliver 2->1');
     expect(scene.role(1)).toBe('leader');
     scene.do('read 1 7');
@@ -417,7 +420,7 @@ describe('paper 8 and dissertation 6.4, client interaction', () => {
     expect(scene.do('deliver 2->1', 'ready 1')).toContain('read   7 at 1');
   });
 
-  it('a leader that was succeeded cannot prove a read', () => {
+  it('a deposed leader cannot confirm a read', () => {
     const scene = new Scene('3').lead();
     scene.do('cut 1');
     scene.elect(2, [2, 3]);
@@ -428,7 +431,7 @@ describe('paper 8 and dissertation 6.4, client interaction', () => {
 });
 
 describe('dissertation 3.10, leadership transfer', () => {
-  it('the leader takes no proposals, brings the target up to date, and tells it to stand', () => {
+  it('the leader stops accepting proposals, catches the target up, and makes it start an election', () => {
     const scene = new Scene('3').lead();
     scene.do('cut 3', 'propose 1 a', 'settle 1 2', 'join');
     expect(scene.do('transfer 1 3')).toBe('to 3');
@@ -437,7 +440,7 @@ describe('dissertation 3.10, leadership transfer', () => {
     expect([scene.role(3), scene.term(3), scene.applied(3)]).toEqual(['leader', 2, ['a']]);
   });
 
-  it('is given up after an election time-out', () => {
+  it('a leadership transfer is abandoned after an election timeout', () => {
     const scene = new Scene('3').lead();
     scene.do('crash 3', 'transfer 1 3');
     for (let tick = 0; tick < 10; tick++) scene.do('tick 1', 'settle');
@@ -446,7 +449,7 @@ describe('dissertation 3.10, leadership transfer', () => {
 });
 
 describe('dissertation 4.1, safety of single-server changes', () => {
-  it('a configuration is in force when it is in the log, not when it is committed', () => {
+  it('a configuration takes effect when it is appended, not when it is committed', () => {
     const scene = new Scene('4 of 3').lead();
     scene.do('observe 1 4', 'settle', 'cut 2 3', 'remove 1 3');
     expect(scene.core(1).status).toMatchObject({ configuration: votersNamed(1, 2), commitIndex: 1 });
@@ -454,7 +457,7 @@ describe('dissertation 4.1, safety of single-server changes', () => {
     expect(scene.core(2).status.configuration).toEqual(votersNamed(1, 2));
   });
 
-  it('a server goes back to the configuration before when the entry is taken from its log', () => {
+  it('a server reverts to the previous configuration when the change is truncated from its log', () => {
     const scene = new Scene('3').lead();
     scene.do('cut 1', 'remove 1 3', 'settle 1');
     scene.elect(2, [2, 3]);
@@ -462,7 +465,7 @@ describe('dissertation 4.1, safety of single-server changes', () => {
     expect(scene.core(1).status.configuration).toEqual(votersNamed(1, 2, 3));
   });
 
-  it('a change waits for the one before', () => {
+  it('a membership change is rejected until the previous one is committed', () => {
     const scene = new Scene('5').lead();
     scene.do('remove 1 5');
     expect(scene.do('remove 1 4')).toBe('refused: busy');
@@ -470,12 +473,12 @@ describe('dissertation 4.1, safety of single-server changes', () => {
     expect(scene.do('remove 1 4')).toContain('remove {1 2 3}');
   });
 
-  it('and for an entry of the leader’s own term (the bug of 2015)', () => {
+  it('a membership change is rejected until the leader commits an entry of its own term (2015 bug)', () => {
     const scene = new Scene('3').lead();
     scene.do(
       'crash 1',
       'tick 3 10',
-      'patience 2',
+      'timeout 2',
       'ready 2',
       'deliver 2->3',
       'ready 3',
@@ -489,7 +492,7 @@ describe('dissertation 4.1, safety of single-server changes', () => {
     expect(scene.do('remove 2 1')).toContain('remove {2 3}');
   });
 
-  it('servers answer requests of nodes that are not in their own configuration', () => {
+  it('servers respond to requests from nodes outside their own configuration', () => {
     const scene = new Scene('4 of 3');
     scene.say({ type: 'vote', from: 4, to: 1, term: 1, ...vote });
     expect(scene.do('ready 1')).toContain('1->4 term 1 voteResponse granted');
@@ -506,7 +509,7 @@ describe('dissertation 4.1, safety of single-server changes', () => {
     expect(scene.do('ready 4')).toContain('4->3 term 1 appendResponse match 1');
   });
 
-  it('changes stand in snapshots, and are found again by a server that crashes', () => {
+  it('a server recovers the configuration from its snapshot or log after a crash', () => {
     const scene = new Scene('3').lead();
     scene.do('remove 1 3', 'settle', 'compact 1', 'crash 1', 'start 1', 'crash 2', 'start 2');
     expect([1, 2].map((id) => scene.core(id).status.configuration)).toEqual([votersNamed(1, 2), votersNamed(1, 2)]);
@@ -515,16 +518,16 @@ describe('dissertation 4.1, safety of single-server changes', () => {
 });
 
 describe('dissertation 4.2.1, catching up new servers', () => {
-  it('a new server joins without a vote and is counted for nothing', () => {
+  it('a new server joins as a learner, and does not count toward a majority', () => {
     const scene = new Scene('4 of 3').lead();
     scene.do('observe 1 4', 'settle', 'add 1 4', 'settle', 'cut 2 3', 'propose 1 a', 'settle 1 4');
-    // On two disks of four, but on one of three voters.
+    // The entry is on two of four disks, but on only one of the three voters.
     expect([scene.core(4).status.lastIndex, scene.commit(1)]).toEqual([3, 2]);
     scene.do('tick 4 50');
     expect(scene.role(4)).toBe('follower');
   });
 
-  it('it votes only after it has caught up', () => {
+  it('a learner is promoted to voter only after it has caught up', () => {
     const scene = new Scene('4 of 3').lead();
     scene.do('observe 1 4', 'add 1 4', 'settle 1 2 3');
     expect(scene.do('promote 1 4')).toBe('refused: behind');
@@ -534,7 +537,7 @@ describe('dissertation 4.2.1, catching up new servers', () => {
 });
 
 describe('dissertation 4.2.2, removing the current leader', () => {
-  it('it leads on, counts itself for nothing, and steps down when its removal is committed', () => {
+  it('a removed leader keeps leading without counting itself, and steps down once the removal commits', () => {
     const scene = new Scene('3').lead();
     scene.do('remove 1 1', 'ready 1', 'store 1', 'deliver 1->2', 'ready 2', 'store 2', 'deliver 2->1');
     expect([scene.role(1), scene.commit(1)]).toEqual(['leader', 1]);
@@ -546,7 +549,7 @@ describe('dissertation 4.2.2, removing the current leader', () => {
 });
 
 describe('dissertation 9.6, pre-vote', () => {
-  it('a server that was cut off comes back without raising any term', () => {
+  it('a partitioned server rejoins without increasing the term', () => {
     const scene = new Scene('3').lead();
     scene.do('cut 3', 'tick 3 100', 'join', 'tick 1', 'settle');
     expect([scene.role(1), scene.term(1), scene.role(3)]).toEqual(['leader', 1, 'follower']);

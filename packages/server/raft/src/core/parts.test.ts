@@ -1,4 +1,4 @@
-/** The small parts of the core, each by its own rules. */
+/** Unit tests of the core's small components. */
 import * as fc from 'fast-check';
 import { changed, decodeConfiguration, encodeConfiguration } from './configuration.js';
 import { Progress } from './progress.js';
@@ -15,17 +15,17 @@ describe('Voters', () => {
     [[1, 2, 3], 2],
     [[1, 2, 3, 4], 3],
     [[1, 2, 3, 4, 5], 3],
-  ])('of %j need %d', (ids, majority) => {
+  ])('the voters %j have a majority of %d', (ids, majority) => {
     expect(votersOf(...ids).majority).toBe(majority);
   });
 
-  it('reach the value that a majority has reached', () => {
+  it('returns the highest value that a majority has reached', () => {
     const values: Record<number, number> = { 1: 9, 2: 3, 3: 5, 4: 1, 5: 7 };
     expect(votersOf(1, 2, 3, 4, 5).reachedByMajority((id) => values[id] ?? 0)).toBe(5);
     expect(votersOf(1, 2, 3, 4).reachedByMajority((id) => values[id] ?? 0)).toBe(3);
   });
 
-  it('decide an election when a majority has voted, or can no longer', () => {
+  it('decides an election once a majority has granted its vote or can no longer do so', () => {
     const voters = votersOf(1, 2, 3, 4);
     const outcome = (votes: Record<number, boolean>) =>
       voters.outcome(new Map(Object.entries(votes).map(([id, vote]) => [Number(id), vote])));
@@ -36,7 +36,7 @@ describe('Voters', () => {
     expect(outcome({ 8: true, 9: true, 10: true })).toBe('open');
   });
 
-  it('are who they are by their disk as well as by their id', () => {
+  it('identifies a voter by both node ID and directory ID', () => {
     expect(votersOf(1, 2).has(memberNamed(2))).toBe(true);
     expect(votersOf(1, 2).has(memberNamed(2, 2))).toBe(false);
     expect(votersOf(1, 2).others(memberNamed(2, 2))).toHaveLength(2);
@@ -68,7 +68,7 @@ describe('Progress', () => {
     expect([progress.matchIndex, progress.nextIndex, progress.state.kind]).toEqual([4, 5, 'replicate']);
   });
 
-  it('ignores refusals that are out of date', () => {
+  it('ignores stale append rejections', () => {
     const probing = new Progress(memberNamed(2), 10);
     expect(probing.onRejected(5, 0)).toBe(false);
     const progress = replicating(9);
@@ -76,14 +76,14 @@ describe('Progress', () => {
     expect([progress.nextIndex, progress.state.kind]).toEqual([10, 'replicate']);
   });
 
-  it('goes back to probing from what it knows to agree', () => {
+  it('returns to probing from the match index after a rejection', () => {
     const progress = replicating(9);
     progress.sent(19, 10);
     expect(progress.onRejected(15, 9)).toBe(true);
     expect([progress.nextIndex, progress.state.kind]).toEqual([10, 'probe']);
   });
 
-  it('frees its window as appends are answered, and takes late answers for nothing', () => {
+  it('frees the in-flight window as appends are acknowledged, and ignores stale responses', () => {
     const progress = replicating(9);
     for (const lastIndex of [12, 15, 18]) progress.sent(lastIndex, 10);
     expect([progress.nextIndex, progress.isPaused(WINDOW)]).toEqual([19, true]);
@@ -94,7 +94,7 @@ describe('Progress', () => {
     expect([progress.matchIndex, progress.nextIndex]).toEqual([15, 19]);
   });
 
-  it('holds back by bytes as well as by messages, and lets one that is too large go alone', () => {
+  it('limits in-flight appends by bytes as well as count, but allows a single oversized one', () => {
     const progress = replicating(9);
     progress.sent(10, 60);
     expect(progress.isPaused(WINDOW)).toBe(false);
@@ -104,14 +104,14 @@ describe('Progress', () => {
     expect(progress.isPaused(WINDOW)).toBe(true);
     accept(progress, 11);
     expect(progress.isPaused(WINDOW)).toBe(false);
-    // What was in flight is forgotten with the state in which it was sent.
+    // Leaving the replicate state discards the in-flight appends.
     progress.sent(12, 500);
     expect(progress.onRejected(12, 11)).toBe(true);
     accept(progress, 11);
     expect(progress.isPaused(WINDOW)).toBe(false);
   });
 
-  it('waits for a snapshot until it is installed, or ended', () => {
+  it('pauses replication until a snapshot is installed or abandoned', () => {
     const progress = replicating(3);
     progress.awaitSnapshot({ index: 20, term: 2 });
     accept(progress, 3, log(25, 21));
@@ -126,14 +126,14 @@ describe('Progress', () => {
     expect(progress.state.kind).toBe('replicate');
   });
 
-  it('goes on from the log when it has got there without the snapshot', () => {
+  it('resumes log replication if the follower catches up without the snapshot', () => {
     const progress = replicating(3);
     progress.awaitSnapshot({ index: 20, term: 2 });
     accept(progress, 14, log(25, 15));
     expect([progress.state.kind, progress.nextIndex]).toEqual(['replicate', 15]);
   });
 
-  it('has caught up when a round took no longer than an election time-out (dissertation, 4.2.1)', () => {
+  it('counts a learner as caught up once a round ends within an election timeout (dissertation 4.2.1)', () => {
     const progress = new Progress(memberNamed(4), 101);
     const round = (ticks: number, matchIndex: number, lastIndex: number): boolean => {
       for (let tick = 0; tick < ticks; tick++) progress.tick();
@@ -141,19 +141,19 @@ describe('Progress', () => {
       return progress.isCaughtUp;
     };
     expect(round(50, 60, 150)).toBe(false);
-    // The first round ends, too late; the second goes up to 180.
+    // The first round ends too late. The second round extends to index 180.
     expect(round(50, 100, 180)).toBe(false);
     expect(round(5, 150, 190)).toBe(false);
     expect(round(5, 180, 200)).toBe(true);
     progress.onRejected(190, 180);
     expect(progress.isCaughtUp).toBe(false);
-    // A quorum in which nothing happens: the first round was late, the next has nothing to send.
+    // In an idle quorum, the first round is late, and the next one has nothing to send.
     expect(round(50, 200, 200)).toBe(true);
   });
 });
 
 describe('ReadBarriers', () => {
-  it('prove in rounds what was asked for before the round began', () => {
+  it('confirms in each round only the reads requested before the round began', () => {
     const barriers = new ReadBarriers();
     expect(barriers.isDue).toBe(false);
     barriers.add(1);
@@ -182,23 +182,28 @@ describe('configurations', () => {
     ['a promotion', { kind: 'promote', id: 4 } as const, withLearner, votersNamed(1, 2, 3, 4)],
     ['the removal of a voter', { kind: 'remove', id: 2 } as const, three, votersNamed(1, 3)],
     ['the removal of a learner', { kind: 'remove', id: 4 } as const, withLearner, three],
-    ['a node that is a member', { kind: 'addLearner', member: memberNamed(3) } as const, three, 'exists'],
-    ['its successor on a new disk', { kind: 'addLearner', member: memberNamed(3, 2) } as const, three, 'exists'],
+    ['adding an existing member', { kind: 'addLearner', member: memberNamed(3) } as const, three, 'exists'],
+    [
+      'adding an existing member with a new disk',
+      { kind: 'addLearner', member: memberNamed(3, 2) } as const,
+      three,
+      'exists',
+    ],
     ['a promotion of a voter', { kind: 'promote', id: 3 } as const, three, 'exists'],
     ['a promotion of an unknown node', { kind: 'promote', id: 9 } as const, three, 'unknown'],
     ['the removal of an unknown node', { kind: 'remove', id: 9 } as const, three, 'unknown'],
     ['the removal of the last voter', { kind: 'remove', id: 1 } as const, votersNamed(1), 'lastVoter'],
-  ])('lead by one change to the next, or to none: %s', (_, change, from, to) => {
+  ])('applies or rejects a membership change: %s', (_, change, from, to) => {
     expect(changed(from, change)).toEqual(to);
   });
 
-  it('change an endpoint of the same disk alone', () => {
+  it('updates a member’s endpoint only if its directory ID matches', () => {
     const moved = { ...memberNamed(4), endpoint: 'elsewhere:1' };
     expect(changed(withLearner, { kind: 'update', member: moved })).toEqual({ ...three, learners: [moved] });
     expect(changed(withLearner, { kind: 'update', member: memberNamed(4, 2) })).toBe('unknown');
   });
 
-  it('stand in bytes as they are, and nothing else does', () => {
+  it('round-trips a configuration, and rejects truncated or extended bytes', () => {
     const member = fc.record({
       id: fc.nat({ max: 2 ** 31 - 1 }),
       directoryId: fc.stringMatching(/^[A-Za-z0-9_-]{0,22}$/),

@@ -1,4 +1,4 @@
-/** Rules of the core that scenarios (transcripts/) do not show: what is ignored, and what is a fault. */
+/** Rules of the core that the transcripts do not cover: ignored messages and invariant violations. */
 import type { Random } from '@barnabas/common';
 import { EMPTY_STATE, RaftCore } from './index.js';
 import type { CoreOptions, Entry, Message, RecoveredState } from './index.js';
@@ -25,7 +25,7 @@ function makeCore(overrides: Partial<CoreOptions> = {}, recovered: Partial<Recov
 
 type Said<M> = M extends Message ? Omit<M, 'fromDirectory' | 'toDirectory'> : never;
 
-/** A message between first disks. */
+/** Adds the directory IDs of the nodes' original disks to a message. */
 const said = (message: Said<Message>): Message =>
   ({
     ...message,
@@ -36,7 +36,7 @@ const said = (message: Said<Message>): Message =>
 const entries = (...terms: number[]): Entry[] =>
   terms.map((term, at) => ({ index: at + 1, term, kind: 'command', command: new Uint8Array(1) }));
 
-/** Carries out everything and returns what was sent. */
+/** Processes all pending work, and returns the messages sent. */
 function settle(core: RaftCore): Message[] {
   const sent: Message[] = [];
   for (;;) {
@@ -62,8 +62,8 @@ function makeLeader(core: RaftCore): void {
   expect(core.status).toMatchObject({ role: 'leader', term });
 }
 
-describe('a follower that hears its leader', () => {
-  it('ignores requests for votes of later terms, and answers again when the leader is silent', () => {
+describe('a follower with a live leader', () => {
+  it('ignores vote requests from higher terms until the leader has been silent for an election timeout', () => {
     const core = makeCore();
     core.step(heartbeat(1));
     settle(core);
@@ -76,7 +76,7 @@ describe('a follower that hears its leader', () => {
     expect(settle(core)).toContainEqual(said({ type: 'voteResponse', from: 1, to: 3, term: 5, granted: true }));
   });
 
-  it('is a fault when a second one leads the same term', () => {
+  it('throws if a second leader appears in the same term', () => {
     const core = makeCore();
     core.step(heartbeat(1, 2));
     expect(() => core.step(heartbeat(1, 3))).toThrow('at most one leader');
@@ -94,14 +94,14 @@ describe('a follower that hears its leader', () => {
 });
 
 describe('a leader', () => {
-  it('ignores requests for votes while a majority follows it', () => {
+  it('ignores vote requests while a majority follows it', () => {
     const core = makeCore();
     makeLeader(core);
     core.step(vote(9));
     expect(core.status).toMatchObject({ role: 'leader', term: 1 });
   });
 
-  it('steps down for a later term in any answer', () => {
+  it('steps down when a response has a higher term', () => {
     const core = makeCore();
     makeLeader(core);
     core.step(said({ type: 'heartbeatResponse', from: 3, to: 1, term: 7, round: 0 }));
@@ -110,13 +110,13 @@ describe('a leader', () => {
     expect(core.read(1)).toBe(false);
   });
 
-  it('is a fault when another leads its term', () => {
+  it('throws if another node claims to lead its term', () => {
     const core = makeCore();
     makeLeader(core);
     expect(() => core.step(heartbeat(1))).toThrow('at most one leader');
   });
 
-  it('does not count answers of a term that is over', () => {
+  it('ignores append responses from an earlier term', () => {
     const core = makeCore({}, { hardState: { term: 4, votedFor: undefined }, entries: entries(1, 4) });
     makeLeader(core);
     core.step(said({ type: 'appendResponse', from: 2, to: 1, term: 4, result: { ok: true, matchIndex: 3 } }));
@@ -125,7 +125,7 @@ describe('a leader', () => {
     expect(core.status.commitIndex).toBe(3);
   });
 
-  it('tells a follower of no commit beyond what that follower holds', () => {
+  it('never sends a follower a commit index beyond that follower’s match index', () => {
     const core = makeCore();
     makeLeader(core);
     core.step(said({ type: 'appendResponse', from: 2, to: 1, term: 1, result: { ok: true, matchIndex: 1 } }));
@@ -139,7 +139,7 @@ describe('a leader', () => {
     ]);
   });
 
-  it('goes on leading while a majority answers, also if its members change', () => {
+  it('remains leader while any majority responds, even a different one in each period', () => {
     const core = makeCore();
     makeLeader(core);
     for (let period = 0; period < 10; period++) {
@@ -152,14 +152,14 @@ describe('a leader', () => {
 });
 
 describe('any node', () => {
-  it('ignores messages for others, and for another disk', () => {
+  it('ignores messages addressed to another node or directory ID', () => {
     const core = makeCore();
     core.step({ ...heartbeat(1), to: 2 });
     core.step({ ...heartbeat(1), toDirectory: memberNamed(1, 2).directoryId });
     expect(core.status).toMatchObject({ term: 0, leaderId: undefined });
   });
 
-  it('counts no vote from another disk than the voter’s', () => {
+  it('does not count a vote that comes from a different directory ID than the voter’s', () => {
     const core = makeCore();
     while (core.status.role === 'follower') core.tick();
     const granted = said({ type: 'preVoteResponse', from: 2, to: 1, term: 1, granted: true });
@@ -169,31 +169,31 @@ describe('any node', () => {
     expect(core.status.role).toBe('candidate');
   });
 
-  it('promises nothing before it is on disk', () => {
+  it('sends no vote before it is persisted', () => {
     const core = makeCore();
     core.step(vote(3));
     const first = core.ready();
     expect(first.messages).toEqual([]);
     expect(first.persist).toMatchObject({ hardState: { term: 3, votedFor: 3 }, messages: [{ type: 'voteResponse' }] });
-    // The next promise waits for the next group, which waits for the first.
+    // The next response waits for the next write group, which waits for the first.
     core.step(said({ type: 'heartbeat', from: 3, to: 1, term: 3, commitIndex: 0, round: 0 }));
     expect(core.ready()).toMatchObject({ messages: [], persist: undefined });
     core.advance();
     expect(core.ready().persist?.messages).toMatchObject([{ type: 'heartbeatResponse' }]);
   });
 
-  it('takes back a promise of an earlier term that has not left', () => {
+  it('drops an unsent vote response when it moves to a higher term', () => {
     const core = makeCore();
     core.step(vote(3));
     core.step(vote(4, 2));
     expect(core.ready().persist?.messages).toMatchObject([{ type: 'voteResponse', to: 2, term: 4, granted: true }]);
   });
 
-  it('does not begin with a log from a later term than it remembers', () => {
+  it('fails to start if its log has a higher term than its stored term', () => {
     expect(() => makeCore({}, { entries: entries(3) })).toThrow('later term than the stored term');
   });
 
-  it('never stands without a vote, however long it hears no leader', () => {
+  it('never starts an election as a non-voter, however long there is no leader', () => {
     const core = makeCore({ id: 9 });
     for (let tick = 0; tick < 100; tick++) core.tick();
     expect([core.status.role, settle(core)]).toEqual(['follower', []]);
@@ -207,14 +207,14 @@ describe('a snapshot from the leader', () => {
   const recovered = { hardState: { term: 5, votedFor: undefined }, entries: entries(1, 1, 2) };
   const appendResponse = (matchIndex: number) => ({ type: 'appendResponse', result: { ok: true, matchIndex } });
 
-  it('that the log contains already moves the commit index and keeps the log', () => {
+  it('advances the commit index and keeps the log if the log already contains it', () => {
     const core = makeCore({}, recovered);
     core.step(install(2, 1));
     expect(core.status).toMatchObject({ lastIndex: 3, commitIndex: 2, snapshot: { index: 0 } });
     expect(settle(core)).toMatchObject([appendResponse(2)]);
   });
 
-  it('that differs from the log replaces all of it, and is restored when it is on disk', () => {
+  it('replaces a conflicting log, and is restored only once it is on disk', () => {
     const core = makeCore({}, recovered);
     core.step(install(3, 4));
     const first = core.ready();
@@ -224,7 +224,7 @@ describe('a snapshot from the leader', () => {
     expect(core.status).toMatchObject({ firstIndex: 4, lastIndex: 3, commitIndex: 3 });
   });
 
-  it('that is older than what is committed changes nothing', () => {
+  it('is ignored if it is older than the commit index', () => {
     const core = makeCore({}, recovered);
     core.step(install(2, 1));
     settle(core);

@@ -15,14 +15,14 @@ const entries = (...terms: number[]): Entry[] => terms.map((term, at) => entry(a
 const indexes = (list: readonly Entry[]): number[] => list.map(({ index }) => index);
 
 describe('RaftLog', () => {
-  it('recovers what is on disk as stable, and the snapshot as committed and applied', () => {
+  it('treats recovered entries as stable, and the snapshot as committed and applied', () => {
     const log = new RaftLog({ index: 5, term: 2 }, [entry(6, 2), entry(7, 3)]);
     expect([log.firstIndex, log.lastIndex, log.lastTerm]).toEqual([6, 7, 3]);
     expect([log.stableIndex, log.commitIndex, log.takenIndex]).toEqual([7, 5, 5]);
     expect([4, 5, 6, 7, 8].map((index) => log.termAt(index))).toEqual([undefined, 2, 2, 3, undefined]);
   });
 
-  it('refuses a gap and a term that falls', () => {
+  it('rejects an index gap and a decreasing term', () => {
     const log = new RaftLog(START, entries(1, 2));
     expect(() => log.append(entry(4, 2))).toThrow('RL3');
     expect(() => log.append(entry(3, 1))).toThrow('RL3');
@@ -34,11 +34,11 @@ describe('RaftLog', () => {
     ['the same last term and longer', 4, 2, true],
     ['the same last term and shorter', 2, 2, false],
     ['an earlier last term, however long', 9, 1, false],
-  ])('compares candidates as the paper says (5.4.1): %s', (_, lastIndex, lastTerm, upToDate) => {
+  ])('decides whether a candidate’s log is up to date (paper 5.4.1): %s', (_, lastIndex, lastTerm, upToDate) => {
     expect(new RaftLog(START, entries(1, 1, 2)).isUpToDate(lastIndex, lastTerm)).toBe(upToDate);
   });
 
-  it('finds where two logs can still agree', () => {
+  it('finds the last index at which two logs can match', () => {
     const log = new RaftLog(START, entries(1, 1, 4, 4, 5, 5));
     expect(log.lastIndexWithTermUpTo(6, 4)).toEqual({ index: 4, term: 4 });
     expect(log.lastIndexWithTermUpTo(5, 3)).toEqual({ index: 2, term: 1 });
@@ -46,7 +46,7 @@ describe('RaftLog', () => {
     expect(log.lastIndexWithTermUpTo(2, 0)).toEqual({ index: 0, term: 0 });
   });
 
-  it('keeps what agrees and replaces the log from the first entry that differs', () => {
+  it('keeps matching entries, and replaces the log from the first conflict', () => {
     const log = new RaftLog(START, entries(1, 1, 2, 2));
     expect(log.accept(1, [entry(2, 1), entry(3, 2)])).toBe(3);
     expect([log.lastIndex, log.stableIndex]).toEqual([4, 4]);
@@ -61,7 +61,7 @@ describe('RaftLog', () => {
     expect(() => log.accept(0, [entry(1, 2)])).toThrow('committed entry must not be replaced');
   });
 
-  it('does not take entries for stable that were replaced while they were written', () => {
+  it('does not mark entries as stable that were replaced while they were being written', () => {
     const log = new RaftLog(START, []);
     log.accept(0, entries(1, 1, 1));
     expect(indexes(log.takeUnstable())).toEqual([1, 2, 3]);
@@ -73,7 +73,7 @@ describe('RaftLog', () => {
     expect(log.stableIndex).toBe(2);
   });
 
-  it('hands out committed entries once, and only those that are on disk', () => {
+  it('returns committed entries once, and only after they are on disk', () => {
     const log = new RaftLog(START, []);
     log.accept(0, entries(1, 1, 1));
     log.commitTo(2);
@@ -86,11 +86,11 @@ describe('RaftLog', () => {
     expect(log.commitIndex).toBe(2);
   });
 
-  it('says so when it is shorter than the leader knows it to be', () => {
+  it('throws if the commit index is beyond the end of the log', () => {
     expect(() => new RaftLog(START, entries(1)).commitTo(2)).toThrow('has lost entries');
   });
 
-  it('slices by bytes, one entry at least', () => {
+  it('limits a slice by bytes, but returns at least one entry', () => {
     const log = new RaftLog(START, [entry(1, 1, 10), entry(2, 1, 500), entry(3, 1, 10), entry(4, 1, 10)]);
     expect(indexes(log.slice(1, 100))).toEqual([1]);
     expect(indexes(log.slice(2, 100))).toEqual([2]);
@@ -98,7 +98,7 @@ describe('RaftLog', () => {
     expect(indexes(log.slice(5, 200))).toEqual([]);
   });
 
-  it('compacts behind a snapshot and keeps some bytes for late followers', () => {
+  it('compacts up to a snapshot, and retains some entries for lagging followers', () => {
     const log = new RaftLog(START, entries(1, 1, 1, 2, 2, 2));
     log.commitTo(6);
     log.takeCommitted();
@@ -112,14 +112,14 @@ describe('RaftLog', () => {
     log.checkInvariants();
   });
 
-  it('refuses a snapshot of what was not applied, and one that takes it back', () => {
+  it('rejects a snapshot of unapplied entries, and a restore at or below the commit index', () => {
     const log = new RaftLog(START, entries(1, 1, 1));
     log.commitTo(3);
     expect(() => log.compact({ index: 3, term: 1 }, 0)).toThrow('only applied entries');
     expect(() => log.restore({ index: 3, term: 1 }, NO_MEMBERS)).toThrow('ahead of the commit index');
   });
 
-  it('is replaced by a leader’s snapshot, and goes on behind it', () => {
+  it('is replaced by the leader’s snapshot, and continues after it', () => {
     const log = new RaftLog(START, entries(1, 1, 1));
     log.takeUnstable();
     log.restore({ index: 9, term: 4 }, NO_MEMBERS);
@@ -128,7 +128,7 @@ describe('RaftLog', () => {
     log.checkInvariants();
   });
 
-  describe('knows its configuration', () => {
+  describe('configuration tracking', () => {
     const change = (index: number, term: number, ...voters: number[]): Entry => ({
       index,
       term,
@@ -137,7 +137,7 @@ describe('RaftLog', () => {
     });
     const state = (log: RaftLog) => [log.configurationIndex, log.configuration.voters.map(({ id }) => id)];
 
-    it('from when it is appended, committed or not, and takes it back with the entry', () => {
+    it('uses a configuration as soon as it is appended, and reverts it when its entry is truncated', () => {
       const log = new RaftLog(START, [entry(1, 1), change(2, 1, 1, 2)], votersNamed(1));
       expect(state(log)).toEqual([2, [1, 2]]);
       log.append(change(3, 1, 1, 2, 3));
@@ -148,7 +148,7 @@ describe('RaftLog', () => {
       expect(state(log)).toEqual([0, [1]]);
     });
 
-    it('at any entry from the snapshot on, over compactions', () => {
+    it('returns the configuration at any index from the snapshot on, after compaction', () => {
       const log = new RaftLog(
         START,
         [entry(1, 1), change(2, 1, 1, 2), change(3, 1, 1, 2, 3), entry(4, 1)],
@@ -163,7 +163,7 @@ describe('RaftLog', () => {
       log.checkInvariants();
     });
 
-    it('from a snapshot', () => {
+    it('takes the configuration from a restored snapshot', () => {
       const log = new RaftLog(START, [entry(1, 1), change(2, 1, 1, 2)], votersNamed(1));
       log.restore({ index: 9, term: 4 }, votersNamed(7));
       expect(state(log)).toEqual([9, [7]]);

@@ -7,7 +7,7 @@ const FIRST_SEED = Number(process.env.RAFT_FIRST_SEED ?? 1);
 
 describe('quorums under random faults', () => {
   for (const nodes of [1, 3, 5]) {
-    it(`${nodes} nodes keep every promise and make progress when healed`, () => {
+    it(`a quorum of ${nodes} keeps all safety properties, and makes progress once faults are healed`, () => {
       const sum: Record<keyof RandomRunResult, number> = {
         committed: 0,
         elections: 0,

@@ -1,7 +1,7 @@
 /**
- * Each of the rules on which safety rests, broken: the checker must find it. What breaks a rule stands
- * here; production code has no switch for it. Each begins to look at the seed given, where it was found
- * last; RAFT_PLANT_SEEDS=500 looks from the first on, as after a change of the random runs.
+ * Injects a bug into each safety rule, and expects the checker to detect it. The bugs are defined here; production
+ * code has no switch for them. Each search starts at the seed that last exposed the bug. After a change to the
+ * random runs, set RAFT_BUG_SEEDS=500 to search from the first seed.
  */
 import { InvariantError } from '@barnabas/common';
 import { Rules } from './index.js';
@@ -9,7 +9,7 @@ import type { Elector, PreVote, RaftLog, Vote, Voters } from './index.js';
 import { randomRun } from './test-kit/random-run.js';
 import { TestNode } from './test-kit/test-node.js';
 
-const SEEDS = process.env.RAFT_PLANT_SEEDS;
+const SEEDS = process.env.RAFT_BUG_SEEDS;
 
 class CountsAMinority extends Rules {
   override majorityOf(voters: number): number {
@@ -63,7 +63,7 @@ class ReadsWithoutProof extends Rules {
   }
 }
 
-/** What it throws, and the first seed in which it does. */
+/** Returns the first seed that violates an invariant, and the error message. */
 function found(rules: Rules, likelySeed: number): { readonly seed: number; readonly text: string } | undefined {
   const first = SEEDS === undefined ? likelySeed : 1;
   for (let seed = first; seed < first + Number(SEEDS ?? 100); seed++) {
@@ -79,37 +79,32 @@ function found(rules: Rules, likelySeed: number): { readonly seed: number; reado
   return undefined;
 }
 
-describe('a broken rule is found', () => {
+describe('an injected bug in a Raft rule', () => {
   it.each([
-    ['a minority decides', 1, new CountsAMinority(), 'majority|one leader|committed|same|own term'],
+    ['a minority counts as a quorum', 1, new CountsAMinority(), 'majority|one leader|committed|same|own term'],
     ['an entry of an earlier term commits', 4, new CommitsByAnOldTerm(), 'own term'],
-    ['a vote is given however little the candidate holds', 3, new VotesForAnybody(), 'committed|replaced|same|lost'],
+    ['a vote is granted to a candidate with an outdated log', 3, new VotesForAnybody(), 'committed|replaced|same|lost'],
     ['a node votes twice in a term', 17, new VotesTwice(), 'vote at most once'],
-    ['a snapshot takes a log back', 16, new AppliesSnapshotsBackwards(), 'ahead of the commit index'],
+    ['an old snapshot rolls back a log', 16, new AppliesSnapshotsBackwards(), 'ahead of the commit index'],
+    ['a membership change is committed by the leader alone', 1, new ChangesWithoutQuorum(), 'majority|committed'],
     [
-      'a change of the membership is committed by its leader alone',
-      1,
-      new ChangesWithoutQuorum(),
-      'majority|committed',
-    ],
-    [
-      'changes of the membership overlap',
+      'membership changes overlap',
       30,
       new ChangesAtAnyTime(),
       'majority|committed|replaced|one leader|lost|same|progress',
     ],
-    ['a read needs no majority', 13, new ReadsWithoutProof(), 'linearizable'],
+    ['a read is served without a majority', 13, new ReadsWithoutProof(), 'linearizable'],
   ])(
-    '%s',
+    'the checker detects that %s',
     (_, seed, rules, says) => {
       const result = found(rules, seed);
-      if (process.env.RAFT_PLANT_SEEDS !== undefined) console.log(result);
+      if (process.env.RAFT_BUG_SEEDS !== undefined) console.log(result);
       expect(result?.text).toMatch(new RegExp(says));
     },
     600_000,
   );
 
-  it('but for a pre-vote without a term check, which disturbs without harm', () => {
+  it('a pre-vote for a stale term is granted only if the term check is removed', () => {
     class Lenient extends Rules {
       override grantsPreVote(node: Elector, request: PreVote): boolean {
         return node.log.isUpToDate(request.lastIndex, request.lastTerm);

@@ -1,5 +1,5 @@
 /**
- * Readable scenarios: transcripts/*.txt. UPDATE_TRANSCRIPTS=1 rewrites the outputs, to be reviewed by eye.
+ * Runs the scenarios in transcripts/*.txt. UPDATE_TRANSCRIPTS=1 rewrites their expected output; review the diff.
  */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

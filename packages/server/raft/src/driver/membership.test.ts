@@ -1,4 +1,4 @@
-/** Whole nodes: members come and go, the lead is handed over, reads. */
+/** Complete Raft nodes: membership changes, leadership transfer and reads. */
 import { TestQuorum, turn } from '../test-kit/test-quorum.js';
 import type { QuorumNode } from '../test-kit/test-quorum.js';
 
@@ -22,7 +22,7 @@ const untilObserved = (id: number): Promise<unknown> =>
   quorum.until(`node ${id} is observed`, () => quorum.leader !== undefined && observersOf(quorum.leader).includes(id));
 
 describe('a node that joins', () => {
-  it('waits without a vote, finds the leader by any controller, and follows', async () => {
+  it('finds the leader through any controller, and replicates as an observer', async () => {
     quorum = await TestQuorum.started(3);
     await propose('a');
     const leader = await quorum.untilLeader();
@@ -36,13 +36,13 @@ describe('a node that joins', () => {
     const match = (): number | undefined => leader.node.status.observers[0]?.matchIndex;
     await quorum.until('it is seen to hold the log', () => match() === leader.node.status.lastIndex);
     expect(observer?.lastContactMs).toBeLessThan(1000);
-    // It has no vote: the quorum of three goes on without it, and it never stands.
+    // The observer has no vote, so the quorum of three continues without it.
     await quorum.crash(9);
     await propose('b');
     await quorum.until('it is forgotten', () => observersOf(leader).length === 0);
   });
 
-  it('follows the next leader without being told', async () => {
+  it('discovers the new leader after a failover', async () => {
     quorum = await TestQuorum.started(3);
     const first = await quorum.untilLeader();
     const joiner = await quorum.join(9, [first.id]);
@@ -54,7 +54,7 @@ describe('a node that joins', () => {
 });
 
 describe('adding a voter', () => {
-  it('grows a quorum of one to three and to five, live', async () => {
+  it('grows a quorum from one voter to five while it keeps committing', async () => {
     quorum = await TestQuorum.started(1, { snapshotAfterBytes: 2_000, keepBehindSnapshotBytes: 0 });
     await propose(...texts(100));
     for (const id of [2, 3, 4, 5]) {
@@ -68,7 +68,7 @@ describe('adding a voter', () => {
     const leader = await quorum.untilLeader();
     expect(votersOf(leader)).toEqual([1, 2, 3, 4, 5]);
     await quorum.until('all know', () => [...quorum.nodes.values()].every((one) => votersOf(one).length === 5));
-    // Two of five may go now, the founder among them.
+    // The quorum now tolerates two failures, including that of the original voter.
     await quorum.crash(1);
     await quorum.crash(leader.id === 1 ? 2 : 3);
     await propose('after');
@@ -79,7 +79,7 @@ describe('adding a voter', () => {
     }
   });
 
-  it('is refused for a voter, for a stranger, on a follower, and beside another change', async () => {
+  it('is rejected for an existing voter, for an unknown node, on a follower, and during another change', async () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
     const other = quorum.get(leader.id === 1 ? 2 : 1);
@@ -102,7 +102,7 @@ describe('adding a voter', () => {
     expect(votersOf(leader)).toEqual([1, 2, 3, 9]);
   });
 
-  it('ends in time when the new one does not catch up, and goes on from there', async () => {
+  it('times out if the new voter does not catch up, and can be retried', async () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
     await propose(...texts(10));
@@ -119,7 +119,7 @@ describe('adding a voter', () => {
     expect(votersOf(leader)).toEqual([1, 2, 3, 9]);
   });
 
-  it('moves a voter that is reached elsewhere', async () => {
+  it('updates the endpoint of an existing voter', async () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
     await quorum.settled(leader.node.addVoter({ id: 2, endpoint: 'elsewhere:1' }, PATIENCE));
@@ -141,13 +141,13 @@ describe('removing a voter', () => {
     await quorum.run(10_000);
     expect(leader.node.status).toMatchObject({ role: 'leader', term });
     expect(removed.node.status.role).toBe('follower');
-    // It goes on as an observer, and may come back.
+    // The removed node continues as an observer, and can be added again.
     expect(observersOf(leader)).toEqual([gone]);
     await quorum.settled(leader.node.addVoter({ id: gone }, PATIENCE));
     expect(votersOf(leader)).toContain(gone);
   });
 
-  it('that was away meanwhile learns of it when it comes back', async () => {
+  it('informs a voter that was down of its removal when it restarts', async () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
     const gone = leader.id === 3 ? 2 : 3;
@@ -161,7 +161,7 @@ describe('removing a voter', () => {
     expect(leader.node.status.role).toBe('leader');
   });
 
-  it('that leads makes it hand over the lead', async () => {
+  it('transfers leadership when the leader removes itself', async () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
     const committing = leader.node.propose(bytes('a'));
@@ -176,7 +176,7 @@ describe('removing a voter', () => {
     await quorum.until('it follows as an observer', () => leader.journal.commands.length === 2);
   });
 
-  it('cannot remove the last', async () => {
+  it('rejects the removal of the last voter', async () => {
     quorum = await TestQuorum.started(1);
     const leader = await quorum.untilLeader();
     const removing = quorum.settled(leader.node.removeVoter({ id: 1 }, PATIENCE));
@@ -185,7 +185,7 @@ describe('removing a voter', () => {
 });
 
 describe('a node whose disk is lost', () => {
-  it('is another replica, and replaces its old self by two commands', async () => {
+  it('rejoins as a new replica, which becomes a voter once the old replica is removed', async () => {
     quorum = await TestQuorum.started(3);
     await propose(...texts(20));
     const leader = await quorum.untilLeader();
@@ -196,7 +196,7 @@ describe('a node whose disk is lost', () => {
     const fresh = await quorum.join(lost, [leader.id]);
     const { directoryId } = fresh.node.status;
     expect(directoryId).not.toBe(oldDirectory);
-    // While the old one votes, the new one gets nothing, and is none of the majority.
+    // While the old replica is a voter, the new one receives nothing and does not count toward a majority.
     await quorum.until('it is seen', () => leader.node.status.observers.some((one) => one.directoryId === directoryId));
     await propose('without it');
     expect(fresh.journal.commands).toEqual([]);
@@ -210,8 +210,8 @@ describe('a node whose disk is lost', () => {
   });
 });
 
-describe('handing over the lead', () => {
-  it('to a voter, while proposals wait', async () => {
+describe('leadership transfer', () => {
+  it('moves leadership to the named voter, and holds new proposals meanwhile', async () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
     const target = leader.id === 3 ? 1 : leader.id + 1;
@@ -223,7 +223,7 @@ describe('handing over the lead', () => {
     expect(leader.node.nextIndex).toBe(nextIndex + 1);
     expect(await quorum.settled(transferring)).toBe(target);
     await quorum.settled(before);
-    // Nothing of it was appended: it can be sent to the new leader.
+    // The held proposal was never appended, so it can be retried at the new leader.
     expect(await quorum.settled(during)).toMatchObject({ errorName: 'NOT_CONTROLLER' });
     await propose('after');
     expect((await quorum.untilLeader()).id).toBe(target);
@@ -231,7 +231,7 @@ describe('handing over the lead', () => {
     for (const { journal } of quorum.nodes.values()) expect(journal.commands).toEqual(['before', 'after']);
   });
 
-  it('to the furthest, if none is named', async () => {
+  it('chooses the most up-to-date voter if none is named', async () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
     const behind = leader.id === 3 ? 2 : 3;
@@ -241,7 +241,7 @@ describe('handing over the lead', () => {
     expect([leader.id, behind]).not.toContain(next);
   });
 
-  it('is given up when the other is dead, and what waited is done then', async () => {
+  it('times out if the target is down, and then appends the held proposals', async () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
     const target = leader.id === 3 ? 2 : 3;
@@ -255,7 +255,7 @@ describe('handing over the lead', () => {
     expect(leader.journal.leadership).toHaveLength(1);
   });
 
-  it('needs another voter, and one that exists', async () => {
+  it('rejects an unknown target, and a transfer in a quorum of one', async () => {
     quorum = await TestQuorum.started(1);
     const leader = await quorum.untilLeader();
     const toAnyOther = quorum.settled(leader.node.transferLeadership(undefined, PATIENCE));
@@ -267,13 +267,13 @@ describe('handing over the lead', () => {
 });
 
 describe('reads', () => {
-  it('are not answered by a leader whose process stood still while another was elected', async () => {
+  it('are not served by a leader that was paused while another was elected', async () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
     await propose('a');
     await quorum.run(500);
     quorum.network.cut(leader.id);
-    // As after SIGSTOP: the clock has jumped, not one tick has come, and another node leads by now.
+    // As after SIGSTOP: time has passed without a single tick, and another node is now the leader.
     const frozen = quorum.freeze(leader.id);
     await quorum.run(5_000);
     const next = await quorum.until('another one leads', () =>

@@ -6,7 +6,7 @@ const bytes = (...texts: string[]): Buffer[] => texts.map((text) => Buffer.from(
 const texts = (count: number, prefix = 'c'): string[] => Array.from({ length: count }, (_, at) => `${prefix}${at}`);
 
 describe('a quorum of one', () => {
-  it('elects itself, commits, proves reads, and finds everything again after a crash', async () => {
+  it('elects itself, commits, confirms reads, and recovers its log after a crash', async () => {
     const quorum = await TestQuorum.started(1);
     const { node, journal } = await quorum.untilLeader();
     expect(node.nextIndex).toBe(2);
@@ -36,7 +36,7 @@ describe('a quorum of one', () => {
     await quorum.stop();
   });
 
-  it('calls nothing before the turn after startRaft has resolved', async () => {
+  it('does not call the state machine until the event loop turn after startRaft resolves', async () => {
     const quorum = new TestQuorum(1);
     const { journal } = await quorum.start(1);
     await turn();
@@ -44,7 +44,7 @@ describe('a quorum of one', () => {
     await quorum.stop();
   });
 
-  it('stores what comes during a write together with one next write', async () => {
+  it('batches the proposals that arrive during a write into one next write', async () => {
     const quorum = await TestQuorum.started(1);
     const { node, store, journal } = await quorum.untilLeader();
     let writes = 0;
@@ -71,7 +71,7 @@ describe('a quorum of one', () => {
     await quorum.stop();
   });
 
-  it('refuses on arrival what it cannot take', async () => {
+  it('immediately rejects a proposal that is empty, too large, for another term or over the backlog limit', async () => {
     const quorum = await TestQuorum.started(1, { maxCommandBytes: 10, maxUncommittedBytes: 20 });
     const early = quorum.get(1).node.propose(bytes('x'));
     await expect(early).rejects.toMatchObject({ errorName: 'NOT_CONTROLLER' });
@@ -90,7 +90,7 @@ describe('a quorum of one', () => {
     await quorum.stop();
   });
 
-  it('ends with a fault when the disk fails, and answers nothing with success', async () => {
+  it('stops with a fatal error when the disk fails, and acknowledges nothing', async () => {
     const quorum = await TestQuorum.started(1);
     const { node, store, journal } = await quorum.untilLeader();
     store.failNextWrite({ applied: true });
@@ -104,7 +104,7 @@ describe('a quorum of one', () => {
     await quorum.stop();
   });
 
-  it('ends with a fault when the state machine throws', async () => {
+  it('stops with a fatal error when the state machine throws', async () => {
     const quorum = await TestQuorum.started(1);
     const { node, journal } = await quorum.untilLeader();
     journal.poison = 'bad';
@@ -114,7 +114,7 @@ describe('a quorum of one', () => {
     await quorum.stop();
   });
 
-  it('rejects what waits when it stops, says that it leads no more, and can be started again', async () => {
+  it('rejects pending proposals and resigns when stopped, and can be restarted', async () => {
     const quorum = await TestQuorum.started(1);
     const { node, journal, store } = await quorum.untilLeader();
     const release = store.stallWrites();
@@ -126,7 +126,7 @@ describe('a quorum of one', () => {
     release();
     await stopping;
     await store.close();
-    // Its outcome was unknown; in truth the write went through.
+    // The caller saw an unknown outcome, but the write succeeded.
     await quorum.start(1);
     await quorum.untilLeader();
     expect(quorum.get(1).journal.commands).toEqual(['x']);
@@ -134,10 +134,10 @@ describe('a quorum of one', () => {
   });
 });
 
-describe('snapshots of its own', () => {
+describe('local snapshots', () => {
   const small = { snapshotAfterBytes: 5_000, keepBehindSnapshotBytes: 0, snapshotChunkBytes: 200 };
 
-  it('keep the log short, and a start begins from them', async () => {
+  it('keep the log short, and are restored on restart', async () => {
     const quorum = await TestQuorum.started(1, small);
     const { node, journal, store } = await quorum.untilLeader();
     for (const text of texts(300)) await node.propose(bytes(text));
@@ -154,7 +154,7 @@ describe('snapshots of its own', () => {
     await quorum.stop();
   });
 
-  it('that a crash interrupts leave the one before in force', async () => {
+  it('lose no acknowledged entry when a crash interrupts them', async () => {
     for (let seed = 1; seed <= 30; seed++) {
       const quorum = await TestQuorum.started(1, small, seed);
       const { node } = await quorum.untilLeader();
@@ -176,7 +176,7 @@ describe('snapshots of its own', () => {
 });
 
 describe('a quorum of three', () => {
-  it('commits on a majority, and followers say who leads', async () => {
+  it('commits on a majority, and followers redirect proposals to the leader', async () => {
     const quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
     const done = leader.node.propose(bytes('a', 'b'));
@@ -196,7 +196,7 @@ describe('a quorum of three', () => {
     await quorum.stop();
   });
 
-  it('tells a leader that is cut off that it leads no more, and its callers that the outcome is unknown', async () => {
+  it('a partitioned leader steps down, and fails pending proposals with an unknown outcome', async () => {
     const quorum = await TestQuorum.started(3);
     const old = await quorum.untilLeader();
     quorum.network.cut(old.id);
@@ -218,7 +218,7 @@ describe('a quorum of three', () => {
     await quorum.stop();
   });
 
-  it('sends its snapshot in pieces to a node that was away for too long', async () => {
+  it('sends a snapshot in chunks to a node that has fallen too far behind', async () => {
     const config = { snapshotAfterBytes: 3_000, keepBehindSnapshotBytes: 500, snapshotChunkBytes: 100 };
     const quorum = await TestQuorum.started(3, config);
     const leader = await quorum.untilLeader();
@@ -232,7 +232,7 @@ describe('a quorum of three', () => {
     expect(back.journal.restores).toBe(1);
     expect(back.journal.commands).toEqual(texts(200));
     expect(quorum.network.delivered.get('snapshotChunk')).toBeGreaterThan(3);
-    // It starts from the received snapshot as from its own.
+    // After a crash, the node starts from the received snapshot as it would from a local one.
     await quorum.crash(away, { loseAll: true });
     const again = await quorum.start(away);
     expect(again.journal.restores).toBe(1);
@@ -240,7 +240,7 @@ describe('a quorum of three', () => {
     await quorum.stop();
   });
 
-  it('gets a snapshot across a network that loses much', async () => {
+  it('transfers a snapshot over a lossy network', async () => {
     const config = { snapshotAfterBytes: 2_000, keepBehindSnapshotBytes: 0, snapshotChunkBytes: 200 };
     const quorum = await TestQuorum.started(3, config);
     const leader = await quorum.untilLeader();
@@ -257,8 +257,8 @@ describe('a quorum of three', () => {
   });
 });
 
-describe('restores of the state machine', () => {
-  it('hold back what is committed meanwhile', async () => {
+describe('restoring the state machine', () => {
+  it('delays applying entries that are committed during a restore', async () => {
     const config = { snapshotAfterBytes: 2_000, keepBehindSnapshotBytes: 0, snapshotChunkBytes: 200 };
     const quorum = await TestQuorum.started(3, config);
     const leader = await quorum.untilLeader();

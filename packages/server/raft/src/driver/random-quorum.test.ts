@@ -1,7 +1,7 @@
 /**
- * Whole nodes under random faults: machines die and lose what was not synced, messages get lost,
- * nodes are cut off, snapshots are made and sent; meanwhile voters come and go among five nodes, and the
- * lead is handed over. What was acknowledged is never lost, and all state machines see the same.
+ * Complete nodes under random faults: crashes that lose unsynced writes, lost messages, network partitions and
+ * snapshot transfers, while voters are added and removed among five nodes and leadership is transferred. No
+ * acknowledged entry may be lost, and all state machines must apply the same entries.
  */
 import { SeededRandom } from '@barnabas/common';
 import { runs } from '../../../../../test/support/runs.js';
@@ -19,11 +19,11 @@ interface Tally {
   transfers: number;
 }
 
-/** Three vote at the beginning; the others join. */
+/** Three nodes start as voters, and the others join later. */
 const NODES = 5;
 const PATIENCE = { timeoutMs: 5_000 };
 
-/** Counts what succeeds; that it may fail is part of the test. */
+/** Counts a successful call. Failures are expected in this test. */
 const count = (call: Promise<unknown>, success: () => void): Promise<void> => call.then(success, () => undefined);
 
 async function runWithFaults(seed: number, tally: Tally): Promise<void> {
@@ -34,7 +34,7 @@ async function runWithFaults(seed: number, tally: Tally): Promise<void> {
   const start = (id: number): Promise<unknown> => (id <= 3 ? quorum.start(id) : quorum.join(id, [1, 2, 3]));
   for (const id of [4, 5]) await start(id);
   const acknowledged: string[] = [];
-  /** How many had been acknowledged when each was proposed. */
+  /** For each proposal, the number of proposals acknowledged before it was made. */
   const acknowledgedBefore = new Map<string, number>();
   const uncertain: Promise<unknown>[] = [];
   let proposals = 0;
@@ -81,7 +81,7 @@ async function runWithFaults(seed: number, tally: Tally): Promise<void> {
   quorum.network.lossOneIn = 0;
   for (let id = 1; id <= NODES; id++) if (!quorum.nodes.has(id)) await start(id);
   const nodes = [...quorum.nodes.values()];
-  // The leader may be about to hand the lead over, or to leave: then the next leader gets the proposal.
+  // The leader may be about to transfer leadership or to be removed. If so, retry with the next leader.
   let last: string | undefined;
   for (let attempt = 1; last === undefined; attempt++) {
     const leader = await quorum.until('a leader after healing', () => quorum.leader);
@@ -101,7 +101,7 @@ async function runWithFaults(seed: number, tally: Tally): Promise<void> {
 
   const [first, ...others] = nodes.map(({ journal }) => journal.commands);
   for (const other of others) expect(other).toEqual(first);
-  // All acknowledged are there, once; and whatever had been acknowledged when one was proposed stands before it.
+  // Each acknowledged proposal appears once, after all those that were acknowledged before it was made.
   const places = new Map(first?.map((text, at) => [text, at]));
   let furthest = -1;
   const furthestOf = [
@@ -122,8 +122,8 @@ async function expectNoFault(failed: Promise<never>): Promise<void> {
   expect(await Promise.race([failed.catch((fault: unknown) => fault), Promise.resolve('none')])).toBe('none');
 }
 
-describe('a quorum of whole nodes under random faults', () => {
-  it(`keeps what it acknowledged (${SEEDS} seeds)`, async () => {
+describe('a quorum of complete nodes under random faults', () => {
+  it(`never loses or reorders an acknowledged entry (${SEEDS} seeds)`, async () => {
     const tally: Tally = { acknowledged: 0, restores: 0, crashes: 0, changes: 0, transfers: 0 };
     for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
       try {

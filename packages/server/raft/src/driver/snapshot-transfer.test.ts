@@ -1,4 +1,4 @@
-/** A snapshot on its way from sender to receiver, both as they are, over a network that the test is. */
+/** A snapshot transfer between a real sender and a real receiver, with the test acting as the network. */
 import { present, silentLogger, SeededRandom, VirtualTime } from '@barnabas/common';
 import { MemoryStoreFactory } from '@barnabas/store';
 import type { InstallSnapshot } from '../core/index.js';
@@ -82,7 +82,7 @@ class Transfer {
     return transfer();
   }
 
-  /** Pieces on their way arrive, as far as they are let through; then all answers do. */
+  /** Delivers the in-flight chunks that `passes` accepts, and then all responses. */
   async exchange(passes: (chunk: SnapshotChunk) => boolean = () => true): Promise<void> {
     for (const chunk of this.chunks.splice(0)) if (passes(chunk)) this.receiver.onChunk(chunk);
     await turns();
@@ -104,8 +104,8 @@ class Transfer {
 
 const sequences = (chunks: readonly SnapshotChunk[]): number[] => chunks.map(({ sequence }) => sequence);
 
-describe('a snapshot on its way', () => {
-  it('is sent in a window of pieces, which each answer opens further', async () => {
+describe('a snapshot transfer', () => {
+  it('sends a window of chunks, and one more for each response', async () => {
     const transfer = await Transfer.begin();
     expect(sequences(transfer.chunks)).toEqual([0, 1, 2, 3]);
     transfer.receiver.onChunk(present(transfer.chunks.shift(), 'piece'));
@@ -116,7 +116,7 @@ describe('a snapshot on its way', () => {
     await transfer.finish();
   });
 
-  it('arrives out of order', async () => {
+  it('completes when chunks arrive out of order', async () => {
     const transfer = await Transfer.begin();
     for (let round = 0; round < 50 && transfer.installed.length === 0; round++) {
       transfer.chunks.reverse();
@@ -125,18 +125,18 @@ describe('a snapshot on its way', () => {
     await transfer.finish();
   });
 
-  it('has a lost piece sent again at once when a later one is answered', async () => {
+  it('resends a lost chunk immediately when a response reports it as missing', async () => {
     const transfer = await Transfer.begin();
     await transfer.exchange(({ sequence }) => sequence !== 1);
     expect(sequences(transfer.chunks)).toEqual([4]);
-    // Piece 4 is answered by what is missing.
+    // The response to chunk 4 names the missing chunk.
     await transfer.exchange();
     expect(sequences(transfer.chunks)).toEqual([1]);
     await transfer.finish();
     expect(transfer.time.monotonic()).toBe(0);
   });
 
-  it('has the oldest piece sent again after a while when nothing is answered', async () => {
+  it('resends the oldest chunk after a timeout without responses', async () => {
     const transfer = await Transfer.begin();
     await transfer.exchange(() => false);
     expect(transfer.chunks).toEqual([]);
@@ -145,7 +145,7 @@ describe('a snapshot on its way', () => {
     await transfer.finish();
   });
 
-  it('is given up when the follower is silent, and goes on from what the follower has', async () => {
+  it('is abandoned when the follower is silent, and later resumes from the chunks it has', async () => {
     const transfer = await Transfer.begin();
     await transfer.exchange();
     await transfer.exchange();
@@ -162,7 +162,7 @@ describe('a snapshot on its way', () => {
     await transfer.finish();
   });
 
-  it('gives way to a newer one, and late pieces of the old one do not bring it back', async () => {
+  it('is superseded by a newer snapshot, and late chunks of the old one do not revive it', async () => {
     const transfer = await Transfer.begin();
     const old = transfer.chunks.slice();
     await transfer.exchange(({ sequence }) => sequence < 2);

@@ -28,11 +28,11 @@ async function setUp(...others: readonly (typeof SELF)[]): Promise<void> {
 const indexesAfterStart = async () =>
   (await RaftStorage.open(store, IDENTITY, silentLogger)).recovered.entries.map(({ index }) => index);
 
-describe('the only voter', () => {
+describe('accepting a loss on the only voter', () => {
   it.each([
     ['an entry is missing', () => store.write([{ type: 'del', key: layout.entryKey(3) }], { sync: true })],
     ['an entry is damaged', async () => disks.disk('disk')?.corrupt(layout.entryKey(3), (value) => value.fill(1, 20))],
-  ])('goes on with what is before the damage where %s', async (_, damage) => {
+  ])('keeps the entries before the damage if %s', async (_, damage) => {
     await setUp();
     await damage();
     await expect(indexesAfterStart()).rejects.toMatchObject({ message: expect.stringContaining('accept-loss') });
@@ -40,7 +40,7 @@ describe('the only voter', () => {
     expect(await indexesAfterStart()).toEqual([1, 2]);
   });
 
-  it('gets the term of its log where the one it had is lost', async () => {
+  it('recovers a lost term from the last log entry', async () => {
     await setUp();
     await store.write([{ type: 'del', key: layout.HARD_STATE_KEY }], { sync: true });
     await acceptLoss(store);
@@ -49,7 +49,7 @@ describe('the only voter', () => {
   });
 });
 
-it('one of several voters is refused, and left as it was', async () => {
+it('accepting a loss is rejected on one of several voters, and changes nothing', async () => {
   await setUp({ id: 8, directoryId: 'eighth-disk', endpoint: 'host-8:7800' });
   await store.write([{ type: 'del', key: layout.entryKey(3) }], { sync: true });
   await expect(acceptLoss(store)).rejects.toMatchObject({

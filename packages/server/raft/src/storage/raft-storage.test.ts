@@ -15,7 +15,7 @@ const VOTERS = [
   { id: 8, directoryId: 'eighth-disk', endpoint: 'host-8:7800' },
   { id: 7, directoryId: 'seventh-disk', endpoint: 'host-7:7800' },
 ];
-/** In order of their ids. */
+/** Sorted by node ID. */
 const FIRST: Configuration = { voters: [...VOTERS].reverse(), learners: [] };
 const FORMAT = { ...IDENTITY, initialVoters: VOTERS, random: new SeededRandom(1) };
 const ALL = { chunkBytes: 1 << 20 };
@@ -65,7 +65,7 @@ describe('RaftStorage', () => {
     return writer.finish();
   }
 
-  it('finds on a new disk what it was formatted with', async () => {
+  it('recovers the identity and initial voters of a newly formatted disk', async () => {
     const { recovered, storage } = await open();
     const nothing = { hardState: { term: 0, votedFor: undefined }, snapshot: { index: 0, term: 0 }, entries: [] };
     expect(recovered).toEqual({ ...nothing, configuration: FIRST });
@@ -73,7 +73,7 @@ describe('RaftStorage', () => {
     expect((await crashAndOpen()).recovered).toEqual(recovered);
   });
 
-  it('refuses the disk of another cluster or node, and one that does not say whose it is', async () => {
+  it('rejects a disk of another cluster or node, and a disk without an identity', async () => {
     const other = RaftStorage.open(store, { clusterId: 'village', nodeId: 7 }, logger);
     await expect(other).rejects.toMatchObject({ errorName: 'INCONSISTENT_CLUSTER_ID' });
     const another = RaftStorage.open(store, { clusterId: 'castle', nodeId: 8 }, logger);
@@ -82,7 +82,7 @@ describe('RaftStorage', () => {
     await expect(RaftStorage.open(foreign, IDENTITY, logger)).rejects.toThrow('node identity is missing');
   });
 
-  it('refuses a disk of an earlier format, and says so', async () => {
+  it('rejects a disk in an older format, and names the format', async () => {
     const json = Buffer.from(JSON.stringify({ formatVersion: 1, clusterId: 'castle', nodeId: 7 }));
     const value = Buffer.concat([Buffer.alloc(4), json]);
     value.writeUInt32BE(crc32c(json), 0);
@@ -98,13 +98,13 @@ describe('RaftStorage', () => {
       return { fresh, identity: await formatStore(fresh, { ...FORMAT, ...parts }) };
     };
 
-    it('makes the same first configuration on all initial voters, in whatever order they are listed', async () => {
+    it('writes the same initial configuration regardless of the order of the voters', async () => {
       const { fresh } = await format({ nodeId: 8, initialVoters: [...VOTERS].reverse() });
       const { recovered } = await RaftStorage.open(fresh, { clusterId: 'castle', nodeId: 8 }, logger);
       expect(recovered.configuration).toEqual(FIRST);
     });
 
-    it('derives the directory ids of initial voters, and draws a random one for a node that joins', async () => {
+    it('derives the directory IDs of initial voters, and generates a random one for a joining node', async () => {
       const initialVoters = VOTERS.map(({ id, endpoint }) => ({ id, endpoint }));
       const { identity } = await format({ initialVoters });
       expect(identity.directoryId).toBe(directoryIdOf('castle', 7));
@@ -119,7 +119,7 @@ describe('RaftStorage', () => {
       expect(recovered.configuration).toEqual({ voters: [], learners: [] });
     });
 
-    it('refuses a store with anything in it, and voters that cannot be', async () => {
+    it('rejects a non-empty store, and an invalid cluster ID or voter list', async () => {
       await expect(formatStore(store, FORMAT)).rejects.toMatchObject({ errorName: 'KAFKA_STORAGE_ERROR' });
       const refused: Partial<Parameters<typeof formatStore>[1]>[] = [
         { clusterId: '' },
@@ -133,7 +133,7 @@ describe('RaftStorage', () => {
     });
   });
 
-  it('puts a group on disk in one synced write', async () => {
+  it('persists entries and hard state in one synced write', async () => {
     const { storage } = await open();
     const write = jest.spyOn(store, 'write');
     const entries = [entry(1, 1), entry(2, 1)];
@@ -149,7 +149,7 @@ describe('RaftStorage', () => {
     });
   });
 
-  it('answers only for what no crash can take back, also where the process before had not synced it', async () => {
+  it('syncs the state it recovers, in case the previous process had not synced it', async () => {
     const { storage } = await open();
     jest.spyOn(store, 'write').mockImplementationOnce(async (operations) => {
       await store.write(operations, { sync: false });
@@ -167,7 +167,7 @@ describe('RaftStorage', () => {
     expect((await crashAndOpen()).recovered).toEqual(recovered);
   });
 
-  it('removes what a snapshot has replaced only once no crash can take the snapshot back', async () => {
+  it('deletes the entries that a snapshot replaces only once the snapshot is durable', async () => {
     const { storage } = await open();
     const entries = [1, 2, 3].map((index) => entry(index, 1));
     await storage.persist(group({ entries, hardState: { term: 1, votedFor: 3 } }), undefined);
@@ -182,10 +182,10 @@ describe('RaftStorage', () => {
     const clear = store.clear.bind(store);
     jest.spyOn(store, 'clear').mockImplementation(async (range) => {
       await clear(range);
-      if (range.gte?.[0] === layout.entryKey(0)[0]) throw new Error('the power goes');
+      if (range.gte?.[0] === layout.entryKey(0)[0]) throw new Error('power failure');
     });
-    await expect(open()).rejects.toThrow('the power goes');
-    // Of the writes that are not synced, the disk has lost the oldest: a first question is how many to keep.
+    await expect(open()).rejects.toThrow('power failure');
+    // The crash loses the oldest unsynced write. The first random draw is the number of writes to keep.
     const answers = [0, 1];
     store.crash({ below: () => answers.shift() ?? 0, float: () => 0 }, { holes: true });
     store = await disks.open('disk');
@@ -194,7 +194,7 @@ describe('RaftStorage', () => {
     expect(recovered.entries).toEqual([entry(3, 1)]);
   });
 
-  it('replaces the tail of the log by a shorter one', async () => {
+  it('replaces the tail of the log with a shorter one', async () => {
     const { storage } = await open();
     const first = [1, 2, 3, 4, 5].map((index) => entry(index, 1));
     await storage.persist(group({ entries: first, hardState: { term: 2, votedFor: undefined } }), undefined);
@@ -205,14 +205,14 @@ describe('RaftStorage', () => {
     expect((await crashAndOpen()).recovered.entries).toEqual([entry(1, 1), entry(2, 2)]);
   });
 
-  describe('damage', () => {
+  describe('corruption', () => {
     beforeEach(async () => {
       const { storage } = await open();
       const entries = [1, 2, 3, 4].map((index) => entry(index, 1));
       await storage.persist(group({ entries, hardState: { term: 1, votedFor: 7 } }), undefined);
     });
 
-    it('of a last entry that ends early is cut, with a warning', async () => {
+    it('truncates a torn last entry, with a warning', async () => {
       for (const length of [1, 28, 30]) {
         store.disk.corrupt(layout.entryKey(4), (value) => value.subarray(0, length));
         const { recovered } = await open();
@@ -226,7 +226,7 @@ describe('RaftStorage', () => {
       }
     });
 
-    it('of a last change of the membership that ends early is cut like any other entry', async () => {
+    it('truncates a torn last membership change like any other entry', async () => {
       const command = Buffer.from(encodeConfiguration(FIRST));
       const { storage } = await open();
       await storage.persist(group({ entries: [{ index: 5, term: 1, kind: 'remove', command }] }), undefined);
@@ -236,33 +236,33 @@ describe('RaftStorage', () => {
     });
 
     it.each([
-      ['an entry in the middle that ends early', () => store.disk.corrupt(layout.entryKey(2), (v) => v.subarray(0, 9))],
+      ['a truncated entry in the middle', () => store.disk.corrupt(layout.entryKey(2), (v) => v.subarray(0, 9))],
       ['a changed byte in any entry', () => store.disk.corrupt(layout.entryKey(4), flip(30))],
       ['a changed length', () => store.disk.corrupt(layout.entryKey(4), flip(6))],
       ['a changed term', () => store.disk.corrupt(layout.entryKey(3), flip(27))],
       ['a changed vote', () => store.disk.corrupt(layout.HARD_STATE_KEY, flip(16))],
       ['a changed configuration', () => store.disk.corrupt(layout.SNAPSHOT_KEY, flip(40))],
       [
-        'a change of the membership that cannot be read',
+        'an unreadable membership change',
         () => store.disk.corrupt(layout.entryKey(4), () => layout.encodeEntry({ ...entry(4, 1), kind: 'promote' })),
       ],
       ['a changed identity', () => store.disk.corrupt(layout.IDENTITY_KEY, flip(8))],
       [
-        'an entry in the place of another',
+        'an entry stored under the wrong index',
         () => store.disk.corrupt(layout.entryKey(2), () => layout.encodeEntry(entry(3, 1))),
       ],
       [
         'an entry of a later term than the node',
         () => store.disk.corrupt(layout.entryKey(4), () => layout.encodeEntry(entry(4, 9))),
       ],
-      ['a term that falls', () => store.disk.corrupt(layout.entryKey(3), () => layout.encodeEntry(entry(3, 0)))],
-    ])('is refused: %s', async (_, damage) => {
+      ['a decreasing term', () => store.disk.corrupt(layout.entryKey(3), () => layout.encodeEntry(entry(3, 0)))],
+    ])('fails to open with %s', async (_, damage) => {
       damage();
       await expect(open()).rejects.toMatchObject({ errorName: 'KAFKA_STORAGE_ERROR' });
       expect(warnings).toEqual([]);
     });
 
-    it('is refused: a missing entry, a missing term', async () => {
+    it('fails to open if an entry or the term is missing', async () => {
       await store.write([{ type: 'del', key: layout.entryKey(3) }], { sync: true });
       await expect(open()).rejects.toThrow('entry 3 of the log is missing');
       await store.write([{ type: 'put', key: layout.entryKey(3), value: layout.encodeEntry(entry(3, 1)) }], {
@@ -283,7 +283,7 @@ describe('RaftStorage', () => {
       await storage.persist(group({ entries, hardState: { term: 1, votedFor: 7 } }), undefined);
     });
 
-    it('of its own come into force at once, before or after the entries in it are removed', async () => {
+    it('a local snapshot survives a crash once it is adopted, and replaces the entries it covers', async () => {
       const pointer = await stage(storage, mark, ['alpha', 'beta', 'gamma']);
       expect(pointer.chunks).toBe(2);
       expect(await storage.adopt(pointer)).toBe(true);
@@ -293,7 +293,7 @@ describe('RaftStorage', () => {
       expect(await collect(again.readSnapshot().records)).toEqual(['alpha', 'beta', 'gamma']);
     });
 
-    it('are of no effect before they are in force', async () => {
+    it('a staged snapshot is discarded after a crash if it was not adopted', async () => {
       await stage(storage, mark, ['alpha', 'beta', 'gamma']);
       const { recovered } = await crashAndOpen(new SeededRandom(1));
       expect(recovered.snapshot.index).toBe(0);
@@ -302,7 +302,7 @@ describe('RaftStorage', () => {
       expect(left.entries).toEqual([]);
     });
 
-    it('that are older than the one in force are not adopted', async () => {
+    it('a snapshot older than the current one is not adopted', async () => {
       const newer = await stage(storage, { index: 4, term: 1 }, ['new']);
       const older = await stage(storage, mark, ['old']);
       expect(await storage.adopt(newer)).toBe(true);
@@ -310,7 +310,7 @@ describe('RaftStorage', () => {
       expect(await collect(storage.readSnapshot().records)).toEqual(['new']);
     });
 
-    it('stay readable for readers that have begun when the next comes into force', async () => {
+    it('a snapshot stays readable for existing readers after the next one is adopted', async () => {
       await storage.adopt(await stage(storage, mark, ['alpha', 'beta', 'gamma']));
       const reading = storage.readSnapshot();
       await storage.adopt(await stage(storage, { index: 4, term: 1 }, ['delta']));
@@ -320,7 +320,7 @@ describe('RaftStorage', () => {
       expect(chunks.entries).toHaveLength(2);
     });
 
-    it('from a leader replace the whole log, with what would follow them, in one write', async () => {
+    it('a snapshot from the leader and the entries after it replace the whole log', async () => {
       const received = await stage(storage, { index: 4, term: 2 }, ['from afar']);
       const parts = { snapshot: received.mark, entries: [entry(5, 2)], hardState: { term: 2, votedFor: undefined } };
       await storage.persist(group(parts), received);
@@ -329,14 +329,14 @@ describe('RaftStorage', () => {
       expect(await collect(again.readSnapshot().records)).toEqual(['from afar']);
     });
 
-    it('leave nothing of an old log behind them', async () => {
+    it('a snapshot from the leader discards old entries after its index', async () => {
       const received = await stage(storage, { index: 4, term: 2 }, []);
       const parts = { snapshot: received.mark, hardState: { term: 2, votedFor: undefined } };
       await storage.persist(group(parts), received);
       expect((await crashAndOpen()).recovered.entries).toEqual([]);
     });
 
-    it('stay until they have been read, however many come into force meanwhile', async () => {
+    it('a snapshot is kept until its reader finishes, however many are adopted meanwhile', async () => {
       await storage.adopt(await stage(storage, mark, ['alpha', 'beta', 'gamma']));
       const pieces = storage.readSnapshot().records[Symbol.asyncIterator]();
       expect((await pieces.next()).value?.map(String)).toEqual(['alpha', 'beta']);
@@ -345,19 +345,19 @@ describe('RaftStorage', () => {
       }
       expect((await pieces.next()).value?.map(String)).toEqual(['gamma']);
       expect((await pieces.next()).done).toBe(true);
-      // Then they go.
+      // The old snapshots are deleted once the reader has finished.
       const { entries } = await store.readChunk({ ...ALL, gte: Buffer.from('c'), lt: Buffer.from('d') });
       expect(entries).toHaveLength(2);
     });
 
-    it('carry the configuration as of their end', async () => {
+    it('a snapshot stores the configuration as of its last entry', async () => {
       const configuration = { voters: [present(VOTERS[1], 'voter')], learners: [present(VOTERS[0], 'voter')] };
       const writer = storage.stage(mark, configuration, 100);
       await storage.adopt(await writer.finish());
       expect((await crashAndOpen()).recovered.configuration).toEqual(configuration);
     });
 
-    it('that lack a piece, or hold a damaged one, are refused when they are read', async () => {
+    it('reading a snapshot fails if a chunk is missing or corrupt', async () => {
       const pointer = await stage(storage, mark, ['alpha', 'beta', 'gamma']);
       await storage.adopt(pointer);
       store.disk.corrupt(layout.chunkKey(pointer.id, 1), flip(7));
@@ -367,7 +367,7 @@ describe('RaftStorage', () => {
     });
   });
 
-  it('gives back every entry as it was', () => {
+  it('round-trips any log entry', () => {
     const anyEntry = fc.record({
       index: fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }),
       term: fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER }),
@@ -381,7 +381,7 @@ describe('RaftStorage', () => {
     fc.assert(fc.property(anyEntry, (one) => expect(layout.decodeEntry(layout.encodeEntry(one))).toEqual(one)));
   });
 
-  it('notices every single changed byte of an entry', () => {
+  it('detects a change to any single byte of an entry', () => {
     const value = layout.encodeEntry(entry(5, 3, 'some command'));
     for (let at = 0; at < value.length; at++) {
       expect(layout.decodeEntry(flip(at)(Buffer.from(value)))).toBe('corrupt');

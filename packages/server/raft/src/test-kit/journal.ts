@@ -1,4 +1,4 @@
-/** A state machine for tests: remembers the commands it was given, and checks how it is called. */
+/** A state machine for tests that records the applied commands, and checks how it is called. */
 import { assert } from '@barnabas/common';
 import type { AppliedEntry, StateMachine, StoredSnapshot } from '../types.js';
 

@@ -12,7 +12,7 @@ import { Journal } from '../test-kit/journal.js';
 import type { RaftNode, RaftOptions, Voter } from '../types.js';
 import { createGrpcTransport } from './grpc-transport.js';
 
-/** Real time here: short enough for a test, long enough for a busy machine. */
+/** These tests use real time. The timeouts are short, but long enough for a busy machine. */
 const CONFIG = { electionTimeoutMs: 400, heartbeatIntervalMs: 40 };
 const HOST = '127.0.0.1';
 
@@ -29,7 +29,7 @@ class GrpcQuorum {
 
   private constructor(readonly voters: readonly Voter[]) {}
 
-  /** Voters on ports that the system chose, kept free until they are needed. */
+  /** Starts voters on ports chosen by the operating system. */
   static async started(size: number): Promise<GrpcQuorum> {
     const holders: RunningServer[] = [];
     for (let id = 1; id <= size; id++) {
@@ -41,7 +41,7 @@ class GrpcQuorum {
     return quorum;
   }
 
-  /** A node without a vote, that knows the address of one voter. */
+  /** Starts a non-voter that knows the address of one voter. */
   join(id: number, endpoint: string, bootstrapServer: string): Promise<Running> {
     return this.#start(id, 'castle', { endpoint, bootstrapServers: [bootstrapServer] });
   }
@@ -96,7 +96,7 @@ describe('a quorum over gRPC', () => {
   let quorum: GrpcQuorum;
   afterEach(() => quorum.stop());
 
-  it('elects, commits, survives its leader, and takes the old one back', async () => {
+  it('elects a leader, commits, fails over, and catches up the restarted old leader', async () => {
     quorum = await GrpcQuorum.started(3);
     const first = await quorum.leader();
     await first.node.propose([Buffer.from('a'), Buffer.from('b')]);
@@ -115,14 +115,14 @@ describe('a quorum over gRPC', () => {
     expect(voters.every(({ lastContactMs }) => lastContactMs >= 0 && lastContactMs < 10_000)).toBe(true);
   });
 
-  it('takes in a node that knows one address, and lets a voter go', async () => {
+  it('adds a voter that knows only one bootstrap address, and removes the leader', async () => {
     quorum = await GrpcQuorum.started(3);
     const leader = await quorum.leader();
     await leader.node.propose([Buffer.from('a')]);
     const holder = await serve({ listen: { host: HOST, port: 0 }, services: [], logger: silentLogger });
     const endpoint = `${HOST}:${holder.port}`;
     await holder.stop(0);
-    // The joining node is given the address of a follower, which names all voters to it.
+    // The joining node gets the address of a follower, which returns the list of voters.
     const known = present(
       quorum.voters.find(({ id }) => id !== leader.id),
       'voter',
@@ -141,12 +141,12 @@ describe('a quorum over gRPC', () => {
     });
     await until(() => next.journal.leads !== undefined);
     await next.node.propose([Buffer.from('b')]);
-    // The one that left follows on.
+    // The removed node keeps replicating as an observer.
     await quorum.agree(['a', 'b']);
     expect(next.node.status.voters.map(({ id }) => id)).not.toContain(leader.id);
   });
 
-  it('has nothing to do with a node of another cluster at a voter’s address', async () => {
+  it('exchanges nothing with a node of another cluster at a voter’s address', async () => {
     quorum = await GrpcQuorum.started(3);
     const leader = await quorum.leader();
     const stranger = leader.id === 3 ? 2 : 3;
@@ -161,7 +161,7 @@ describe('a quorum over gRPC', () => {
     expect((await quorum.leader()).id).toBe(leader.id);
   });
 
-  it('takes no stream that is not meant for it, and says why', async () => {
+  it('rejects a stream meant for another cluster or node, with the reason', async () => {
     quorum = await GrpcQuorum.started(3);
     await quorum.leader();
     const connector = createConnector();
@@ -177,7 +177,7 @@ describe('a quorum over gRPC', () => {
     expect(await answerTo({ to: 3 })).toMatchObject({ errorName: 'INVALID_REQUEST' });
     const itself = { from: 2, fromDirectory: directoryIdOf('castle', 2) };
     expect(await answerTo(itself)).toMatchObject({ errorName: 'INVALID_REQUEST' });
-    // A node that looks for the quorum by a bootstrap address does not know the id of the node there, and sends -1.
+    // A node that connects to a bootstrap address does not know the ID of the node there, and sends -1.
     expect(await answerTo({ from: 9, to: -1 })).toBeUndefined();
     connector.close();
   });

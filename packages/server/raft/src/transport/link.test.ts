@@ -33,7 +33,7 @@ describe('Link', () => {
     return { time, received, link: new Link(SELF, PEER, time, (one) => received.push(one)) };
   };
 
-  it('drops what it cannot send, speaks on the newest stream and listens to all', () => {
+  it('sends on the newest stream, receives on all, and drops messages while it has none', () => {
     const { link, received } = setUp();
     const [old, recent] = [new FakeStream(), new FakeStream()];
     const heard = { type: 'heartbeatResponse', ...back, round: 5 };
@@ -56,7 +56,7 @@ describe('Link', () => {
     expect([old.written.length, received.length, link.isEmpty]).toEqual([2, 2, true]);
   });
 
-  it('keeps few streams, whatever a peer opens', () => {
+  it('cancels the oldest streams when a peer opens too many', () => {
     const { link } = setUp();
     const streams = Array.from({ length: 6 }, () => new FakeStream());
     for (const stream of streams) link.attach(stream);
@@ -65,7 +65,7 @@ describe('Link', () => {
     expect(streams.every(({ cancelled }) => cancelled)).toBe(true);
   });
 
-  it('holds back while the peer does not read, so that memory stays bounded', () => {
+  it('drops messages while the peer is not reading, so that memory stays bounded', () => {
     const { link } = setUp();
     const stream = new FakeStream();
     link.attach(stream);
@@ -77,7 +77,7 @@ describe('Link', () => {
     expect(stream.written).toHaveLength(1);
   });
 
-  it('gives up a stream on which it is never answered', () => {
+  it('cancels a stream that stops receiving responses', () => {
     const { link, time } = setUp();
     const stream = new FakeStream();
     link.attach(stream);

@@ -68,7 +68,7 @@ const body: fc.Arbitrary<object> = fc.oneof(
 );
 
 describe('messages between voters', () => {
-  it('arrive as they were sent, from the ends of the stream', () => {
+  it('round-trip, taking the sender and recipient from the stream', () => {
     const message = fc
       .record({ term: number, body })
       .map(({ term, body: rest }) => ({ ...ends, term, ...rest }) as CarriedMessage);
@@ -81,7 +81,7 @@ describe('messages between voters', () => {
     );
   });
 
-  it('keep nothing of the buffer they came in', () => {
+  it('do not reference the receive buffer after decoding', () => {
     const entry = { index: 1, term: 1, kind: 'command' as const, command: Buffer.from('hello') };
     const sent: CarriedMessage = {
       type: 'append',
@@ -98,13 +98,13 @@ describe('messages between voters', () => {
     expect(received).toEqual(sent);
   });
 
-  it('that this version does not know are ignored', () => {
+  it('are ignored if their type is unknown', () => {
     expect(fromProto({ term: 1, body: undefined }, THERE, HERE)).toBeUndefined();
     const response = { $case: 'appendResponse', appendResponse: { result: undefined } } as const;
     expect(fromProto({ term: 1, body: response }, THERE, HERE)).toBeUndefined();
   });
 
-  it('that hold an entry of a kind that this version does not know are not taken in part', () => {
+  it('are ignored entirely if they contain an unknown or invalid entry', () => {
     const entry = { term: 1, kind: internal.RaftEntryKind.COMMAND, command: Buffer.alloc(0) };
     const append = { prevIndex: 0, prevTerm: 0, commitIndex: 0, entries: [entry, { ...entry, kind: 99 }] };
     expect(fromProto({ term: 1, body: { $case: 'append', append } }, THERE, HERE)).toBeUndefined();
@@ -113,7 +113,7 @@ describe('messages between voters', () => {
     expect(fromProto({ term: 1, body: { $case: 'append', append } }, THERE, HERE)).toBeUndefined();
   });
 
-  it('announce a node with where it is reached', () => {
+  it('carry the sender’s endpoint in an announcement', () => {
     const sent = { type: 'announce', ...sender, term: 4, toEndpoint: 'b:1', endpoint: 'a:1' } as const;
     expect(fromProto(toProto(sent), THERE, HERE)).toEqual({ ...sent, toEndpoint: '' });
   });

@@ -8,7 +8,7 @@
  *   durability             when a leader commits an entry, it is on the disks of a majority of the voters
  *                          in the configuration used to commit it
  *   one at a time          consecutive configurations differ by at most one member
- *   only voters stand      a node requests votes only if it is a voter in its latest or previous configuration
+ *   only voters campaign   a node requests votes only if it is a voter in its latest or previous configuration
  *   log matching           index and term determine an entry's content and its predecessor
  *   state-machine safety   all nodes apply the same entries in the same order
  *   linearizable reads     a barrier's index is at least the commit index at the time of the request
@@ -74,7 +74,7 @@ export class Checker {
   ready(node: TestNode, ready: Ready): void {
     for (const entry of ready.persist?.entries ?? []) this.#match(node, entry);
     for (const { id, index } of ready.reads) {
-      const least = present(this.#reads.get(id), 'a read that was asked for');
+      const least = present(this.#reads.get(id), 'a requested read');
       assert(index >= least, 'a read barrier is linearizable', { id, index, least });
     }
     this.#checkApplied(node);
@@ -110,7 +110,7 @@ export class Checker {
     const voters = [...configuration.voters, ...before.voters];
     assert(
       voters.some((voter) => isSame(voter, node.member)),
-      'only voters stand for election',
+      'only voters campaign',
       { id: node.id, configuration: JSON.stringify(configuration) },
     );
   }
@@ -147,7 +147,12 @@ export class Checker {
         this.#committed.push(term);
         assert(leads, 'the leader commits first', { id: node.id, index });
       }
-      assert(known === undefined || known === term, 'a committed entry stays', { id: node.id, index, known, term });
+      assert(known === undefined || known === term, 'a committed entry is never replaced', {
+        id: node.id,
+        index,
+        known,
+        term,
+      });
       if (leads) this.#checkDurable(node, index, term);
     }
   }
@@ -198,7 +203,7 @@ export class Checker {
       const value = describeEntry(entry);
       const known = this.#applied[at];
       if (known === undefined) this.#applied.push(value);
-      else assert(known === value, 'all state machines see the same', { id: node.id, known, value });
+      else assert(known === value, 'all state machines apply the same entries', { id: node.id, known, value });
     }
   }
 }

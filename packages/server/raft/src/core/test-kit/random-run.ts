@@ -235,7 +235,7 @@ class RandomRun {
       this.#random.below(2) === 0 ? undefined : 1 + this.#random.below(this.#nodes.length),
     );
     if (typeof target === 'string') return;
-    this.#note(() => [`${node.id} hands the lead to ${target}`]);
+    this.#note(() => [`${node.id} transfers leadership to ${target}`]);
     this.#pass(node);
   }
 

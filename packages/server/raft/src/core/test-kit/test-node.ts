@@ -126,7 +126,7 @@ export class TestNode {
 
   /** Writes the pending group to disk. Returns the messages that were waiting for it. */
   store(): readonly Message[] {
-    const group = present(this.group, 'group under way');
+    const group = present(this.group, 'in-flight write group');
     this.#write(group);
     this.group = undefined;
     this.core.advance();

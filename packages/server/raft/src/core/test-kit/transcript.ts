@@ -12,7 +12,7 @@
  *                        set the log kept after compaction (default 0), the bytes per append, and the limits
  *                        on in-flight appends by count and by bytes
  *   tick N [TIMES]       advances time
- *   patience N           advances time until the node campaigns (10 ticks for node 1, 12 for node 2, ...)
+ *   timeout N            advances time until the node campaigns (10 ticks for node 1, 12 for node 2, ...)
  *   propose N TEXT...    proposes one entry per word
  *   read N ID            requests a read barrier
  *   observe N M...       announces these nodes to N
@@ -67,7 +67,7 @@ function runBlock(run: TranscriptRun, block: string): string {
   return `${input}\n----\n${output.length === 0 ? 'ok' : output.join('\n')}`;
 }
 
-/** The state of a transcript; also for tests that look at more than its output. */
+/** The state of a transcript run. Tests also use it to inspect the nodes. */
 export class TranscriptRun {
   readonly #nodes = new Map<NodeId, TestNode>();
   #network: Packet[] = [];
@@ -109,7 +109,7 @@ export class TranscriptRun {
       case 'tick':
         for (let times = Number(words[0] ?? 1); times > 0; times--) node.core.tick();
         return [];
-      case 'patience':
+      case 'timeout':
         for (let ticks = 0; ticks < 2 * ELECTION_TICKS && node.core.status.role === 'follower'; ticks++)
           node.core.tick();
         return this.#status(node);
@@ -217,7 +217,7 @@ export class TranscriptRun {
     for (const message of messages) {
       if (this.#isCut(message)) continue;
       if (message.type !== 'installSnapshot') this.#network.push({ message });
-      else this.#network.push({ message, content: present(node.contentOf(message), 'snapshot in force') });
+      else this.#network.push({ message, content: present(node.contentOf(message), 'current snapshot') });
     }
   }
 
@@ -235,7 +235,7 @@ export class TranscriptRun {
       taken.push(packet);
       return false;
     });
-    assert(taken.length > 0, 'there is a message on its way', { way });
+    assert(taken.length > 0, 'a message is in flight', { way });
     return taken;
   }
 
