@@ -5,7 +5,7 @@
  * arbitrary seeds is a matter of chance.
  */
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { describeFailure, describeProgress, describeSummary } from './describe.js';
+import { describeFailure, describeProgress, describeSummary } from './format-report.js';
 import type { RunReport, Scenario } from './kernel/report.js';
 import { runSeeds } from './run-seeds.js';
 import type { SeedRange } from './run-seeds.js';
@@ -33,8 +33,8 @@ function wholeNumber(text: string): number {
 
 function program(): Command {
   const names = SCENARIOS.map(({ name }) => name);
-  const plants = SCENARIOS.flatMap((scenario) =>
-    scenario.plants.map(({ name, says }) => `  ${scenario.name}  ${name.padEnd(28)} ${says}`),
+  const bugs = SCENARIOS.flatMap((scenario) =>
+    scenario.bugs.map(({ name, description }) => `  ${scenario.name}  ${name.padEnd(28)} ${description}`),
   );
   return new Command('sim')
     .description('Runs whole systems in virtual time, seeded, under faults, with checks after every event.')
@@ -50,16 +50,16 @@ function program(): Command {
     .option('--trace <N>', 'how many of the last events a failure shows', wholeNumber, 60)
     .option('--twice', 'runs each seed twice and compares the hashes of what happened', false)
     .option('--require-coverage', 'fails if an expected event was too rare in 40 or more seeds', false)
-    .addHelpText('after', `\nPlanted bugs:\n${plants.join('\n')}`);
+    .addHelpText('after', `\nPlanted bugs:\n${bugs.join('\n')}`);
 }
 
 function chosen(options: Options): readonly Scenario[] {
-  const { scenario, plant } = options;
+  const { scenario, plant: bug } = options;
   const byName = SCENARIOS.filter(({ name }) => scenario === undefined || name === scenario);
-  if (plant === undefined) return byName;
-  const byPlant = byName.filter(({ plants }) => plants.some(({ name }) => name === plant));
-  if (byPlant.length === 0) throw new InvalidArgumentError(`no planted bug is called ${plant}: --help lists them`);
-  return byPlant;
+  if (bug === undefined) return byName;
+  const withBug = byName.filter(({ bugs }) => bugs.some(({ name }) => name === bug));
+  if (withBug.length === 0) throw new InvalidArgumentError(`no planted bug is called ${bug}: --help lists them`);
+  return withBug;
 }
 
 /** Returns whether the outcome was as expected. */
@@ -79,11 +79,11 @@ async function runScenario(scenario: Scenario, options: Options, range: SeedRang
     : isCaught(scenario, options.plant, failed);
 }
 
-function isCaught(scenario: Scenario, plant: string, failed: RunReport | undefined): boolean {
-  const { caughtBy = [] } = scenario.plants.find(({ name }) => name === plant) ?? {};
+function isCaught(scenario: Scenario, bug: string, failed: RunReport | undefined): boolean {
+  const { caughtBy = [] } = scenario.bugs.find(({ name }) => name === bug) ?? {};
   const check = failed?.failure?.check;
   const caught = check !== undefined && caughtBy.includes(check);
-  console.log(caught ? `${plant} was caught` : `${plant} was NOT caught by ${caughtBy.join(' or ')}`);
+  console.log(caught ? `${bug} was caught` : `${bug} was NOT caught by ${caughtBy.join(' or ')}`);
   return caught;
 }
 
@@ -93,13 +93,13 @@ async function main(argv: readonly string[]): Promise<number> {
   const options = command.opts<Options>();
   const isOneSeed = options.seeds === undefined && command.getOptionValueSource('seed') === 'cli';
   const seeds = options.seeds ?? (isOneSeed ? 1 : 1000);
-  const { seed: firstSeed, plant, twice } = options;
-  let isFine = true;
+  const { seed: firstSeed, plant: bug, twice } = options;
+  let passed = true;
   for (const scenario of chosen(options)) {
-    const range = { firstSeed, seeds, events: options.events ?? scenario.events, plant, twice };
-    isFine = (await runScenario(scenario, options, range)) && isFine;
+    const range = { firstSeed, seeds, events: options.events ?? scenario.events, bug, twice };
+    passed = (await runScenario(scenario, options, range)) && passed;
   }
-  return isFine ? 0 : 1;
+  return passed ? 0 : 1;
 }
 
 main(process.argv.slice(2)).then(

@@ -7,33 +7,33 @@ import type { World } from './world.js';
 
 export class Admin {
   constructor(private readonly world: World) {
-    this.#act();
+    this.#scheduleNextAction();
   }
 
-  #act(): void {
-    const { scheduler, dice } = this.world;
-    scheduler.after(dice.between(5, 200), 'admin', () => {
-      this.#something().catch((error: unknown) => {
+  #scheduleNextAction(): void {
+    const { scheduler, rng } = this.world;
+    scheduler.after(rng.between(5, 200), 'admin', () => {
+      this.#performRandomAction().catch((error: unknown) => {
         if (!(error instanceof BarnabasError)) this.world.fail(error);
       });
-      if (!this.world.isEnding) this.#act();
+      if (!this.world.isWindingDown) this.#scheduleNextAction();
     });
   }
 
-  async #something(): Promise<void> {
-    const { broker, dice, plan, authority, history } = this.world;
-    const topic = dice.pick(plan.topics);
-    const number = dice.below(topic.partitions);
-    const partition = history.partition(authority.topicId(topic.name) ?? '', number);
-    if (broker?.serves !== true || partition === undefined) return;
-    if (dice.chance(0.3)) await this.#deleteRecords(broker, partition);
+  async #performRandomAction(): Promise<void> {
+    const { broker, rng, plan, metadataController, history } = this.world;
+    const topic = rng.pick(plan.topics);
+    const number = rng.below(topic.partitions);
+    const partition = history.partition(metadataController.topicId(topic.name) ?? '', number);
+    if (broker?.isServing !== true || partition === undefined) return;
+    if (rng.chance(0.3)) await this.#deleteRecords(broker, partition);
     else await this.#listOffsets(broker, partition);
   }
 
   async #deleteRecords(broker: BrokerProcess, partition: PartitionHistory): Promise<void> {
-    const { dice, tally, history, trace } = this.world;
-    const beforeOffset = dice.between(0, partition.toldEndOffset);
-    partition.deletionAsked = Math.max(partition.deletionAsked, beforeOffset);
+    const { rng, counters, history, trace } = this.world;
+    const beforeOffset = rng.between(0, partition.reportedEndOffset);
+    partition.requestedDeleteOffset = Math.max(partition.requestedDeleteOffset, beforeOffset);
     const entry = { topic: partition.plan.name, partition: partition.partition, beforeOffset };
     trace.note(`  deletes ${partition.topicPartition} before ${beforeOffset}`);
     const { results } = await broker.deleteRecords({ entries: [entry] });
@@ -42,7 +42,7 @@ export class Admin {
     if (result === undefined || result.error !== undefined || !broker.isAlive) return;
     // A topic that was recreated in the meantime is a different topic, and the response may apply to it instead.
     if (history.partition(partition.topicId, partition.partition) === undefined) return;
-    tally.count('deletions of records');
+    counters.count('deletions of records');
     if (result.logStartOffset < beforeOffset) {
       throw new Violation('log-start', 'records were said to be deleted, but the log start is below', {
         partition: partition.topicPartition,
@@ -54,9 +54,9 @@ export class Admin {
   }
 
   async #listOffsets(broker: BrokerProcess, partition: PartitionHistory): Promise<void> {
-    const { dice, scheduler, tally } = this.world;
-    const timestampMs = scheduler.clock().now() - dice.between(0, scheduler.elapsedMs);
-    const spec = dice.pick([
+    const { rng, scheduler, counters } = this.world;
+    const timestampMs = scheduler.clock().now() - rng.between(0, scheduler.elapsedMs);
+    const spec = rng.pick([
       { $case: 'earliest' as const, earliest: true },
       { $case: 'latest' as const, latest: true },
       { $case: 'timestampMs' as const, timestampMs },
@@ -67,7 +67,7 @@ export class Admin {
     const { results } = await broker.listOffsets(v1.ListOffsetsRequest.create({ entries: [entry] }));
     const [result] = results;
     if (result === undefined || result.error !== undefined || !broker.isAlive) return;
-    tally.count(`offsets listed by ${spec.$case}`);
+    counters.count(`offsets listed by ${spec.$case}`);
     const replica = broker.node?.driver.find(partition.plan.name, partition.partition);
     // A topic that was recreated in the meantime is a different topic.
     if (replica?.topicId !== topicId) return;

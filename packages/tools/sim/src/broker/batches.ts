@@ -7,7 +7,7 @@ import type { BatchHeader, CompressionType, ProducerState } from '@barnabas/prot
 import { Violation } from '../kernel/violation.js';
 
 /** Identifies a record and its producer. */
-export interface Mark {
+export interface RecordTag {
   /** Unique in a run. */
   readonly session: number;
   /** `<topic>-<partition>`. */
@@ -15,7 +15,7 @@ export interface Mark {
   readonly number: number;
 }
 
-export function nameOf({ session, topicPartition, number }: Mark): string {
+export function nameOf({ session, topicPartition, number }: RecordTag): string {
   return `${session}/${topicPartition}/${number}`;
 }
 
@@ -40,26 +40,26 @@ export function makeBatch(plan: BatchPlan): Buffer {
   return builder.build(plan.producer ?? NO_PRODUCER);
 }
 
-export interface MarkedRecord {
+export interface TaggedRecord {
   readonly offset: number;
   readonly timestamp: number;
-  readonly mark: Mark;
+  readonly mark: RecordTag;
 }
 
 export interface ReadBatch {
   readonly header: BatchHeader;
-  readonly records: readonly MarkedRecord[];
+  readonly records: readonly TaggedRecord[];
 }
 
 /** Decodes batches as a broker returns them. */
 export function readBatches(bytes: Buffer): ReadBatch[] {
   return [...splitBatches(bytes)].map(({ header, bytes: batch }) => ({
     header,
-    records: decodeRecords(batch).map(({ offset, timestamp, value }) => ({ offset, timestamp, mark: markOf(value) })),
+    records: decodeRecords(batch).map(({ offset, timestamp, value }) => ({ offset, timestamp, mark: tagOf(value) })),
   }));
 }
 
-function markOf(value: Uint8Array | null): Mark {
+function tagOf(value: Uint8Array | null): RecordTag {
   const [session, topicPartition, number] = value === null ? [] : Buffer.from(value).toString('latin1').split(' ', 3);
   if (session === undefined || topicPartition === undefined || number === undefined) {
     throw new Violation('contents', 'a record is none that a producer made');

@@ -28,10 +28,10 @@ import { ANONYMOUS_PRINCIPAL, LOCAL_PEER } from '@barnabas/rpc';
 import type { Caller } from '@barnabas/rpc';
 import { MountedFactory } from '../disk/mounted-factory.js';
 import { Scope } from '../kernel/scheduler.js';
-import { NODE_ID } from './authority.js';
+import { NODE_ID } from './fake-controller.js';
 import type { Link } from './link.js';
-import type { Plant } from './plants/plant.js';
-import type { Surroundings } from './surroundings.js';
+import type { BrokerBug } from './injected-bugs/injected-bug.js';
+import type { BrokerEnvironment } from './environment.js';
 
 export type ProduceLink = Link<v1.ProduceStreamRequest, v1.ProduceStreamResponse>;
 export type FetchLink = Link<v1.FetchRequest, v1.FetchResponse>;
@@ -62,23 +62,23 @@ export class BrokerProcess {
   readonly #scope: Scope;
   readonly #publisher: ReplicaPublisher;
   readonly #configs: TopicConfigs;
-  readonly #links = new Set<{ readonly isOver: boolean; serverDied(): void; breakOff(): void }>();
-  readonly #news: { readonly changes: ImageChanges; readonly image: MetadataImage }[] = [];
+  readonly #links = new Set<{ readonly isOver: boolean; serverDied(): void; abort(): void }>();
+  readonly #pendingMetadata: { readonly changes: ImageChanges; readonly image: MetadataImage }[] = [];
   #image: MetadataImage;
   #node: ReplicaNode | undefined;
-  #serves = false;
+  #isServing = false;
   #stopping = false;
 
   constructor(
-    private readonly world: Surroundings,
-    life: number,
-    private readonly plant: Plant,
+    private readonly world: BrokerEnvironment,
+    incarnation: number,
+    private readonly bug: BrokerBug,
   ) {
-    const { plan, scheduler, authority } = world;
-    this.#scope = new Scope(scheduler, `broker#${life}`);
+    const { plan, scheduler, metadataController } = world;
+    this.#scope = new Scope(scheduler, `broker#${incarnation}`);
     this.#configs = new SmallSegments(configuredBroker(NODE_ID, brokerConfigEntries(plan.config)), plan.segmentBytes);
     this.#publisher = new ReplicaPublisher(NODE_ID, this.#configs);
-    this.#image = authority.image;
+    this.#image = metadataController.image;
     this.#publisher.publish(changesBetween(emptyImage, this.#image), this.#image);
   }
 
@@ -91,13 +91,13 @@ export class BrokerProcess {
     return !this.#scope.isOver;
   }
 
-  get serves(): boolean {
-    return this.#serves;
+  get isServing(): boolean {
+    return this.#isServing;
   }
 
   /** Whether the broker is serving and has not been asked to stop. */
   get isSettled(): boolean {
-    return this.#serves && !this.#stopping;
+    return this.#isServing && !this.#stopping;
   }
 
   get image(): MetadataImage {
@@ -111,17 +111,17 @@ export class BrokerProcess {
 
   /** Rejects if a disk error prevents startup, in which case a real broker exits. */
   async start(): Promise<void> {
-    const { plan, scheduler, dice } = this.world;
+    const { plan, scheduler, rng } = this.world;
     const clock = scheduler.clock(() => this.world.skewMs);
     this.#node = await ReplicaNode.open({
       config: plan.config,
-      environment: { clock, timers: this.#scope, random: dice, logger: this.#logger(), metrics: noMetrics },
+      environment: { clock, timers: this.#scope, random: rng, logger: this.#logger(), metrics: noMetrics },
       openLogs: (options) => this.#openLogs(options),
       configs: this.#configs,
       publisher: this.#publisher,
       follower: this,
       metrics: new BrokerMetrics(noMetrics),
-      allocateProducerIds: async () => ({ firstProducerId: this.world.authority.producerId(), count: 1 }),
+      allocateProducerIds: async () => ({ firstProducerId: this.world.metadataController.producerId(), count: 1 }),
       // There is one broker: it has no leader to follow, and no follower to admit.
       replication: {
         openStream: () => undefined,
@@ -138,29 +138,29 @@ export class BrokerProcess {
       onFault: (fault) => this.world.fail(fault),
     });
     await this.#node.begin();
-    this.#serves = true;
+    this.#isServing = true;
   }
 
   /** Shuts down gracefully, as far as the disk allows. */
   async stop(): Promise<void> {
     this.#stopping = true;
     await this.#node?.drain();
-    this.#serves = false;
+    this.#isServing = false;
     await this.#node?.close();
   }
 
   /** Stops the process immediately. The caller is responsible for the disk. */
   die(): void {
-    this.#serves = false;
+    this.#isServing = false;
     this.#scope.end();
     for (const link of this.#links) link.serverDied();
     this.#links.clear();
   }
 
   /** Queues a metadata change for delivery to this broker. */
-  tell(changes: ImageChanges, image: MetadataImage): void {
-    this.#news.push({ changes, image });
-    if (this.#news.length === 1) this.#hearSoon();
+  publishMetadata(changes: ImageChanges, image: MetadataImage): void {
+    this.#pendingMetadata.push({ changes, image });
+    if (this.#pendingMetadata.length === 1) this.#scheduleMetadataDelivery();
   }
 
   produceStream(link: ProduceLink, observe: (message: v1.ProduceStreamResponse) => void): void {
@@ -185,9 +185,9 @@ export class BrokerProcess {
   }
 
   /** Returns a random open stream, if there is one. */
-  someLink(): { breakOff(): void } | undefined {
+  randomLink(): { abort(): void } | undefined {
     for (const link of this.#links) if (link.isOver) this.#links.delete(link);
-    return this.#links.size === 0 ? undefined : this.world.dice.pick([...this.#links]);
+    return this.#links.size === 0 ? undefined : this.world.rng.pick([...this.#links]);
   }
 
   #accept<Request, Response>(
@@ -196,43 +196,43 @@ export class BrokerProcess {
     observe: (message: Response) => void,
   ): void {
     this.#links.add(link);
-    const { dice, plan } = this.world;
+    const { rng, plan } = this.world;
     const accept = (): void => {
-      const end = link.server((message) => this.world.judge(() => observe(message)));
-      if (this.#node !== undefined && this.#serves) handle(end, this.#node.serving);
+      const end = link.server((message) => this.world.runCheck(() => observe(message)));
+      if (this.#node !== undefined && this.#isServing) handle(end, this.#node.serving);
       else end.end(notServing());
     };
-    this.#scope.after(dice.between(0, plan.networkLatencyMs), accept, 'takes a stream');
+    this.#scope.after(rng.between(0, plan.networkLatencyMs), accept, 'takes a stream');
   }
 
   #serving(): ReplicaNode['serving'] {
-    if (this.#node === undefined || !this.#serves) throw notServing();
+    if (this.#node === undefined || !this.#isServing) throw notServing();
     return this.#node.serving;
   }
 
   #openLogs(options: LogManagerOptions): Promise<LogManager> {
-    const { disk, dice } = this.world;
+    const { disk, rng } = this.world;
     const mounted = new MountedFactory(disk, this.#scope);
-    const factory = this.plant.files?.(mounted, this.world) ?? mounted;
-    const idleCloseMs = dice.between(50, 5000);
+    const factory = this.bug.files?.(mounted, this.world) ?? mounted;
+    const idleCloseMs = rng.between(50, 5000);
     // This makes some logs alternate between the journal and their own syncs.
     const minJournaledWrites = 1 + (idleCloseMs % 3);
     // One broker process may write value files that the next one only reads.
     const minValueFileBytes = hasValueFiles(idleCloseMs) ? 300 : Infinity;
     const limits = { ...options.limits, idleCloseMs, maxWriteBytes: 1000, minJournaledWrites, minValueFileBytes };
     const opening = openLogManager({ ...options, factory, limits, mayUseValueFiles: () => true });
-    return opening.then((logs) => this.plant.logs?.(logs, this.world) ?? logs);
+    return opening.then((logs) => this.bug.logs?.(logs, this.world) ?? logs);
   }
 
-  #hearSoon(): void {
+  #scheduleMetadataDelivery(): void {
     this.#scope.after(
-      this.world.dice.between(0, this.world.plan.networkLatencyMs),
+      this.world.rng.between(0, this.world.plan.networkLatencyMs),
       () => {
-        const news = this.#news.shift();
-        if (news === undefined) return;
-        this.#image = news.image;
-        this.#publisher.publish(news.changes, news.image);
-        if (this.#news.length > 0) this.#hearSoon();
+        const pendingMetadata = this.#pendingMetadata.shift();
+        if (pendingMetadata === undefined) return;
+        this.#image = pendingMetadata.image;
+        this.#publisher.publish(pendingMetadata.changes, pendingMetadata.image);
+        if (this.#pendingMetadata.length > 0) this.#scheduleMetadataDelivery();
       },
       'hears of metadata',
     );
@@ -242,7 +242,7 @@ export class BrokerProcess {
     const note = (level: string) => (message: string, facts?: Readonly<Record<string, unknown>>) => {
       const error = facts?.error instanceof Error ? ` (${facts.error.message})` : '';
       this.world.trace.note(`  ${level} ${message}${error}`);
-      if (level !== 'info') this.world.tally.count(`${level}: ${message}`);
+      if (level !== 'info') this.world.counters.count(`${level}: ${message}`);
     };
     const logger: Logger = {
       debug: () => {},

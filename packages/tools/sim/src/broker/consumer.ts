@@ -5,13 +5,13 @@
 import { errorFromProto, v1 } from '@barnabas/protocol';
 import { Violation } from '../kernel/violation.js';
 import type { BrokerProcess, FetchLink } from './broker-process.js';
-import { ServedSubscription } from './checks/served.js';
+import { ServedSubscription } from './checks/fetch-responses.js';
 import { Link } from './link.js';
 import type { TopicPlan } from './topics.js';
 import type { World } from './world.js';
 
 /** One partition's position, kept across connections. */
-interface Reading {
+interface PartitionCursor {
   readonly topic: TopicPlan;
   readonly partition: number;
   topicId: string | undefined;
@@ -23,18 +23,18 @@ interface ConsumerStyle {
   readonly maxBytes: number;
   readonly minBytes: number;
   readonly maxWaitMs: number;
-  readonly moodEveryMs: number;
+  readonly disruptionIntervalMs: number;
 }
 
 interface Connection {
   readonly link: FetchLink;
   readonly broker: BrokerProcess;
-  readonly subscribed: Map<number, Reading>;
+  readonly subscribed: Map<number, PartitionCursor>;
 }
 
 export class SimulatedConsumer {
   readonly #style: ConsumerStyle;
-  readonly #readings: Reading[];
+  readonly #cursors: PartitionCursor[];
   #connection: Connection | undefined;
   #subscriptionId = 0;
   #connecting = false;
@@ -43,15 +43,15 @@ export class SimulatedConsumer {
     private readonly world: World,
     private readonly name: string,
   ) {
-    const { dice, plan } = world;
+    const { rng, plan } = world;
     this.#style = {
-      creditBytes: dice.pick([200, 2000, 1_000_000]),
-      maxBytes: dice.pick([1, 500, 100_000]),
-      minBytes: dice.pick([0, 0, 300]),
-      maxWaitMs: dice.between(1, 300),
-      moodEveryMs: dice.between(50, 1500),
+      creditBytes: rng.pick([200, 2000, 1_000_000]),
+      maxBytes: rng.pick([1, 500, 100_000]),
+      minBytes: rng.pick([0, 0, 300]),
+      maxWaitMs: rng.between(1, 300),
+      disruptionIntervalMs: rng.between(50, 1500),
     };
-    this.#readings = plan.topics.flatMap((topic) =>
+    this.#cursors = plan.topics.flatMap((topic) =>
       Array.from({ length: topic.partitions }, (_, partition) => ({
         topic,
         partition,
@@ -60,23 +60,23 @@ export class SimulatedConsumer {
       })),
     );
     this.#connectSoon();
-    this.#mood();
+    this.#scheduleDisruption();
   }
 
   /** Whether all readable records have been read. */
   get isDone(): boolean {
-    return this.#readings.every((reading) => this.#isAtEnd(reading));
+    return this.#cursors.every((cursor) => this.#isAtEnd(cursor));
   }
 
   describe(): string {
-    return `${this.name} (${this.#readings.map((one) => `${one.topic.name}-${one.partition}: ${one.position}`).join(', ')})`;
+    return `${this.name} (${this.#cursors.map((reading) => `${reading.topic.name}-${reading.partition}: ${reading.position}`).join(', ')})`;
   }
 
-  #isAtEnd({ topic, partition, topicId, position }: Reading): boolean {
-    const { authority, broker, history } = this.world;
-    const current = authority.topicId(topic.name);
+  #isAtEnd({ topic, partition, topicId, position }: PartitionCursor): boolean {
+    const { metadataController, broker, history } = this.world;
+    const current = metadataController.topicId(topic.name);
     if (current === undefined) return true;
-    if (history.partition(current, partition)?.isRotten === true) return true;
+    if (history.partition(current, partition)?.isCorrupt === true) return true;
     const replica = broker?.node?.driver.find(topic.name, partition);
     if (replica === undefined || replica.refusal() !== undefined || replica.log.kind !== 'online') return false;
     return topicId === current && position === replica.highWatermark;
@@ -84,30 +84,30 @@ export class SimulatedConsumer {
 
   // --- random behaviour changes ---
 
-  #mood(): void {
-    const { scheduler, dice } = this.world;
-    scheduler.after(dice.between(1, this.#style.moodEveryMs), `${this.name} has a mood`, () => {
-      if (this.world.isEnding) this.#connection?.link.client.resume();
-      else this.#indulge();
-      this.#mood();
+  #scheduleDisruption(): void {
+    const { scheduler, rng } = this.world;
+    scheduler.after(rng.between(1, this.#style.disruptionIntervalMs), `${this.name} has a mood`, () => {
+      if (this.world.isWindingDown) this.#connection?.link.client.resume();
+      else this.#disrupt();
+      this.#scheduleDisruption();
     });
   }
 
-  #indulge(): void {
-    const { dice } = this.world;
+  #disrupt(): void {
+    const { rng } = this.world;
     const client = this.#connection?.link.client;
     if (client === undefined) return;
-    if (dice.chance(0.3)) client.pause();
-    else if (dice.chance(0.5)) client.resume();
-    else if (dice.chance(0.5)) this.#goElsewhere();
+    if (rng.chance(0.3)) client.pause();
+    else if (rng.chance(0.5)) client.resume();
+    else if (rng.chance(0.5)) this.#seekRandomly();
     else this.#leave();
   }
 
-  #goElsewhere(): void {
-    const { dice, history } = this.world;
-    const reading = dice.pick(this.#readings);
-    const told = history.partition(reading.topicId ?? '', reading.partition)?.toldEndOffset ?? 0;
-    reading.position = dice.between(0, told);
+  #seekRandomly(): void {
+    const { rng, history } = this.world;
+    const cursor = rng.pick(this.#cursors);
+    const recordReported = history.partition(cursor.topicId ?? '', cursor.partition)?.reportedEndOffset ?? 0;
+    cursor.position = rng.between(0, recordReported);
     this.#leave();
   }
 
@@ -122,17 +122,17 @@ export class SimulatedConsumer {
   #connectSoon(): void {
     if (this.#connecting) return;
     this.#connecting = true;
-    const { scheduler, dice } = this.world;
-    scheduler.after(dice.between(1, 100), `${this.name} connects`, () => {
+    const { scheduler, rng } = this.world;
+    scheduler.after(rng.between(1, 100), `${this.name} connects`, () => {
       this.#connecting = false;
       this.#connect();
     });
   }
 
   #connect(): void {
-    const { broker, scheduler, dice, plan } = this.world;
+    const { broker, scheduler, rng, plan } = this.world;
     if (broker === undefined) return this.#connectSoon();
-    const link: FetchLink = new Link({ scheduler, dice, maxLatencyMs: plan.networkLatencyMs }, this.name);
+    const link: FetchLink = new Link({ scheduler, rng, maxLatencyMs: plan.networkLatencyMs }, this.name);
     const connection: Connection = { link, broker, subscribed: new Map() };
     const served = new Map<number, ServedSubscription>();
     this.#connection = connection;
@@ -147,28 +147,28 @@ export class SimulatedConsumer {
       },
     });
     broker.fetchStream(link, (message) => served.get(message.subscriptionId)?.observe(broker, message));
-    for (const reading of this.#readings) this.#subscribe(connection, served, reading);
+    for (const cursor of this.#cursors) this.#subscribe(connection, served, cursor);
     this.#grant(connection, this.#style.creditBytes);
   }
 
-  #subscribe(connection: Connection, served: Map<number, ServedSubscription>, reading: Reading): void {
-    const { topic, partition } = reading;
-    const topicId = this.world.authority.topicId(topic.name);
-    if (reading.topicId !== topicId) reading.position = 0;
-    reading.topicId = topicId;
+  #subscribe(connection: Connection, served: Map<number, ServedSubscription>, cursor: PartitionCursor): void {
+    const { topic, partition } = cursor;
+    const topicId = this.world.metadataController.topicId(topic.name);
+    if (cursor.topicId !== topicId) cursor.position = 0;
+    cursor.topicId = topicId;
     this.#subscriptionId += 1;
     const { maxBytes, minBytes, maxWaitMs } = this.#style;
     const subscribe = v1.FetchSubscribe.create({
       subscriptionId: this.#subscriptionId,
       topic: topic.name,
       partition,
-      offset: reading.position,
+      offset: cursor.position,
       maxBytes,
       minBytes,
       maxWaitMs,
     });
-    connection.subscribed.set(this.#subscriptionId, reading);
-    served.set(this.#subscriptionId, new ServedSubscription(this.world, topic.name, partition, reading.position));
+    connection.subscribed.set(this.#subscriptionId, cursor);
+    served.set(this.#subscriptionId, new ServedSubscription(this.world, topic.name, partition, cursor.position));
     connection.link.client.write({ request: { $case: 'subscribe', subscribe } });
   }
 
@@ -179,47 +179,47 @@ export class SimulatedConsumer {
   // --- receiving ---
 
   #receive(connection: Connection, served: Map<number, ServedSubscription>, message: v1.FetchResponse): void {
-    const reading = connection.subscribed.get(message.subscriptionId);
-    if (reading === undefined) throw new Violation('served', 'a message of no subscription', { name: this.name });
+    const cursor = connection.subscribed.get(message.subscriptionId);
+    if (cursor === undefined) throw new Violation('served', 'a message of no subscription', { name: this.name });
     if (message.ended) {
       connection.subscribed.delete(message.subscriptionId);
-      this.#ended(connection, served, reading, message);
+      this.#ended(connection, served, cursor, message);
       return;
     }
-    reading.position = message.nextOffset;
+    cursor.position = message.nextOffset;
     // The topic may have been recreated while the request was in flight.
-    reading.topicId = served.get(message.subscriptionId)?.topicId;
+    cursor.topicId = served.get(message.subscriptionId)?.topicId;
     if (message.batches.length > 0) this.#grant(connection, message.batches.length);
   }
 
   #ended(
     connection: Connection,
     served: Map<number, ServedSubscription>,
-    reading: Reading,
+    cursor: PartitionCursor,
     { error }: v1.FetchResponse,
   ): void {
-    const { scheduler, dice, tally } = this.world;
+    const { scheduler, rng, counters } = this.world;
     const name = error === undefined ? 'nothing' : errorFromProto(error).errorName;
-    tally.count(`subscriptions ended by ${name}`);
-    if (name === 'OFFSET_OUT_OF_RANGE') this.#outOfRange(reading);
-    scheduler.after(dice.between(5, 150), `${this.name} subscribes again`, () => {
-      if (this.#connection === connection) this.#subscribe(connection, served, reading);
+    counters.count(`subscriptions ended by ${name}`);
+    if (name === 'OFFSET_OUT_OF_RANGE') this.#outOfRange(cursor);
+    scheduler.after(rng.between(5, 150), `${this.name} subscribes again`, () => {
+      if (this.#connection === connection) this.#subscribe(connection, served, cursor);
     });
   }
 
   /** Resets to the log start. The log-start checks decide whether the position was allowed to be out of range. */
-  #outOfRange(reading: Reading): void {
+  #outOfRange(cursor: PartitionCursor): void {
     const { broker, history } = this.world;
-    const partition = history.partition(reading.topicId ?? '', reading.partition);
+    const partition = history.partition(cursor.topicId ?? '', cursor.partition);
     const mayBeGone =
-      partition === undefined || partition.plan.hasRetention || partition.plan.isMortal || partition.isUnreliable;
-    if (!mayBeGone && reading.position >= partition.deletionAsked) {
+      partition === undefined || partition.plan.hasRetention || partition.plan.isDeletable || partition.isUnreliable;
+    if (!mayBeGone && cursor.position >= partition.requestedDeleteOffset) {
       throw new Violation('durable', 'a place that a consumer had reached is no longer in the log', {
         partition: partition.topicPartition,
-        position: reading.position,
+        position: cursor.position,
       });
     }
-    const replica = broker?.node?.driver.find(reading.topic.name, reading.partition);
-    reading.position = replica?.logStartOffset ?? 0;
+    const replica = broker?.node?.driver.find(cursor.topic.name, cursor.partition);
+    cursor.position = replica?.logStartOffset ?? 0;
   }
 }

@@ -5,7 +5,7 @@
 import { present } from '@barnabas/common';
 import { Violation } from '../kernel/violation.js';
 import { nameOf } from './batches.js';
-import type { Mark } from './batches.js';
+import type { RecordTag } from './batches.js';
 import { PartitionHistory } from './partition-history.js';
 import type { TopicPlan } from './topics.js';
 
@@ -57,13 +57,13 @@ export class History {
    * Returns the partition that the broker refers to, or undefined if the broker has not learned of the topic's deletion
    * yet.
    */
-  spokenOf(topicId: string, partition: number): PartitionHistory | undefined {
+  partitionUnlessDeleted(topicId: string, partition: number): PartitionHistory | undefined {
     if (this.#removed.has(topicId)) return undefined;
     return present(this.partition(topicId, partition), 'the partition that the broker speaks of', { topicId });
   }
 
   /** Records that the broker reported this record to a client at this offset. */
-  told(partition: PartitionHistory, offset: number, mark: Mark): void {
+  recordReported(partition: PartitionHistory, offset: number, mark: RecordTag): void {
     const session = this.#sessions.get(mark.session);
     const made = session?.made.get(mark.topicPartition) ?? 0;
     if (session === undefined || mark.topicPartition !== partition.topicPartition || mark.number >= made) {
@@ -73,7 +73,7 @@ export class History {
         record: nameOf(mark),
       });
     }
-    partition.told(offset, mark, session.isIdempotent);
+    partition.recordReported(offset, mark, session.isIdempotent);
   }
 
   /** Records a power loss. */

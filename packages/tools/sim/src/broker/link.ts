@@ -6,7 +6,7 @@
  * A closed client end receives nothing further, but messages that it already sent may still reach the broker.
  */
 import { BarnabasError } from '@barnabas/protocol';
-import type { Dice } from '../kernel/dice.js';
+import type { Rng } from '../kernel/rng.js';
 import type { Scheduler } from '../kernel/scheduler.js';
 
 /** The callbacks of one end, in the same shape as real handlers. */
@@ -17,28 +17,28 @@ export interface Listener<In> {
   onClose(error: BarnabasError | undefined): void;
 }
 
-type Parcel<T> =
+type Packet<T> =
   | { readonly kind: 'message'; readonly message: T }
   | { readonly kind: 'end' }
   | { readonly kind: 'close'; readonly error: BarnabasError | undefined };
 
 export interface NetworkConditions {
   readonly scheduler: Scheduler;
-  readonly dice: Dice;
+  readonly rng: Rng;
   readonly maxLatencyMs: number;
 }
 
 /** In-flight messages per direction at which backpressure begins. */
-const FULL_AT = 8;
+const MAX_IN_FLIGHT = 8;
 
 /** One direction. */
 class Pipe<T> {
-  readonly #parcels: Parcel<T>[] = [];
+  readonly #packets: Packet<T>[] = [];
   #listener: Listener<T> | undefined;
-  #moving = false;
+  #isDeliveryScheduled = false;
   #paused = false;
   #over = false;
-  #owesDrain = false;
+  #needsDrain = false;
 
   constructor(
     private readonly network: NetworkConditions,
@@ -51,21 +51,21 @@ class Pipe<T> {
   }
 
   get length(): number {
-    return this.#parcels.length;
+    return this.#packets.length;
   }
 
   listen(listener: Listener<T>): void {
     this.#listener = listener;
-    this.#move();
+    this.#scheduleDelivery();
   }
 
   /** Returns false if the pipe is full, in which case onDrained follows. */
-  push(parcel: Parcel<T>): boolean {
+  push(packet: Packet<T>): boolean {
     if (this.#over) return true;
-    this.#parcels.push(parcel);
-    this.#move();
-    this.#owesDrain ||= this.#parcels.length >= FULL_AT;
-    return !this.#owesDrain;
+    this.#packets.push(packet);
+    this.#scheduleDelivery();
+    this.#needsDrain ||= this.#packets.length >= MAX_IN_FLIGHT;
+    return !this.#needsDrain;
   }
 
   pause(): void {
@@ -74,13 +74,13 @@ class Pipe<T> {
 
   resume(): void {
     this.#paused = false;
-    this.#move();
+    this.#scheduleDelivery();
   }
 
   /** Drops the in-flight messages from a random point on, and then notifies the reader that the stream is broken. */
-  breakOff(): void {
+  abort(): void {
     if (this.#over) return;
-    this.#parcels.length = this.network.dice.below(this.#parcels.length + 1);
+    this.#packets.length = this.network.rng.below(this.#packets.length + 1);
     this.#paused = false;
     this.push({ kind: 'close', error: new BarnabasError('NETWORK_EXCEPTION', 'the simulated connection broke') });
   }
@@ -88,38 +88,38 @@ class Pipe<T> {
   /** The reader is gone. */
   drop(): void {
     this.#over = true;
-    this.#parcels.length = 0;
+    this.#packets.length = 0;
   }
 
-  #move(): void {
-    if (this.#moving || this.#over || this.#paused || this.#listener === undefined) return;
-    if (this.#parcels.length === 0) return;
-    this.#moving = true;
-    const { scheduler, dice, maxLatencyMs } = this.network;
-    scheduler.after(dice.between(0, maxLatencyMs), this.name, () => this.#deliver());
+  #scheduleDelivery(): void {
+    if (this.#isDeliveryScheduled || this.#over || this.#paused || this.#listener === undefined) return;
+    if (this.#packets.length === 0) return;
+    this.#isDeliveryScheduled = true;
+    const { scheduler, rng, maxLatencyMs } = this.network;
+    scheduler.after(rng.between(0, maxLatencyMs), this.name, () => this.#deliver());
   }
 
   #deliver(): void {
-    this.#moving = false;
+    this.#isDeliveryScheduled = false;
     if (this.#over || this.#paused) return;
-    const parcel = this.#parcels.shift();
-    if (parcel !== undefined) this.#hand(parcel);
-    this.#payDrain();
-    this.#move();
+    const packet = this.#packets.shift();
+    if (packet !== undefined) this.#dispatch(packet);
+    this.#emitDrainIfReady();
+    this.#scheduleDelivery();
   }
 
-  #hand(parcel: Parcel<T>): void {
-    if (parcel.kind === 'message') this.#listener?.onMessage(parcel.message);
-    else if (parcel.kind === 'end') this.#listener?.onEnd?.();
+  #dispatch(packet: Packet<T>): void {
+    if (packet.kind === 'message') this.#listener?.onMessage(packet.message);
+    else if (packet.kind === 'end') this.#listener?.onEnd?.();
     else {
       this.#over = true;
-      this.#listener?.onClose(parcel.error);
+      this.#listener?.onClose(packet.error);
     }
   }
 
-  #payDrain(): void {
-    if (!this.#owesDrain || this.#parcels.length > FULL_AT / 2) return;
-    this.#owesDrain = false;
+  #emitDrainIfReady(): void {
+    if (!this.#needsDrain || this.#packets.length > MAX_IN_FLIGHT / 2) return;
+    this.#needsDrain = false;
     this.onDrained();
   }
 }
@@ -148,7 +148,7 @@ export class Link<Request, Response> {
     /** Closes immediately. The broker sees the close after a prefix of the sent messages. */
     abandon: (): void => {
       this.#toClient.drop();
-      this.#toServer.breakOff();
+      this.#toServer.abort();
     },
   };
 
@@ -168,7 +168,7 @@ export class Link<Request, Response> {
         this.#toClient.push({ kind: 'close', error });
         this.#toServer.drop();
       },
-      cancel: (): void => this.breakOff(),
+      cancel: (): void => this.abort(),
       pause: (): void => this.#toServer.pause(),
       resume: (): void => this.#toServer.resume(),
       get bufferedBytes(): number {
@@ -178,14 +178,14 @@ export class Link<Request, Response> {
   }
 
   /** Breaks the connection. */
-  breakOff(): void {
-    this.#toServer.breakOff();
-    this.#toClient.breakOff();
+  abort(): void {
+    this.#toServer.abort();
+    this.#toClient.abort();
   }
 
   /** The broker's process has died. */
   serverDied(): void {
     this.#toServer.drop();
-    this.#toClient.breakOff();
+    this.#toClient.abort();
   }
 }

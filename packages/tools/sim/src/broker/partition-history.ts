@@ -6,21 +6,21 @@
  */
 import { Violation } from '../kernel/violation.js';
 import { nameOf } from './batches.js';
-import type { Mark } from './batches.js';
+import type { RecordTag } from './batches.js';
 import type { TopicPlan } from './topics.js';
 
 export class PartitionHistory {
   /** `<topic>-<partition>`, as producers call it. */
   readonly topicPartition: string;
-  readonly #marks = new Map<number, Mark>();
+  readonly #marks = new Map<number, RecordTag>();
   /** The offsets of idempotent producers' records. */
   readonly #offsets = new Map<string, number>();
   /** The exclusive end offset of the records reported to clients. */
-  #toldEndOffset = 0;
+  #reportedEndOffset = 0;
   /** Records below this offset were deleted on request, and the deletion was acknowledged. */
   deletedBefore = 0;
   /** The highest offset up to which a client has requested deletion, with or without a response. */
-  deletionAsked = 0;
+  requestedDeleteOffset = 0;
   /** The log's last reported recovery point. Records below it are durable. */
   recoveryPoint = 0;
   /** A power loss has occurred, which may have removed the tail of the log. */
@@ -31,7 +31,7 @@ export class PartitionHistory {
    * Stored bytes were corrupted. The log may go offline permanently, but must never serve a record that was not
    * produced.
    */
-  isRotten = false;
+  isCorrupt = false;
 
   constructor(
     readonly plan: TopicPlan,
@@ -41,17 +41,17 @@ export class PartitionHistory {
     this.topicPartition = `${plan.name}-${partition}`;
   }
 
-  get toldEndOffset(): number {
-    return this.#toldEndOffset;
+  get reportedEndOffset(): number {
+    return this.#reportedEndOffset;
   }
 
-  at(offset: number): Mark | undefined {
+  at(offset: number): RecordTag | undefined {
     return this.#marks.get(offset);
   }
 
-  told(offset: number, mark: Mark, isIdempotent: boolean): void {
+  recordReported(offset: number, mark: RecordTag, isIdempotent: boolean): void {
     // Damage at the end is truncated like a torn write, and other records reuse those offsets.
-    if (this.isRotten) return;
+    if (this.isCorrupt) return;
     const name = nameOf(mark);
     const known = this.#marks.get(offset);
     const knownName = known === undefined ? name : nameOf(known);
@@ -65,12 +65,12 @@ export class PartitionHistory {
     }
     if (isIdempotent) this.#toldOnce(offset, name);
     this.#marks.set(offset, mark);
-    this.#toldEndOffset = Math.max(this.#toldEndOffset, offset + 1);
+    this.#reportedEndOffset = Math.max(this.#reportedEndOffset, offset + 1);
   }
 
   /** Whether the log's contents are no longer guaranteed. */
   get isUnreliable(): boolean {
-    return this.isRotten || this.hasLost || this.mayHaveLost;
+    return this.isCorrupt || this.hasLost || this.mayHaveLost;
   }
 
   powerLost(): void {
@@ -82,15 +82,15 @@ export class PartitionHistory {
     this.mayHaveLost = false;
     // Records that reuse the lost offsets were never deleted.
     this.deletedBefore = Math.min(this.deletedBefore, offset);
-    if (offset >= this.#toldEndOffset) return;
+    if (offset >= this.#reportedEndOffset) return;
     this.hasLost = true;
-    for (let at = offset; at < this.#toldEndOffset; at++) {
+    for (let at = offset; at < this.#reportedEndOffset; at++) {
       const mark = this.#marks.get(at);
       if (mark === undefined) continue;
       this.#marks.delete(at);
       this.#offsets.delete(nameOf(mark));
     }
-    this.#toldEndOffset = offset;
+    this.#reportedEndOffset = offset;
   }
 
   #toldOnce(offset: number, name: string): void {

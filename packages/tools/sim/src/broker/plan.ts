@@ -2,8 +2,8 @@
 import { brokerConfig } from '@barnabas/broker/parts';
 import type { BrokerConfig } from '@barnabas/broker/parts';
 import type { DiskLatency } from '../disk/simulated-disk.js';
-import type { Dice } from '../kernel/dice.js';
-import { NODE_ID } from './authority.js';
+import type { Rng } from '../kernel/rng.js';
+import { NODE_ID } from './fake-controller.js';
 import { planTopics } from './topics.js';
 import type { TopicPlan } from './topics.js';
 
@@ -42,32 +42,32 @@ export interface BrokerPlan {
   readonly config: BrokerConfig;
 }
 
-export function planRun(dice: Dice, needs: readonly Need[]): BrokerPlan {
+export function planRun(rng: Rng, needs: readonly Need[]): BrokerPlan {
   return {
-    topics: planTopics(dice, { isRelaxed: needs.includes('relaxedTopic'), isMortal: needs.includes('mortalTopic') }),
-    producers: dice.between(1, 4),
-    consumers: dice.between(1, 3),
-    faults: FAULTS.filter((one) => dice.chance(one === 'rot' ? 0.2 : 0.5) || needs.includes(one)),
-    faultEveryMs: dice.between(30, 400),
-    latency: { maxReadMs: dice.between(0, 2), maxWriteMs: dice.between(0, 4), maxSyncMs: dice.between(0, 20) },
-    networkLatencyMs: dice.between(0, 10),
-    segmentBytes: dice.between(500, 20_000),
-    config: configOf(dice),
+    topics: planTopics(rng, { isRelaxed: needs.includes('relaxedTopic'), isDeletable: needs.includes('mortalTopic') }),
+    producers: rng.between(1, 4),
+    consumers: rng.between(1, 3),
+    faults: FAULTS.filter((fault) => rng.chance(fault === 'rot' ? 0.2 : 0.5) || needs.includes(fault)),
+    faultEveryMs: rng.between(30, 400),
+    latency: { maxReadMs: rng.between(0, 2), maxWriteMs: rng.between(0, 4), maxSyncMs: rng.between(0, 20) },
+    networkLatencyMs: rng.between(0, 10),
+    segmentBytes: rng.between(500, 20_000),
+    config: configOf(rng),
   };
 }
 
-function configOf(dice: Dice): BrokerConfig {
+function configOf(rng: Rng): BrokerConfig {
   return brokerConfig.parse({
     'node.id': NODE_ID,
     'log.dir': 'logs',
     'controller.quorum.voters': '1@controller:7800',
-    'log.retention.check.interval.ms': dice.between(20, 800),
-    'replica.high.watermark.checkpoint.interval.ms': dice.between(20, 2000),
-    'barnabas.log.max.open.partitions': dice.between(1, 6),
-    'barnabas.log.tail.cache.bytes': dice.pick([0, 1000, 1_000_000]),
-    'barnabas.log.journal.bytes': dice.pick([0, 4000, 100_000_000]),
-    'queued.max.request.bytes': dice.pick([2000, 1_000_000]),
-    'barnabas.queued.max.stream.bytes': dice.pick([1000, 1_000_000]),
-    'fetch.max.bytes': dice.pick([1024, 1_000_000]),
+    'log.retention.check.interval.ms': rng.between(20, 800),
+    'replica.high.watermark.checkpoint.interval.ms': rng.between(20, 2000),
+    'barnabas.log.max.open.partitions': rng.between(1, 6),
+    'barnabas.log.tail.cache.bytes': rng.pick([0, 1000, 1_000_000]),
+    'barnabas.log.journal.bytes': rng.pick([0, 4000, 100_000_000]),
+    'queued.max.request.bytes': rng.pick([2000, 1_000_000]),
+    'barnabas.queued.max.stream.bytes': rng.pick([1000, 1_000_000]),
+    'fetch.max.bytes': rng.pick([1024, 1_000_000]),
   });
 }

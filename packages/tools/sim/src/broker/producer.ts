@@ -7,7 +7,7 @@
 import { errorFromProto, v1 } from '@barnabas/protocol';
 import type { BarnabasError, CompressionType } from '@barnabas/protocol';
 import { Violation } from '../kernel/violation.js';
-import { observeAnswer } from './checks/answers.js';
+import { checkProduceResponse } from './checks/produce-responses.js';
 import type { ProduceLink } from './broker-process.js';
 import type { Session } from './history.js';
 import { Link } from './link.js';
@@ -22,7 +22,7 @@ interface ProducerStyle {
   readonly maxRecords: number;
   readonly maxPaddingBytes: number;
   readonly compression: CompressionType;
-  readonly thinkMs: number;
+  readonly maxIdleMs: number;
   readonly timeoutMs: number;
   readonly maxPending: number;
 }
@@ -37,7 +37,7 @@ interface Connection {
 }
 
 /** Errors that mean that the log is missing a batch's predecessors. */
-const GAPS: ReadonlySet<string> = new Set(['OUT_OF_ORDER_SEQUENCE_NUMBER', 'UNKNOWN_PRODUCER_ID']);
+const SEQUENCE_GAP_ERRORS: ReadonlySet<string> = new Set(['OUT_OF_ORDER_SEQUENCE_NUMBER', 'UNKNOWN_PRODUCER_ID']);
 
 export class SimulatedProducer {
   readonly #style: ProducerStyle;
@@ -52,26 +52,26 @@ export class SimulatedProducer {
     private readonly world: World,
     private readonly name: string,
   ) {
-    const { dice } = world;
-    const isIdempotent = dice.chance(0.7);
+    const { rng } = world;
+    const isIdempotent = rng.chance(0.7);
     this.#style = {
       isIdempotent,
-      acks: isIdempotent ? v1.Acks.ALL : dice.pick([v1.Acks.ALL, v1.Acks.LEADER, v1.Acks.NONE]),
-      window: dice.pick([1, 5]),
-      maxRecords: dice.between(1, 5),
-      maxPaddingBytes: dice.pick([0, 200]),
-      compression: dice.chance(0.1) ? 'lz4' : 'none',
-      thinkMs: dice.between(2, 60),
-      timeoutMs: dice.between(200, 3000),
-      maxPending: dice.between(1, 12),
+      acks: isIdempotent ? v1.Acks.ALL : rng.pick([v1.Acks.ALL, v1.Acks.LEADER, v1.Acks.NONE]),
+      window: rng.pick([1, 5]),
+      maxRecords: rng.between(1, 5),
+      maxPaddingBytes: rng.pick([0, 200]),
+      compression: rng.chance(0.1) ? 'lz4' : 'none',
+      maxIdleMs: rng.between(2, 60),
+      timeoutMs: rng.between(200, 3000),
+      maxPending: rng.between(1, 12),
     };
     this.#session = this.#begin();
-    this.#think();
+    this.#scheduleSend();
   }
 
   /** Nothing is left to send. */
   get isDone(): boolean {
-    return [...this.#writers.values()].every((writer) => writer.pending.length === 0 || this.#isRotten(writer));
+    return [...this.#writers.values()].every((writer) => writer.pending.length === 0 || this.#isCorrupt(writer));
   }
 
   describe(): string {
@@ -79,50 +79,50 @@ export class SimulatedProducer {
     return `${this.name} (${writers.join(', ')})`;
   }
 
-  #isRotten({ topicId, partition }: PartitionWriter): boolean {
-    return this.world.history.partition(topicId, partition)?.isRotten === true;
+  #isCorrupt({ topicId, partition }: PartitionWriter): boolean {
+    return this.world.history.partition(topicId, partition)?.isCorrupt === true;
   }
 
   #begin(): Session {
     const { isIdempotent } = this.#style;
-    this.#producerId = isIdempotent ? this.world.authority.producerId() : undefined;
+    this.#producerId = isIdempotent ? this.world.metadataController.producerId() : undefined;
     this.#writers = new Map();
     return this.world.history.newSession(isIdempotent);
   }
 
   /** Abandons the pending batches and continues with a new producer id. */
-  #beginAgain(why: string): void {
-    this.world.trace.note(`  ${this.name} begins again: ${why}`);
-    this.world.tally.count('sessions given up');
+  #startNewSession(reason: string): void {
+    this.world.trace.note(`  ${this.name} begins again: ${reason}`);
+    this.world.counters.count('sessions given up');
     this.#session = this.#begin();
   }
 
   // --- creating batches ---
 
-  #think(): void {
-    const { scheduler, dice } = this.world;
-    scheduler.after(dice.between(1, this.#style.thinkMs), `${this.name} thinks`, () => {
-      if (this.world.isEnding) return;
+  #scheduleSend(): void {
+    const { scheduler, rng } = this.world;
+    scheduler.after(rng.between(1, this.#style.maxIdleMs), `${this.name} thinks`, () => {
+      if (this.world.isWindingDown) return;
       this.#make();
-      this.#think();
+      this.#scheduleSend();
     });
   }
 
   #make(): void {
-    const { dice, plan, authority } = this.world;
-    const topic = dice.pick(plan.topics);
-    const topicId = authority.topicId(topic.name);
+    const { rng, plan, metadataController } = this.world;
+    const topic = rng.pick(plan.topics);
+    const topicId = metadataController.topicId(topic.name);
     if (topicId === undefined) return;
-    const partition = dice.below(topic.partitions);
+    const partition = rng.below(topic.partitions);
     const writer = this.#writerTo(`${topic.name}-${partition}`, () => {
       return new PartitionWriter(topic, partition, topicId, this.#session, this.#producerId);
     });
     if (writer.pending.length >= this.#style.maxPending) return;
     const { maxRecords, maxPaddingBytes, compression } = this.#style;
     const timestamp = this.world.scheduler.clock().now();
-    const records = dice.between(1, maxRecords);
-    writer.make({ records, paddingBytes: dice.between(0, maxPaddingBytes), compression, timestamp });
-    this.#pump();
+    const records = rng.between(1, maxRecords);
+    writer.make({ records, paddingBytes: rng.between(0, maxPaddingBytes), compression, timestamp });
+    this.#sendBatches();
   }
 
   #writerTo(name: string, make: () => PartitionWriter): PartitionWriter {
@@ -133,33 +133,33 @@ export class SimulatedProducer {
 
   // --- sending ---
 
-  #pump(): void {
-    const { dice } = this.world;
+  #sendBatches(): void {
+    const { rng } = this.world;
     const writers = [...this.#writers.values()];
     if (this.#isBackingOff) return;
     if (writers.every((writer) => writer.sendable(this.#style.window).length === 0)) return;
     const connection = this.#connection ?? this.#connect();
     if (connection === undefined) {
-      this.#pumpSoon();
+      this.#scheduleRetry();
       return;
     }
     for (const writer of writers) {
       for (const batch of writer.sendable(this.#style.window)) {
         this.#send(connection, batch);
-        if (dice.chance(0.02)) this.#send(connection, batch);
+        if (rng.chance(0.02)) this.#send(connection, batch);
       }
     }
     // With acks=0, no response triggers the next send.
-    if (this.#style.acks === v1.Acks.NONE && !this.isDone) this.#pumpSoon();
+    if (this.#style.acks === v1.Acks.NONE && !this.isDone) this.#scheduleRetry();
   }
 
-  #pumpSoon(): void {
+  #scheduleRetry(): void {
     if (this.#isBackingOff) return;
     this.#isBackingOff = true;
-    const { scheduler, dice } = this.world;
-    scheduler.after(dice.between(5, 100), `${this.name} retries`, () => {
+    const { scheduler, rng } = this.world;
+    scheduler.after(rng.between(5, 100), `${this.name} retries`, () => {
       this.#isBackingOff = false;
-      this.#pump();
+      this.#sendBatches();
     });
   }
 
@@ -167,7 +167,7 @@ export class SimulatedProducer {
     const { acks, timeoutMs } = this.#style;
     this.#correlationId += 1;
     const correlationId = this.#correlationId;
-    const request = { acks, timeoutMs: this.world.dice.between(20, timeoutMs), entries: [batch.writer.entry(batch)] };
+    const request = { acks, timeoutMs: this.world.rng.between(20, timeoutMs), entries: [batch.writer.entry(batch)] };
     connection.requests.set(correlationId, [batch]);
     this.world.trace.note(`  ${this.name} sends ${describeBatch(batch)} as ${correlationId}`);
     connection.link.client.write({ correlationId, request, answerEarly: false });
@@ -184,16 +184,16 @@ export class SimulatedProducer {
   #watch(connection: Connection, correlationId: number): void {
     this.world.scheduler.after(this.#style.timeoutMs + 200, `${this.name} waits for ${correlationId}`, () => {
       if (this.#connection !== connection || !connection.awaited.has(correlationId)) return;
-      this.world.tally.count('requests timed out at the client');
+      this.world.counters.count('requests timed out at the client');
       connection.link.client.abandon();
       this.#disconnected(connection);
     });
   }
 
   #connect(): Connection | undefined {
-    const { broker, scheduler, dice, plan } = this.world;
+    const { broker, scheduler, rng, plan } = this.world;
     if (broker === undefined) return undefined;
-    const link: ProduceLink = new Link({ scheduler, dice, maxLatencyMs: plan.networkLatencyMs }, this.name);
+    const link: ProduceLink = new Link({ scheduler, rng, maxLatencyMs: plan.networkLatencyMs }, this.name);
     const connection: Connection = { link, requests: new Map(), awaited: new Set() };
     this.#connection = connection;
     link.client.handle({
@@ -201,7 +201,7 @@ export class SimulatedProducer {
       onClose: () => this.#disconnected(connection),
     });
     // Check each response when the broker writes it, whether or not it arrives.
-    broker.produceStream(link, (message) => observeAnswer(this.world, broker, connection.requests, message));
+    broker.produceStream(link, (message) => checkProduceResponse(this.world, broker, connection.requests, message));
     return connection;
   }
 
@@ -209,7 +209,7 @@ export class SimulatedProducer {
     if (this.#connection !== connection) return;
     this.#connection = undefined;
     for (const id of connection.awaited) for (const batch of connection.requests.get(id) ?? []) batch.inFlight = false;
-    this.#pumpSoon();
+    this.#scheduleRetry();
   }
 
   // --- responses ---
@@ -218,32 +218,32 @@ export class SimulatedProducer {
     if (this.#connection !== connection || !connection.awaited.delete(correlationId)) return;
     connection.requests.get(correlationId)?.forEach((batch, index) => {
       if (batch.writer.session !== this.#session) return;
-      const refusal = error ?? response?.results[index]?.error;
-      if (refusal === undefined) batch.writer.done(batch);
-      else this.#refused(batch, errorFromProto(refusal));
+      const rejection = error ?? response?.results[index]?.error;
+      if (rejection === undefined) batch.writer.done(batch);
+      else this.#onRejected(batch, errorFromProto(rejection));
     });
-    this.#pump();
+    this.#sendBatches();
   }
 
-  #refused(batch: PendingBatch, error: BarnabasError): void {
-    this.world.tally.count(`refused ${error.errorName}`);
+  #onRejected(batch: PendingBatch, error: BarnabasError): void {
+    this.world.counters.count(`refused ${error.errorName}`);
     const { writer } = batch;
     batch.inFlight = false;
-    const isRecreated = this.world.authority.topicId(writer.topic.name) !== writer.topicId;
-    if (isRecreated) this.#beginAgain('the topic is another');
-    else if (error.retriable || error.errorName === 'KAFKA_STORAGE_ERROR') this.#pumpSoon();
+    const isRecreated = this.world.metadataController.topicId(writer.topic.name) !== writer.topicId;
+    if (isRecreated) this.#startNewSession('the topic is another');
+    else if (error.retriable || error.errorName === 'KAFKA_STORAGE_ERROR') this.#scheduleRetry();
     // A batch whose predecessor was rejected waits for that one to be retried.
-    else if (GAPS.has(error.errorName) && writer.pending[0] !== batch) this.#pumpSoon();
-    else if (GAPS.has(error.errorName)) this.#gapMustBeExcusable(writer, error);
-    else if (error.errorName === 'INVALID_TIMESTAMP') this.#beginAgain('a clock is far off');
+    else if (SEQUENCE_GAP_ERRORS.has(error.errorName) && writer.pending[0] !== batch) this.#scheduleRetry();
+    else if (SEQUENCE_GAP_ERRORS.has(error.errorName)) this.#checkSequenceGap(writer, error);
+    else if (error.errorName === 'INVALID_TIMESTAMP') this.#startNewSession('a clock is far off');
     else throw unexpected(writer, error);
   }
 
-  #gapMustBeExcusable(writer: PartitionWriter, error: BarnabasError): void {
+  #checkSequenceGap(writer: PartitionWriter, error: BarnabasError): void {
     const history = this.world.history.partition(writer.topicId, writer.partition);
-    const excused = writer.topic.isMortal || history === undefined || history.isUnreliable;
+    const excused = writer.topic.isDeletable || history === undefined || history.isUnreliable;
     if (!excused) throw unexpected(writer, error);
-    this.#beginAgain(error.errorName);
+    this.#startNewSession(error.errorName);
   }
 }
 

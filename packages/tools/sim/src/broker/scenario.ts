@@ -2,8 +2,8 @@
  * One broker with clients and faults, in two phases. First, any fault may occur while the checks run. Then all faults
  * are healed, and all pending operations must complete within a bounded virtual time.
  */
-import { run } from '../kernel/play.js';
-import type { Events, Play } from '../kernel/play.js';
+import { run } from '../kernel/scenario-run.js';
+import type { Events, ScenarioRun } from '../kernel/scenario-run.js';
 import type { RunOptions, Scenario } from '../kernel/report.js';
 import { Violation } from '../kernel/violation.js';
 import { Admin } from './admin.js';
@@ -11,18 +11,18 @@ import { audit } from './checks/audit.js';
 import { StateCheck } from './checks/state.js';
 import { SimulatedConsumer } from './consumer.js';
 import { Nemesis } from './nemesis.js';
-import { BROKER_PLANTS, NO_PLANT } from './plants/index.js';
+import { BROKER_BUGS, NO_BUG } from './injected-bugs/index.js';
 import { SimulatedProducer } from './producer.js';
 import { World } from './world.js';
 
 /** The maximum number of operator interventions after all faults are healed. */
-const MAX_ENDINGS = 20;
+const MAX_RECOVERY_ATTEMPTS = 20;
 
 export const brokerScenario: Scenario = {
   name: 'broker',
   events: 600,
-  plants: BROKER_PLANTS,
-  expects: {
+  bugs: BROKER_BUGS,
+  minCounts: {
     'batches acknowledged': 1000,
     'batches acknowledged again': 30,
     'records served': 3000,
@@ -47,19 +47,19 @@ export const brokerScenario: Scenario = {
   run: (options: RunOptions) => run('broker', options, () => new BrokerRun(options)),
 };
 
-class BrokerRun implements Play {
-  readonly stage: World;
+class BrokerRun implements ScenarioRun {
+  readonly sim: World;
   readonly #clients: readonly (SimulatedProducer | SimulatedConsumer)[];
   readonly #nemesis: Nemesis;
   readonly #check: StateCheck;
 
   constructor(private readonly options: RunOptions) {
-    const world = new World(options.seed, BROKER_PLANTS.find(({ name }) => name === options.plant) ?? NO_PLANT);
+    const world = new World(options.seed, BROKER_BUGS.find(({ name }) => name === options.bug) ?? NO_BUG);
     const { plan } = world;
-    this.stage = world;
+    this.sim = world;
     this.#clients = [
-      ...Array.from({ length: plan.producers }, (_, at) => new SimulatedProducer(world, `producer ${at}`)),
-      ...Array.from({ length: plan.consumers }, (_, at) => new SimulatedConsumer(world, `consumer ${at}`)),
+      ...Array.from({ length: plan.producers }, (_, index) => new SimulatedProducer(world, `producer ${index}`)),
+      ...Array.from({ length: plan.consumers }, (_, index) => new SimulatedConsumer(world, `consumer ${index}`)),
     ];
     new Admin(world);
     this.#nemesis = new Nemesis(world);
@@ -71,27 +71,27 @@ class BrokerRun implements Play {
   }
 
   async act(events: Events): Promise<void> {
-    const { stage } = this;
+    const { sim } = this;
     await events.upTo(this.options.events);
-    stage.isEnding = true;
+    sim.isWindingDown = true;
     this.#nemesis.heal();
-    for (let endings = 1; !(await this.#endsWell(events)); endings++) {
-      if (endings > MAX_ENDINGS) throw new Violation('progress', 'the broker goes down again and again');
+    for (let attempts = 1; !(await this.#finishes(events)); attempts++) {
+      if (attempts > MAX_RECOVERY_ATTEMPTS) throw new Violation('progress', 'the broker goes down again and again');
     }
   }
 
   /** Returns false if a late failure still needs the operator's intervention. */
-  async #endsWell(events: Events): Promise<boolean> {
-    const { stage } = this;
+  async #finishes(events: Events): Promise<boolean> {
+    const { sim } = this;
     await events.until(
       'everything that was begun ends',
       () => this.#isDone(),
-      () => this.#whoWaits(),
+      () => this.#describePending(),
     );
-    const { broker } = stage;
+    const { broker } = sim;
     if (broker === undefined) return false;
-    const isGone = (): boolean => stage.broker !== broker || !broker.isSettled;
-    const failure = await events.of('every log can be read', audit(stage, broker), isGone);
+    const isGone = (): boolean => sim.broker !== broker || !broker.isSettled;
+    const failure = await events.of('every log can be read', audit(sim, broker), isGone);
     // A write that failed before the faults were healed may only now have reported its error.
     if (isGone() || !this.#isDone()) return false;
     if (failure !== undefined) throw failure;
@@ -99,11 +99,11 @@ class BrokerRun implements Play {
   }
 
   #isDone(): boolean {
-    return this.stage.broker?.isSettled === true && this.#clients.every(({ isDone }) => isDone);
+    return this.sim.broker?.isSettled === true && this.#clients.every(({ isDone }) => isDone);
   }
 
-  #whoWaits(): string {
-    const waiting = this.#clients.filter(({ isDone }) => !isDone).map((one) => one.describe());
-    return [this.stage.broker?.isSettled === true ? 'the broker serves' : 'the broker is down', ...waiting].join('; ');
+  #describePending(): string {
+    const waiting = this.#clients.filter(({ isDone }) => !isDone).map((client) => client.describe());
+    return [this.sim.broker?.isSettled === true ? 'the broker serves' : 'the broker is down', ...waiting].join('; ');
   }
 }

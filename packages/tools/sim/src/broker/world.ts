@@ -3,34 +3,36 @@
  * stops the broker. Clients and operators belong to the scenario.
  */
 import { SimulatedDisk } from '../disk/simulated-disk.js';
-import { Stage } from '../kernel/stage.js';
-import { Authority } from './authority.js';
+import { Simulation } from '../kernel/simulation.js';
+import { FakeController } from './fake-controller.js';
 import { BrokerProcess } from './broker-process.js';
 import { History } from './history.js';
 import { planRun } from './plan.js';
 import type { BrokerPlan } from './plan.js';
-import type { Plant } from './plants/plant.js';
-import type { Surroundings } from './surroundings.js';
+import type { BrokerBug } from './injected-bugs/injected-bug.js';
+import type { BrokerEnvironment } from './environment.js';
 import type { TopicPlan } from './topics.js';
 
-export class World extends Stage implements Surroundings {
+export class World extends Simulation implements BrokerEnvironment {
   readonly plan: BrokerPlan;
   readonly disk: SimulatedDisk;
-  readonly authority: Authority;
+  readonly metadataController: FakeController;
   readonly history = new History();
   /** How far the broker's clock is ahead of true time. */
   skewMs = 0;
   #broker: BrokerProcess | undefined;
-  #lives = 0;
+  #incarnationCount = 0;
 
   constructor(
     seed: number,
-    readonly plant: Plant,
+    readonly bug: BrokerBug,
   ) {
     super(seed);
-    this.plan = planRun(this.dice, plant.needs ?? []);
-    this.disk = new SimulatedDisk(this.scheduler, this.dice, this.plan.latency);
-    this.authority = new Authority(this.dice, (changes, image) => this.#broker?.tell(changes, image));
+    this.plan = planRun(this.rng, bug.needs ?? []);
+    this.disk = new SimulatedDisk(this.scheduler, this.rng, this.plan.latency);
+    this.metadataController = new FakeController(this.rng, (changes, image) =>
+      this.#broker?.publishMetadata(changes, image),
+    );
     for (const topic of this.plan.topics) this.createTopic(topic);
     this.startBroker();
   }
@@ -41,18 +43,18 @@ export class World extends Stage implements Surroundings {
   }
 
   createTopic(topic: TopicPlan): void {
-    this.history.created(topic, this.authority.create(topic));
+    this.history.created(topic, this.metadataController.create(topic));
   }
 
   removeTopic(topic: TopicPlan): void {
-    const topicId = this.authority.remove(topic.name);
+    const topicId = this.metadataController.remove(topic.name);
     if (topicId !== undefined) this.history.removed(topicId);
   }
 
   startBroker(): void {
     if (this.#broker !== undefined) return;
-    this.#lives += 1;
-    const broker = new BrokerProcess(this, this.#lives, this.plant);
+    this.#incarnationCount += 1;
+    const broker = new BrokerProcess(this, this.#incarnationCount, this.bug);
     this.#broker = broker;
     broker.start().catch((error: unknown) => {
       this.trace.note(`  the broker did not start: ${String(error)}`);
@@ -66,7 +68,7 @@ export class World extends Stage implements Surroundings {
   }
 
   losePower(): void {
-    const holes = this.dice.chance(0.5);
+    const holes = this.rng.chance(0.5);
     this.trace.note(`  power lost${holes ? ', with holes' : ''}`);
     this.history.powerLost();
     this.#broker?.die();

@@ -4,7 +4,7 @@
 import { planCluster } from '../cluster/plan.js';
 import type { ClusterFault, ClusterPlan, Need } from '../cluster/plan.js';
 import type { TopicPlan } from '../cluster/topics.js';
-import type { Dice } from '../kernel/dice.js';
+import type { Rng } from '../kernel/rng.js';
 
 /** Compacted. */
 export const TABLE = 'table';
@@ -41,44 +41,44 @@ const FAULTS: ReadonlySet<ClusterFault> = new Set([
   'election',
 ] as const);
 
-export function planCleanup(dice: Dice, needs: readonly Need[]): ClusterPlan {
-  const base = planCluster(dice, needs);
+export function planCleanup(rng: Rng, needs: readonly Need[]): ClusterPlan {
+  const base = planCluster(rng, needs);
   const voters = base.controllerConfig['controller.quorum.voters']?.slice(0, 1) ?? [];
-  const shortMs = (): string => String(dice.between(0, MAX_RETENTION_MS));
+  const shortMs = (): string => String(rng.between(0, MAX_RETENTION_MS));
   const topic = (name: string, config: Readonly<Record<string, string>>): TopicPlan => ({
     name,
     partitions: 1,
     replicationFactor: 3,
     isRelaxed: false,
     isUnclean: false,
-    isMortal: false,
+    isDeletable: false,
     config: { 'min.insync.replicas': '2', 'segment.bytes': '1048576', ...config },
   });
   return {
     ...base,
     controllers: 1,
-    brokers: dice.pick([3, 4]),
+    brokers: rng.pick([3, 4]),
     producers: 0,
     consumers: 0,
     topics: [
       topic(TABLE, {
         'cleanup.policy': 'compact',
         'delete.retention.ms': shortMs(),
-        'min.compaction.lag.ms': dice.pick(['0', '0', '500']),
-        'max.compaction.lag.ms': String(dice.between(500, MAX_RETENTION_MS)),
+        'min.compaction.lag.ms': rng.pick(['0', '0', '500']),
+        'max.compaction.lag.ms': String(rng.between(500, MAX_RETENTION_MS)),
       }),
-      topic(EVENTS, { 'retention.ms': shortMs(), 'segment.ms': dice.pick(['1000', '3600000']) }),
+      topic(EVENTS, { 'retention.ms': shortMs(), 'segment.ms': rng.pick(['1000', '3600000']) }),
       topic(ARCHIVE, { 'remote.storage.enable': 'true', 'retention.ms': '-1', 'local.retention.ms': shortMs() }),
     ],
-    faults: base.faults.filter((one) => FAULTS.has(one)),
-    faultEveryMs: dice.between(1000, 5000),
+    faults: base.faults.filter((fault) => FAULTS.has(fault)),
+    faultEveryMs: rng.between(1000, 5000),
     controllerConfig: { ...base.controllerConfig, 'controller.quorum.voters': voters },
     brokerConfig: {
       ...base.brokerConfig,
       'controller.quorum.voters': voters,
-      'log.retention.check.interval.ms': dice.between(500, 1500),
-      'log.cleaner.backoff.ms': dice.between(500, 1500),
-      'remote.log.manager.task.interval.ms': dice.between(500, 1500),
+      'log.retention.check.interval.ms': rng.between(500, 1500),
+      'log.cleaner.backoff.ms': rng.between(500, 1500),
+      'remote.log.manager.task.interval.ms': rng.between(500, 1500),
     },
   };
 }

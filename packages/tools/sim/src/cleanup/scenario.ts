@@ -6,13 +6,13 @@ import { BarnabasError } from '@barnabas/protocol';
 import { ClusterAdmin } from '../cluster/clients/admin.js';
 import { ClusterNemesis } from '../cluster/nemesis.js';
 import { Operator } from '../cluster/operator.js';
-import { NO_CLUSTER_PLANT } from '../cluster/plants/plant.js';
-import { run } from '../kernel/play.js';
-import type { Events, Play } from '../kernel/play.js';
+import { NO_CLUSTER_BUG } from '../cluster/injected-bugs/injected-bug.js';
+import { run } from '../kernel/scenario-run.js';
+import type { Events, ScenarioRun } from '../kernel/scenario-run.js';
 import type { RunOptions, Scenario } from '../kernel/report.js';
 import { Violation } from '../kernel/violation.js';
 import { findUnfinished } from './checks.js';
-import { CLEANUP_PLANTS } from './plants.js';
+import { CLEANUP_BUGS } from './injected-bugs.js';
 import { CleanupWorld } from './world.js';
 import { CleanupWriter } from './writer.js';
 
@@ -23,8 +23,8 @@ const CHECKS = 8;
 export const cleanupScenario: Scenario = {
   name: 'cleanup',
   events: 6000,
-  plants: CLEANUP_PLANTS,
-  expects: {
+  bugs: CLEANUP_BUGS,
+  minCounts: {
     'records acknowledged': 1000,
     tombstones: 200,
     'odd timestamps': 400,
@@ -35,32 +35,32 @@ export const cleanupScenario: Scenario = {
   run: (options: RunOptions) => run('cleanup', options, () => new CleanupRun(options)),
 };
 
-class CleanupRun implements Play {
-  readonly stage: CleanupWorld;
+class CleanupRun implements ScenarioRun {
+  readonly sim: CleanupWorld;
   readonly #nemesis: ClusterNemesis;
   readonly #writer: CleanupWriter;
 
   constructor(private readonly options: RunOptions) {
-    const plant = CLEANUP_PLANTS.find(({ name }) => name === options.plant) ?? NO_CLUSTER_PLANT;
-    this.stage = new CleanupWorld(options.seed, plant);
-    const admin = new ClusterAdmin(this.stage);
-    this.#writer = new CleanupWriter(this.stage);
-    this.#nemesis = new ClusterNemesis(this.stage, admin);
-    new Operator(this.stage, admin);
+    const bug = CLEANUP_BUGS.find(({ name }) => name === options.bug) ?? NO_CLUSTER_BUG;
+    this.sim = new CleanupWorld(options.seed, bug);
+    const admin = new ClusterAdmin(this.sim);
+    this.#writer = new CleanupWriter(this.sim);
+    this.#nemesis = new ClusterNemesis(this.sim, admin);
+    new Operator(this.sim, admin);
   }
 
   check(): void {
-    this.stage.look();
+    this.sim.runChecks();
   }
 
   async act(events: Events): Promise<void> {
-    const { stage } = this;
+    const { sim } = this;
     await this.#nemesis.healAfter(events, this.options.events);
     for (let attempt = 1; ; attempt++) {
-      const dueMs = stage.scheduler.elapsedMs + CHECK_EVERY_MS;
+      const dueMs = sim.scheduler.elapsedMs + CHECK_EVERY_MS;
       await events.until(
         'every replica is in sync',
-        () => stage.scheduler.elapsedMs >= dueMs && this.#missing().length === 0,
+        () => sim.scheduler.elapsedMs >= dueMs && this.#missing().length === 0,
         () => this.#missing().join('; '),
       );
       const failure = await events.of('every log can be read', this.#checkLogs(), () => false);
@@ -72,12 +72,12 @@ class CleanupRun implements Play {
   }
 
   async #checkLogs(): Promise<void> {
-    const unfinished = await findUnfinished(this.stage);
+    const unfinished = await findUnfinished(this.sim);
     if (unfinished !== undefined) throw unfinished;
   }
 
   #missing(): string[] {
-    if (!this.stage.isReady) return ['not every topic is there'];
-    return this.#writer.isDone ? this.stage.whatIsMissing() : ['the writer waits'];
+    if (!this.sim.isReady) return ['not every topic is there'];
+    return this.#writer.isDone ? this.sim.unmetConditions() : ['the writer waits'];
   }
 }

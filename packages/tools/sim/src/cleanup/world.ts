@@ -4,9 +4,9 @@ import { decodeRecords } from '@barnabas/protocol';
 import type { StoredRecord } from '@barnabas/protocol';
 import { MemoryObjects } from '@barnabas/store';
 import { Cluster } from '../cluster/cluster.js';
-import type { Onlooker } from '../cluster/cluster.js';
+import type { ClusterObserver } from '../cluster/cluster.js';
 import { Outages } from '../cluster/outages.js';
-import type { ClusterPlant } from '../cluster/plants/plant.js';
+import type { ClusterBug } from '../cluster/injected-bugs/injected-bug.js';
 import { MAX_RETENTION_MS, TABLE, planCleanup } from './plan.js';
 
 /** One replica of a topic's only partition. */
@@ -23,13 +23,13 @@ export class CleanupWorld extends Cluster {
   /** By topic: a description of each committed record, by key in a compacted topic and else by offset. */
   readonly #committed = new Map<string, Map<string, string>>();
 
-  constructor(seed: number, plant: ClusterPlant) {
-    const onlooker: { -readonly [K in keyof Onlooker]: Onlooker[K] } = {};
+  constructor(seed: number, bug: ClusterBug) {
+    const observer: { -readonly [K in keyof ClusterObserver]: ClusterObserver[K] } = {};
     const objects = new MemoryObjects();
-    super(seed, { ...plant, objects }, planCleanup, onlooker);
+    super(seed, { ...bug, objects }, planCleanup, observer);
     this.#objects = objects;
     for (const { name } of this.plan.topics) this.truth.mayDelete(`${name}-0`, Infinity);
-    onlooker.committed = ({ topic }, { bytes, baseOffset }) => {
+    observer.committed = ({ topic }, { bytes, baseOffset }) => {
       const state = this.committed(topic);
       for (const [index, record] of decodeRecords(bytes).entries()) {
         applyRecord(state, topic, { ...record, offset: baseOffset + index });
@@ -63,22 +63,22 @@ export class CleanupWorld extends Cluster {
   }
 
   #brokerLeavesLater(): void {
-    const { dice, brokers, nodes, trace, tally } = this;
-    this.troubleAfter(dice.between(3000, 8000), 'a broker leaves', () => {
-      const broker = dice.pick(brokers);
-      const ms = dice.between(2, 5) * MAX_RETENTION_MS;
+    const { rng, brokers, nodes, trace, counters } = this;
+    this.scheduleFault(rng.between(3000, 8000), 'a broker leaves', () => {
+      const broker = rng.pick(brokers);
+      const ms = rng.between(2, 5) * MAX_RETENTION_MS;
       trace.note(`  ${broker.name} is away for ${ms} ms`);
-      tally.count('brokers away beyond retention');
+      counters.count('brokers away beyond retention');
       new Outages(this).separate([broker], nodes, ms);
-      this.troubleAfter(ms, 'a broker is back', () => this.#brokerLeavesLater());
+      this.scheduleFault(ms, 'a broker is back', () => this.#brokerLeavesLater());
     });
   }
 
   #remoteStoreFailsLater(): void {
-    this.troubleAfter(this.dice.between(2000, 30_000), 'the remote store fails', () => {
-      this.tally.count('outages of the remote store');
+    this.scheduleFault(this.rng.between(2000, 30_000), 'the remote store fails', () => {
+      this.counters.count('outages of the remote store');
       this.#objects.failure = 'the simulated remote store is unavailable';
-      this.scheduler.after(this.dice.between(500, 6000), 'the remote store is back', () => {
+      this.scheduler.after(this.rng.between(500, 6000), 'the remote store is back', () => {
         this.#objects.failure = undefined;
         this.#remoteStoreFailsLater();
       });

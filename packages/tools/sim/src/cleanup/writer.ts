@@ -15,27 +15,27 @@ export class CleanupWriter {
   #large = 0;
 
   constructor(private readonly world: CleanupWorld) {
-    const { scheduler, dice, tally } = world;
-    const options = { allowAutoCreateTopics: false, lingerMs: dice.pick([0, 100]), deliveryTimeoutMs: 10_000 };
+    const { scheduler, rng, counters } = world;
+    const options = { allowAutoCreateTopics: false, lingerMs: rng.pick([0, 100]), deliveryTimeoutMs: 10_000 };
     const producer = new ClientProcess(world, 'writer').client.producer({ ...options, requestTimeoutMs: 1500 });
-    const [keys, oddShare] = [dice.pick([3, 20]), dice.pick([0.1, 0.5, 1])];
+    const [keys, oddShare] = [rng.pick([3, 20]), rng.pick([0.1, 0.5, 1])];
     const send = async (): Promise<void> => {
-      const topic = dice.pick([TABLE, TABLE, EVENTS, ARCHIVE]);
-      const value = topic === TABLE && dice.chance(0.3) ? null : this.#value();
-      const timestamp = dice.chance(oddShare) ? this.#oddTimestamp() : scheduler.clock().now();
-      await producer.send({ topic, partition: 0, key: `key-${dice.below(keys)}`, value, timestamp });
-      tally.count(value === null ? 'tombstones' : 'records acknowledged');
+      const topic = rng.pick([TABLE, TABLE, EVENTS, ARCHIVE]);
+      const value = topic === TABLE && rng.chance(0.3) ? null : this.#value();
+      const timestamp = rng.chance(oddShare) ? this.#oddTimestamp() : scheduler.clock().now();
+      await producer.send({ topic, partition: 0, key: `key-${rng.below(keys)}`, value, timestamp });
+      counters.count(value === null ? 'tombstones' : 'records acknowledged');
     };
     const next = (): void => {
-      scheduler.after(dice.chance(0.02) ? dice.between(1000, 6000) : dice.between(1, 300), 'writer', () => {
-        if (world.isEnding) return;
+      scheduler.after(rng.chance(0.02) ? rng.between(1000, 6000) : rng.between(1, 300), 'writer', () => {
+        if (world.isWindingDown) return;
         next();
         if (!world.isReady || this.#pending > 20) return;
         this.#pending += 1;
         send()
           .catch((error: unknown) => {
             if (!(error instanceof BarnabasError)) return world.fail(error);
-            tally.count(`sending failed with ${error.errorName}`);
+            counters.count(`sending failed with ${error.errorName}`);
           })
           .finally(() => (this.#pending -= 1))
           .catch((error: unknown) => world.fail(error));
@@ -50,16 +50,16 @@ export class CleanupWriter {
 
   /** Spaces: the cluster's checks take the text before the first one for a producer's mark. */
   #value(): Buffer {
-    const { dice, tally } = this.world;
-    if (this.#large >= MAX_LARGE_RECORDS || !dice.chance(0.03)) return Buffer.alloc(dice.pick([10, 500, 5000]), ' ');
+    const { rng, counters } = this.world;
+    if (this.#large >= MAX_LARGE_RECORDS || !rng.chance(0.03)) return Buffer.alloc(rng.pick([10, 500, 5000]), ' ');
     this.#large += 1;
-    tally.count('batches near the size limit');
-    return Buffer.alloc(dice.pick([600_000, MAX_VALUE_BYTES]), ' ');
+    counters.count('batches near the size limit');
+    return Buffer.alloc(rng.pick([600_000, MAX_VALUE_BYTES]), ' ');
   }
 
   #oddTimestamp(): number {
-    const { dice, scheduler, tally } = this.world;
-    tally.count('odd timestamps');
-    return dice.pick([-1, -1, 0, scheduler.clock().now() + dice.between(10, 50) * MINUTE_MS]);
+    const { rng, scheduler, counters } = this.world;
+    counters.count('odd timestamps');
+    return rng.pick([-1, -1, 0, scheduler.clock().now() + rng.between(10, 50) * MINUTE_MS]);
   }
 }

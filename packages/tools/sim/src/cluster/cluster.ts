@@ -2,8 +2,8 @@
 import type { ReplicaNode } from '@barnabas/broker/parts';
 import { NO_LEADER } from '@barnabas/metadata';
 import type { MetadataImage, PartitionImage, TopicImage } from '@barnabas/metadata';
-import type { Dice } from '../kernel/dice.js';
-import { Stage } from '../kernel/stage.js';
+import type { Rng } from '../kernel/rng.js';
+import { Simulation } from '../kernel/simulation.js';
 import { ElectableChecks } from './checks/electable.js';
 import { ImageChecks } from './checks/images.js';
 import { ReplicaChecks } from './checks/replicas.js';
@@ -13,24 +13,24 @@ import { BrokerNode } from './nodes/broker-node.js';
 import { ControllerNode } from './nodes/controller-node.js';
 import type { RoleNode } from './nodes/role-node.js';
 import type { ClusterPlan, Need } from './plan.js';
-import type { ClusterPlant } from './plants/plant.js';
-import type { Surroundings } from './surroundings.js';
+import type { ClusterBug } from './injected-bugs/injected-bug.js';
+import type { ClusterEnvironment } from './environment.js';
 import type { PartitionTruth } from './truth/partition-truth.js';
-import { RelaxedTopics } from './truth/relaxed.js';
+import { RelaxedTopics } from './truth/unsynced-topics.js';
 import type { ShadowBatch } from './truth/replica-log.js';
-import { Truth } from './truth/truth.js';
+import { GroundTruth } from './truth/ground-truth.js';
 
 /** An additional observer of the cluster. */
-export interface Onlooker {
+export interface ClusterObserver {
   /** Called when a message arrives, before an injected bug can alter it. */
-  heard?(envelope: Envelope): void;
+  onReceive?(envelope: Envelope): void;
   committed?(partition: PartitionTruth, batch: ShadowBatch): void;
 }
 
-export class Cluster extends Stage implements Surroundings {
+export class Cluster extends Simulation implements ClusterEnvironment {
   readonly plan: ClusterPlan;
   readonly network: Network;
-  readonly truth: Truth;
+  readonly truth: GroundTruth;
   readonly controllers: readonly ControllerNode[];
   readonly brokers: readonly BrokerNode[];
   readonly #replicas: ReplicaChecks;
@@ -42,23 +42,23 @@ export class Cluster extends Stage implements Surroundings {
 
   constructor(
     seed: number,
-    readonly plant: ClusterPlant,
-    planOf: (dice: Dice, needs: readonly Need[]) => ClusterPlan,
-    onlooker: Onlooker = {},
+    readonly bug: ClusterBug,
+    planOf: (rng: Rng, needs: readonly Need[]) => ClusterPlan,
+    observer: ClusterObserver = {},
   ) {
     super(seed);
-    const plan = planOf(this.dice, plant.needs ?? []);
+    const plan = planOf(this.rng, bug.needs ?? []);
     this.plan = plan;
     this.network = new Network(this, plan.network, (envelope) => {
-      this.judge(() => onlooker.heard?.(envelope));
-      return plant.heard === undefined ? envelope.message : plant.heard(envelope, this);
+      this.runCheck(() => observer.onReceive?.(envelope));
+      return bug.onReceive === undefined ? envelope.message : bug.onReceive(envelope, this);
     });
     this.#relaxed = new RelaxedTopics((topic) =>
       plan.topics.some(({ name, isRelaxed }) => name === topic && isRelaxed),
     );
-    this.truth = new Truth({
-      onLoss: () => this.tally.count('losses that are allowed'),
-      onCommitted: (partition, batch) => onlooker.committed?.(partition, batch),
+    this.truth = new GroundTruth({
+      onLoss: () => this.counters.count('losses that are allowed'),
+      onCommitted: (partition, batch) => observer.committed?.(partition, batch),
       isExcused: (...replica) => this.#relaxed.isExcused(...replica),
       leaderOf: (brokerId, ...at) => this.brokers[brokerId - 1]?.node?.driver.findById(...at)?.leader,
       fail: (violation) => this.fail(violation),
@@ -66,14 +66,14 @@ export class Cluster extends Stage implements Surroundings {
     this.#replicas = new ReplicaChecks(this.truth);
     this.#electable = new ElectableChecks({
       truth: this.truth,
-      mayLack: (...replica) => this.#relaxed.mayLack(...replica),
+      mayBeMissingRecords: (...replica) => this.#relaxed.mayBeMissingRecords(...replica),
     });
     this.#images = new ImageChecks(
       (topic, partition) => this.#mayElectUncleanly(topic, partition),
-      (image) => this.#news(image),
+      (image) => this.#onNewImage(image),
     );
-    this.controllers = Array.from({ length: plan.controllers }, (_, at) => new ControllerNode(at + 1, this));
-    this.brokers = Array.from({ length: plan.brokers }, (_, at) => new BrokerNode(at + 1, this));
+    this.controllers = Array.from({ length: plan.controllers }, (_, index) => new ControllerNode(index + 1, this));
+    this.brokers = Array.from({ length: plan.brokers }, (_, index) => new BrokerNode(index + 1, this));
     for (const node of this.nodes) node.start();
   }
 
@@ -93,13 +93,13 @@ export class Cluster extends Stage implements Surroundings {
   }
 
   imageAt(name: string): MetadataImage | undefined {
-    return this.controllers.find((one) => one.name === name)?.image;
+    return this.controllers.find((controller) => controller.name === name)?.image;
   }
 
   /** Schedules a fault, which is skipped if all faults have been healed by then. */
-  troubleAfter(ms: number, what: string, strike: () => void): void {
+  scheduleFault(ms: number, what: string, inject: () => void): void {
     this.scheduler.after(ms, what, () => {
-      if (!this.isEnding) strike();
+      if (!this.isWindingDown) inject();
     });
   }
 
@@ -109,38 +109,38 @@ export class Cluster extends Stage implements Surroundings {
   }
 
   nodeOf(name: string): ReplicaNode | undefined {
-    return this.brokers.find((one) => one.name === name)?.node;
+    return this.brokers.find((broker) => broker.name === name)?.node;
   }
 
   wentDown(name: string, hasLostPower: boolean): void {
-    const broker = this.brokers.find((one) => one.name === name);
+    const broker = this.brokers.find((broker) => broker.name === name);
     if (broker === undefined || !hasLostPower) return;
     this.truth.lostPower(broker.id);
     this.#relaxed.lostPower(broker.id);
   }
 
   /** After every event. */
-  look(): void {
-    for (const { life, name, image } of this.controllers) {
-      if (life !== undefined && image !== undefined) this.#images.look(life, name, image);
+  runChecks(): void {
+    for (const { process, name, image } of this.controllers) {
+      if (process !== undefined && image !== undefined) this.#images.runChecks(process, name, image);
     }
     for (const broker of this.brokers) {
-      const { life, name, image, node, id } = broker;
-      if (life === undefined) continue;
-      if (image !== undefined) this.#images.look(life, name, image);
+      const { process, name, image, node, id } = broker;
+      if (process === undefined) continue;
+      if (image !== undefined) this.#images.runChecks(process, name, image);
       if (node === undefined) continue;
-      this.#replicas.look({ id, node });
-      if (this.plant.replica === undefined) continue;
-      for (const replica of node.driver.partitions()) this.plant.replica(replica, this);
+      this.#replicas.runChecks({ id, node });
+      if (this.bug.replica === undefined) continue;
+      for (const replica of node.driver.partitions()) this.bug.replica(replica, this);
     }
-    if (this.image !== undefined) this.#electable.look(this.image);
+    if (this.image !== undefined) this.#electable.runChecks(this.image);
   }
 
   /**
    * Lists what is not healthy yet. All nodes must be running, every partition must have a leader, and every replica
    * must be in sync and identical to it.
    */
-  whatIsMissing(): string[] {
+  unmetConditions(): string[] {
     const { image } = this;
     const down = this.nodes
       .filter(({ isServing, isAbsent }) => !isServing && !isAbsent)
@@ -151,11 +151,11 @@ export class Cluster extends Stage implements Surroundings {
     );
     if (late.length > 0) return late.map(({ name }) => `${name} has not heard the latest`);
     return [...image.topics.values()].flatMap((topic) =>
-      topic.partitions.flatMap((partition, number) => this.#missingOf(topic, partition, number)),
+      topic.partitions.flatMap((partition, number) => this.#unmetPartitionConditions(topic, partition, number)),
     );
   }
 
-  #missingOf(topic: TopicImage, partition: PartitionImage, number: number): string[] {
+  #unmetPartitionConditions(topic: TopicImage, partition: PartitionImage, number: number): string[] {
     const { leader, isr, replicas, addingReplicas, removingReplicas } = partition;
     const name = `${topic.name}-${number}`;
     if (leader === NO_LEADER) return [`${name} has no leader: ${JSON.stringify(partition)}`];
@@ -168,8 +168,8 @@ export class Cluster extends Stage implements Surroundings {
     const starts = here.map((replica) => replica?.logStartOffset ?? -1);
     // If the leader died during a deletion, only one replica's log start may have advanced.
     if (starts.some((start) => start < lead.logStartOffset)) return [`${name} begins at ${starts.join(', ')}`];
-    const isLevel = ends.every((end) => end === lead.highWatermark) || lead.logEndOffset === 0;
-    return isLevel ? [] : [`${name} is not level: ${ends.join(', ')}, high watermark ${lead.highWatermark}`];
+    const isCaughtUp = ends.every((end) => end === lead.highWatermark) || lead.logEndOffset === 0;
+    return isCaughtUp ? [] : [`${name} is not level: ${ends.join(', ')}, high watermark ${lead.highWatermark}`];
   }
 
   /** Whether the topic allows unclean elections, or an operator has requested one. */
@@ -178,7 +178,7 @@ export class Cluster extends Stage implements Surroundings {
     return isAllowed || this.truth.find(id, partition)?.mayHaveLost === true;
   }
 
-  #news(image: MetadataImage): void {
+  #onNewImage(image: MetadataImage): void {
     this.image = image;
     this.#relaxed.changed(image);
     for (const isDone of this.#watchers) if (isDone(image)) this.#watchers.delete(isDone);

@@ -1,22 +1,22 @@
 /** Injects faults into a cluster. */
 import { unreachable } from '@barnabas/common';
 import { NO_LEADER } from '@barnabas/metadata';
-import type { Events } from '../kernel/play.js';
+import type { Events } from '../kernel/scenario-run.js';
 import type { ClusterAdmin } from './clients/admin.js';
 import type { Cluster } from './cluster.js';
 import type { RoleNode } from './nodes/role-node.js';
 import { Outages } from './outages.js';
 import type { ClusterFault } from './plan.js';
 import { startBurst } from './fault-burst.js';
-import { Restores } from './restores.js';
-import { rot } from './rot.js';
+import { Restores } from './disk-restores.js';
+import { corruptReplica } from './corrupt-replica.js';
 import { unsteadyFollower } from './unsteady-follower.js';
 
 const MAX_CLOCK_ERROR_MS = 1_800_000;
 
 export class ClusterNemesis {
   /** In most runs, faults start only after the topics have been created. */
-  readonly #isImpatient: boolean;
+  readonly #startsEarly: boolean;
   readonly #outages: Outages;
   readonly #restores: Restores;
 
@@ -24,104 +24,105 @@ export class ClusterNemesis {
     private readonly cluster: Cluster,
     private readonly admin: ClusterAdmin,
   ) {
-    this.#isImpatient = cluster.dice.chance(0.15);
+    this.#startsEarly = cluster.rng.chance(0.15);
     this.#outages = new Outages(cluster);
     this.#restores = new Restores(cluster);
-    this.#act();
+    this.#scheduleNextAction();
   }
 
   /** Heals all faults after `count` events. All work in progress must then complete. */
   async healAfter(events: Events, count: number): Promise<void> {
     const { network, nodes, trace } = this.cluster;
     await events.upTo(count);
-    this.cluster.isEnding = true;
+    this.cluster.isWindingDown = true;
     trace.note('  everything is healed');
     network.join();
-    network.links.calm();
+    network.links.disableLateDelivery();
     for (const node of nodes) node.disk.heal();
   }
 
-  #act(): void {
-    const { scheduler, dice, plan } = this.cluster;
+  #scheduleNextAction(): void {
+    const { scheduler, rng, plan } = this.cluster;
     if (plan.faults.length === 0) return;
-    scheduler.after(dice.between(1, 2 * plan.faultEveryMs), 'nemesis', () => {
-      if (this.cluster.isEnding) return;
-      if (this.#isImpatient || this.admin.isDone) this.#strike(dice.pick(plan.faults));
-      this.#act();
+    scheduler.after(rng.between(1, 2 * plan.faultEveryMs), 'nemesis', () => {
+      if (this.cluster.isWindingDown) return;
+      if (this.#startsEarly || this.admin.isDone) this.#inject(rng.pick(plan.faults));
+      this.#scheduleNextAction();
     });
   }
 
-  #strike(fault: ClusterFault): void {
-    const { dice, trace, tally, nodes, controllers, brokers } = this.cluster;
+  #inject(fault: ClusterFault): void {
+    const { rng, trace, counters, nodes, controllers, brokers } = this.cluster;
     const node = this.#victim();
     trace.note(`  ${fault}, perhaps of ${node.name}`);
-    tally.count(fault);
+    counters.count(fault);
     switch (fault) {
       case 'kill':
         return node.kill();
       case 'powerLoss':
-        return node.losePower(dice.chance(0.5));
+        return node.losePower(rng.chance(0.5));
       case 'killOfAll':
-        return this.#each((one) => one.kill());
+        return this.#forEachNode((item) => item.kill());
       case 'powerLossOfAll':
-        return this.#each((one) => one.losePower(dice.chance(0.5)));
+        return this.#forEachNode((item) => item.losePower(rng.chance(0.5)));
       case 'restart':
-        return node.stop(dice.between(500, 3000));
+        return node.stop(rng.between(500, 3000));
       case 'freeze':
-        return node.freeze(dice.between(50, 4000));
+        return node.freeze(rng.between(50, 4000));
       case 'stall':
-        return node.disk.stall(dice.between(50, 2000));
+        return node.disk.stall(rng.between(50, 2000));
       case 'fullDisk':
-        return node.disk.fill(dice.between(50, 5000));
+        return node.disk.fill(rng.between(50, 5000));
       case 'rot':
-        return rot(this.cluster);
+        return corruptReplica(this.cluster);
       case 'clockStep':
         // Stay below message.timestamp.after.max.ms, which leaders check against their own clocks.
-        return node.clock.set(dice.between(-MAX_CLOCK_ERROR_MS, MAX_CLOCK_ERROR_MS));
+        return node.clock.set(rng.between(-MAX_CLOCK_ERROR_MS, MAX_CLOCK_ERROR_MS));
       case 'deletedRecords':
-        return this.admin.deleteRecordsSomewhere();
+        return this.admin.deleteRandomRecords();
       case 'failedWrite':
-        return node.disk.failNextWrite(dice.pick(['refused', 'unsynced']));
+        return node.disk.failNextWrite(rng.pick(['refused', 'unsynced']));
       case 'failedSync':
         return node.disk.failNextSync();
       case 'failedRead':
-        return node.disk.failNextReads(dice.between(1, 3));
+        return node.disk.failNextReads(rng.between(1, 3));
       case 'outOfFiles':
         // A flood of connections often reaches all brokers.
-        for (const each of dice.chance(0.5) ? [node] : brokers) each.disk.exhaustFiles(dice.between(50, 3000));
+        for (const forEachNode of rng.chance(0.5) ? [node] : brokers)
+          forEachNode.disk.exhaustFiles(rng.between(50, 3000));
         return;
       case 'olderDisk':
-        return this.#restores.ofBroker();
+        return this.#restores.restoreBroker();
       case 'olderControllerDisk':
-        return this.#restores.ofController();
+        return this.#restores.restoreController();
       case 'reset':
         return this.cluster.network.reset();
       case 'slowLink':
-        return this.#outages.slow(node, [dice.pick(nodes)], dice.between(20, 500), this.#while());
+        return this.#outages.slow(node, [rng.pick(nodes)], rng.between(20, 500), this.#outageMs());
       case 'isolation':
-        return this.#outages.separate([node], nodes, this.#while());
+        return this.#outages.separate([node], nodes, this.#outageMs());
       case 'split':
         return this.#outages.separate(
-          nodes.filter(() => dice.chance(0.5)),
+          nodes.filter(() => rng.chance(0.5)),
           nodes,
-          this.#while(),
+          this.#outageMs(),
         );
       case 'oneWay':
         return this.#oneWay(node);
       case 'leaderWithoutControllers':
-        return this.#outages.separate([this.#leader()], controllers, this.#while());
+        return this.#outages.separate([this.#leader()], controllers, this.#outageMs());
       case 'leaderWithoutFollowers':
-        return this.#outages.separate([this.#leader()], brokers, this.#while());
+        return this.#outages.separate([this.#leader()], brokers, this.#outageMs());
       case 'slowControllers':
-        return this.#outages.slow(this.#leader(), controllers, dice.between(100, 2000), this.#while());
+        return this.#outages.slow(this.#leader(), controllers, rng.between(100, 2000), this.#outageMs());
       case 'unsteadyFollower':
         return unsteadyFollower(this.cluster, this.#outages);
       case 'burst':
         return startBurst(this.cluster, this.#outages, this.admin);
       case 'deletedTopic':
-        return this.admin.deleteSome();
+        return this.admin.deleteRandomTopic();
       case 'reassignment':
-        return this.admin.reassignSome();
+        return this.admin.reassignRandomPartition();
       case 'morePartitions':
         return this.admin.addPartitions();
       case 'election':
@@ -133,35 +134,35 @@ export class ClusterNemesis {
 
   /** Brokers have more to lose than controllers. */
   #victim(): RoleNode {
-    const { dice, controllers, brokers, activeController } = this.cluster;
-    if (dice.chance(0.35)) return this.#leader();
-    if (dice.chance(0.6)) return dice.pick(brokers);
-    return dice.chance(0.5) ? (activeController ?? dice.pick(controllers)) : dice.pick(controllers);
+    const { rng, controllers, brokers, activeController } = this.cluster;
+    if (rng.chance(0.35)) return this.#leader();
+    if (rng.chance(0.6)) return rng.pick(brokers);
+    return rng.chance(0.5) ? (activeController ?? rng.pick(controllers)) : rng.pick(controllers);
   }
 
   /** Picks a broker that leads at least one partition. */
   #leader(): RoleNode {
-    const { dice, brokers, image } = this.cluster;
+    const { rng, brokers, image } = this.cluster;
     const leaders = [...(image?.topics.values() ?? [])].flatMap(({ partitions }) =>
       partitions.map(({ leader }) => leader),
     );
     const ids = leaders.filter((id) => id !== NO_LEADER);
-    const broker = ids.length === 0 ? undefined : brokers[dice.pick(ids) - 1];
-    return broker ?? dice.pick(brokers);
+    const broker = ids.length === 0 ? undefined : brokers[rng.pick(ids) - 1];
+    return broker ?? rng.pick(brokers);
   }
 
-  #each(strike: (node: RoleNode) => void): void {
-    for (const node of this.cluster.nodes) strike(node);
+  #forEachNode(inject: (node: RoleNode) => void): void {
+    for (const node of this.cluster.nodes) inject(node);
   }
 
   #oneWay(node: RoleNode): void {
-    const { dice, nodes } = this.cluster;
-    const others = dice.chance(0.5) ? nodes : [dice.pick(nodes)];
-    if (dice.chance(0.5)) this.#outages.mute(node, others, this.#while());
-    else this.#outages.deafen(node, others, this.#while());
+    const { rng, nodes } = this.cluster;
+    const others = rng.chance(0.5) ? nodes : [rng.pick(nodes)];
+    if (rng.chance(0.5)) this.#outages.blockOutbound(node, others, this.#outageMs());
+    else this.#outages.blockInbound(node, others, this.#outageMs());
   }
 
-  #while(): number {
-    return this.cluster.dice.between(100, 6000);
+  #outageMs(): number {
+    return this.cluster.rng.between(100, 6000);
   }
 }

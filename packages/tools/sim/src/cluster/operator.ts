@@ -14,23 +14,23 @@ export class Operator {
     private readonly cluster: Cluster,
     private readonly admin: ClusterAdmin,
   ) {
-    this.#act();
+    this.#scheduleNextAction();
   }
 
-  #act(): void {
-    const { scheduler, dice, nodes, brokers, isEnding } = this.cluster;
-    scheduler.after(dice.between(100, 1500), 'operator', () => {
-      for (const node of nodes) if (node.isDown && (isEnding || dice.chance(0.5))) node.start();
-      for (const broker of brokers) this.#help(broker);
-      this.#act();
+  #scheduleNextAction(): void {
+    const { scheduler, rng, nodes, brokers, isWindingDown } = this.cluster;
+    scheduler.after(rng.between(100, 1500), 'operator', () => {
+      for (const node of nodes) if (node.isDown && (isWindingDown || rng.chance(0.5))) node.start();
+      for (const broker of brokers) this.#repair(broker);
+      this.#scheduleNextAction();
     });
   }
 
-  #help(broker: BrokerNode): void {
+  #repair(broker: BrokerNode): void {
     const { truth } = this.cluster;
-    const failed = lastOnesOffline(broker);
+    const failed = offlineLastReplicas(broker);
     const isDamaged = ({ topicId, partition, replicas, lost }: ReplicaPartition): boolean =>
-      truth.replica(broker.id, topicId, partition).isRotten
+      truth.replica(broker.id, topicId, partition).isCorrupt
         ? replicas.length > 1
         : lost !== undefined && broker.disk.wasRestored;
     const damaged = failed.find(isDamaged);
@@ -55,7 +55,7 @@ export class Operator {
 }
 
 /** The broker's failed logs of partitions that have no other broker in ISR or eligible replicas. */
-function lastOnesOffline({ id, isServing, node, image }: BrokerNode): readonly ReplicaPartition[] {
+function offlineLastReplicas({ id, isServing, node, image }: BrokerNode): readonly ReplicaPartition[] {
   if (!isServing || node === undefined) return [];
   return [...node.driver.partitions()].filter(({ log, topicId, partition }) => {
     const { isr = [], eligibleLeaderReplicas = [] } = image?.topics.partition(topicId, partition) ?? {};

@@ -1,18 +1,18 @@
 /** Network faults, each of which ends after a set duration. */
 import type { RoleNode } from './nodes/role-node.js';
-import type { Surroundings } from './surroundings.js';
+import type { ClusterEnvironment } from './environment.js';
 
-type Way = readonly [from: string, to: string];
+type Direction = readonly [from: string, to: string];
 
 export class Outages {
-  constructor(private readonly around: Surroundings) {}
+  constructor(private readonly env: ClusterEnvironment) {}
 
   /** Cuts the network between the nodes of `side` and the others, both ways. Clients still reach all nodes. */
   separate(side: readonly RoleNode[], others: readonly RoleNode[], ms: number): void {
     const beyond = others.filter((node) => !side.includes(node));
     this.#cut(
       side.flatMap((here) =>
-        beyond.flatMap((there): Way[] => [
+        beyond.flatMap((there): Direction[] => [
           [here.name, there.name],
           [there.name, here.name],
         ]),
@@ -22,40 +22,40 @@ export class Outages {
   }
 
   /** Blocks messages from `speaker` to `listeners`. */
-  mute(speaker: RoleNode, listeners: readonly RoleNode[], ms: number): void {
-    this.#cut(waysFrom(speaker, listeners), ms);
+  blockOutbound(speaker: RoleNode, listeners: readonly RoleNode[], ms: number): void {
+    this.#cut(directionsFrom(speaker, listeners), ms);
   }
 
   /** Blocks messages from `speakers` to `listener`. */
-  deafen(listener: RoleNode, speakers: readonly RoleNode[], ms: number): void {
+  blockInbound(listener: RoleNode, speakers: readonly RoleNode[], ms: number): void {
     this.#cut(
-      waysFrom(listener, speakers).map(([from, to]): Way => [to, from]),
+      directionsFrom(listener, speakers).map(([from, to]): Direction => [to, from]),
       ms,
     );
   }
 
   /** Delays messages between `node` and `others` by up to `extraMs`, in both directions. */
   slow(node: RoleNode, others: readonly RoleNode[], extraMs: number, ms: number): void {
-    const { links } = this.around.network;
-    const ways = waysFrom(node, others).flatMap(([from, to]): Way[] => [
+    const { links } = this.env.network;
+    const directions = directionsFrom(node, others).flatMap(([from, to]): Direction[] => [
       [from, to],
       [to, from],
     ]);
-    for (const [from, to] of ways) links.slow(from, to, extraMs);
-    this.around.scheduler.after(ms, 'links are quick again', () => {
-      for (const [from, to] of ways) links.slow(from, to, 0);
+    for (const [from, to] of directions) links.slow(from, to, extraMs);
+    this.env.scheduler.after(ms, 'links are quick again', () => {
+      for (const [from, to] of directions) links.slow(from, to, 0);
     });
   }
 
-  #cut(ways: readonly Way[], ms: number): void {
-    const { network, scheduler } = this.around;
-    for (const [from, to] of ways) network.cut(from, to);
+  #cut(directions: readonly Direction[], ms: number): void {
+    const { network, scheduler } = this.env;
+    for (const [from, to] of directions) network.cut(from, to);
     scheduler.after(ms, 'links are whole again', () => {
-      for (const [from, to] of ways) network.links.mend(from, to);
+      for (const [from, to] of directions) network.links.restoreLink(from, to);
     });
   }
 }
 
-function waysFrom(node: RoleNode, others: readonly RoleNode[]): Way[] {
-  return others.filter((other) => other !== node).map((other): Way => [node.name, other.name]);
+function directionsFrom(node: RoleNode, others: readonly RoleNode[]): Direction[] {
+  return others.filter((other) => other !== node).map((other): Direction => [node.name, other.name]);
 }

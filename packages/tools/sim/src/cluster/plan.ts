@@ -4,7 +4,7 @@ import type { BrokerConfig } from '@barnabas/broker';
 import { controllerConfig } from '@barnabas/controller';
 import type { ControllerConfig } from '@barnabas/controller';
 import type { DiskLatency } from '../disk/simulated-disk.js';
-import type { Dice } from '../kernel/dice.js';
+import type { Rng } from '../kernel/rng.js';
 import type { NetworkPlan } from './network/network.js';
 import { planTopics } from './topics.js';
 import type { TopicNeed, TopicPlan } from './topics.js';
@@ -70,52 +70,54 @@ export interface ClusterPlan {
 const isTopicNeed = (need: Need): need is TopicNeed =>
   need !== 'acksOne' && !(CLUSTER_FAULTS as readonly string[]).includes(need);
 
-export function planCluster(dice: Dice, needs: readonly Need[]): ClusterPlan {
-  const brokers = dice.pick([3, 3, 4, 5]);
+export function planCluster(rng: Rng, needs: readonly Need[]): ClusterPlan {
+  const brokers = rng.pick([3, 3, 4, 5]);
   const controllers = 3;
-  const maxLatencyMs = dice.pick([2, 5, 15]);
+  const maxLatencyMs = rng.pick([2, 5, 15]);
   return {
     controllers,
     brokers,
-    producers: dice.between(1, 3),
-    consumers: dice.between(1, 2),
+    producers: rng.between(1, 3),
+    consumers: rng.between(1, 2),
     isAcksOne: needs.includes('acksOne'),
-    topics: planTopics(dice, needs.filter(isTopicNeed)),
-    faults: faultsOf(dice, needs),
-    faultEveryMs: dice.between(200, 1500),
-    latency: { maxReadMs: dice.between(0, 1), maxWriteMs: dice.between(0, 2), maxSyncMs: dice.between(0, 10) },
-    maxDrift: dice.pick([0, 0.001, 0.05]),
+    topics: planTopics(rng, needs.filter(isTopicNeed)),
+    faults: faultsOf(rng, needs),
+    faultEveryMs: rng.between(200, 1500),
+    latency: { maxReadMs: rng.between(0, 1), maxWriteMs: rng.between(0, 2), maxSyncMs: rng.between(0, 10) },
+    maxDrift: rng.pick([0, 0.001, 0.05]),
     network: {
       maxLatencyMs,
-      lateness: dice.pick([0, 0.002, 0.01]),
+      lateness: rng.pick([0, 0.002, 0.01]),
       maxLateMs: 300,
-      keepaliveMs: [300, dice.pick([1000, 5000])],
-      fullAtBytes: dice.pick([2_000, 100_000]),
+      keepaliveMs: [300, rng.pick([1000, 5000])],
+      fullAtBytes: rng.pick([2_000, 100_000]),
     },
-    idleCloseMs: dice.between(500, 10_000),
-    ...configs(dice, controllers),
+    idleCloseMs: rng.between(500, 10_000),
+    ...configs(rng, controllers),
   };
 }
 
 /** Picks some faults, or only a few so that each is exercised more deeply. */
-function faultsOf(dice: Dice, needs: readonly Need[]): readonly ClusterFault[] {
-  const needed = CLUSTER_FAULTS.filter((one) => needs.includes(one));
-  if (needed.length > 0 && dice.chance(0.8)) return needed;
-  if (dice.chance(0.25)) return [dice.pick(['unsteadyFollower', 'burst'] as const), dice.pick(CLUSTER_FAULTS)];
-  return CLUSTER_FAULTS.filter((one) => dice.chance(0.4) || needs.includes(one));
+function faultsOf(rng: Rng, needs: readonly Need[]): readonly ClusterFault[] {
+  const needed = CLUSTER_FAULTS.filter((fault) => needs.includes(fault));
+  if (needed.length > 0 && rng.chance(0.8)) return needed;
+  if (rng.chance(0.25)) return [rng.pick(['unsteadyFollower', 'burst'] as const), rng.pick(CLUSTER_FAULTS)];
+  return CLUSTER_FAULTS.filter((fault) => rng.chance(0.4) || needs.includes(fault));
 }
 
-function configs(dice: Dice, controllers: number) {
-  const voters = Array.from({ length: controllers }, (_, at) => `${at + 1}@controller-${at + 1}:7800`).join(',');
-  const sessionMs = dice.between(500, 1500);
+function configs(rng: Rng, controllers: number) {
+  const voters = Array.from({ length: controllers }, (_, index) => `${index + 1}@controller-${index + 1}:7800`).join(
+    ',',
+  );
+  const sessionMs = rng.between(500, 1500);
   return {
     controllerConfig: controllerConfig.parse({
       'node.id': 0,
       'controller.quorum.voters': voters,
       'cluster.id': 'simulated',
       'metadata.log.dir': 'metadata',
-      'controller.quorum.election.timeout.ms': dice.between(800, 1500),
-      'metadata.log.max.record.bytes.between.snapshots': dice.pick([1024, 4096, 1_000_000]),
+      'controller.quorum.election.timeout.ms': rng.between(800, 1500),
+      'metadata.log.max.record.bytes.between.snapshots': rng.pick([1024, 4096, 1_000_000]),
       'broker.session.timeout.ms': sessionMs,
     }),
     brokerConfig: brokerConfig.parse(
@@ -124,16 +126,16 @@ function configs(dice: Dice, controllers: number) {
         'log.dir': 'logs',
         'controller.quorum.voters': voters,
         'broker.heartbeat.interval.ms': Math.floor(sessionMs / 4),
-        'request.timeout.ms': dice.pick([400, 1000, 3000]),
+        'request.timeout.ms': rng.pick([400, 1000, 3000]),
         'log.retention.check.interval.ms': 10_000,
-        'replica.high.watermark.checkpoint.interval.ms': dice.pick([100, 1000, 10_000]),
+        'replica.high.watermark.checkpoint.interval.ms': rng.pick([100, 1000, 10_000]),
         // With the small sizes a follower needs many round trips to catch up.
-        'replica.fetch.max.bytes': dice.pick([1024, 1024 * 1024]),
-        'replica.fetch.response.max.bytes': dice.pick([1024, 1024 * 1024]),
-        'barnabas.log.max.open.partitions': dice.pick([2, 1000]),
-        'barnabas.log.tail.cache.bytes': dice.pick([0, 1_000_000]),
-        'replica.lag.time.max.ms': dice.between(200, 1500),
-        'replica.socket.timeout.ms': dice.between(1000, 5000),
+        'replica.fetch.max.bytes': rng.pick([1024, 1024 * 1024]),
+        'replica.fetch.response.max.bytes': rng.pick([1024, 1024 * 1024]),
+        'barnabas.log.max.open.partitions': rng.pick([2, 1000]),
+        'barnabas.log.tail.cache.bytes': rng.pick([0, 1_000_000]),
+        'replica.lag.time.max.ms': rng.between(200, 1500),
+        'replica.socket.timeout.ms': rng.between(1000, 5000),
       }),
     ),
   };

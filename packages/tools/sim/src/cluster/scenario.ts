@@ -4,8 +4,8 @@
  * operations must complete, and all replicas must be in sync and identical.
  */
 import { BarnabasError } from '@barnabas/protocol';
-import { run } from '../kernel/play.js';
-import type { Events, Play } from '../kernel/play.js';
+import { run } from '../kernel/scenario-run.js';
+import type { Events, ScenarioRun } from '../kernel/scenario-run.js';
 import type { RunOptions, Scenario } from '../kernel/report.js';
 import { audit } from './checks/audit.js';
 import { ClusterAdmin } from './clients/admin.js';
@@ -17,16 +17,16 @@ import { DIRECTED_CLUSTER_SCENARIOS } from './directed/scenarios.js';
 import { ClusterNemesis } from './nemesis.js';
 import { Operator } from './operator.js';
 import { planCluster } from './plan.js';
-import { CLUSTER_PLANTS } from './plants/index.js';
-import { NO_CLUSTER_PLANT } from './plants/plant.js';
-import type { ClusterPlant } from './plants/plant.js';
+import { CLUSTER_BUGS } from './injected-bugs/index.js';
+import { NO_CLUSTER_BUG } from './injected-bugs/injected-bug.js';
+import type { ClusterBug } from './injected-bugs/injected-bug.js';
 
 export const clusterScenario: Scenario = {
   name: 'cluster',
   events: 6000,
-  plants: CLUSTER_PLANTS,
+  bugs: CLUSTER_BUGS,
   directed: [...DIRECTED_CLUSTER_SCENARIOS.keys()],
-  expects: {
+  minCounts: {
     'records acknowledged': 3000,
     'records read': 4000,
     'topics made': 40,
@@ -63,17 +63,17 @@ export const clusterScenario: Scenario = {
     'logs that rotted': 1,
     'deletion of records': 1,
   },
-  run: (options: RunOptions) => run('cluster', options, () => playOf(options)),
+  run: (options: RunOptions) => run('cluster', options, () => createRun(options)),
 };
 
-function playOf(options: RunOptions): Play {
-  const plant = CLUSTER_PLANTS.find(({ name }) => name === options.plant) ?? NO_CLUSTER_PLANT;
-  const directed = DIRECTED_CLUSTER_SCENARIOS.get(options.directed ?? plant.name);
-  return directed === undefined ? new ClusterRun(options, plant) : new DirectedRun(options.seed, plant, directed);
+function createRun(options: RunOptions): ScenarioRun {
+  const bug = CLUSTER_BUGS.find(({ name }) => name === options.bug) ?? NO_CLUSTER_BUG;
+  const directed = DIRECTED_CLUSTER_SCENARIOS.get(options.directed ?? bug.name);
+  return directed === undefined ? new ClusterRun(options, bug) : new DirectedRun(options.seed, bug, directed);
 }
 
-export class ClusterRun implements Play {
-  readonly stage: Cluster;
+export class ClusterRun implements ScenarioRun {
+  readonly sim: Cluster;
   readonly #nemesis: ClusterNemesis;
   readonly #admin: ClusterAdmin;
   readonly #producers: readonly ClusterProducer[];
@@ -81,17 +81,17 @@ export class ClusterRun implements Play {
 
   constructor(
     private readonly options: RunOptions,
-    plant: ClusterPlant,
+    bug: ClusterBug,
     planOf = planCluster,
   ) {
-    const cluster = new Cluster(options.seed, plant, planOf);
+    const cluster = new Cluster(options.seed, bug, planOf);
     const { plan } = cluster;
-    this.stage = cluster;
+    this.sim = cluster;
     this.#admin = new ClusterAdmin(cluster);
-    this.#producers = Array.from({ length: plan.producers }, (_, at) => new ClusterProducer(cluster, at));
+    this.#producers = Array.from({ length: plan.producers }, (_, index) => new ClusterProducer(cluster, index));
     this.#consumers = Array.from(
       { length: plan.consumers },
-      (_, at) => new ClusterConsumer(cluster, at, () => this.#admin.isDone),
+      (_, index) => new ClusterConsumer(cluster, index, () => this.#admin.isDone),
     );
     this.#nemesis = new ClusterNemesis(cluster, this.#admin);
     new Operator(cluster, this.#admin);
@@ -102,23 +102,23 @@ export class ClusterRun implements Play {
   }
 
   check(): void {
-    this.stage.look();
+    this.sim.runChecks();
   }
 
   async act(events: Events): Promise<void> {
-    const { stage } = this;
+    const { sim } = this;
     await this.#nemesis.healAfter(events, this.options.events);
     await events.until(
       'every topic is there and every node serves',
-      () => this.#admin.isDone && stage.nodes.every(({ isServing, isAbsent }) => isServing || isAbsent),
-      () => this.stage.whatIsMissing().join('; '),
+      () => this.#admin.isDone && sim.nodes.every(({ isServing, isAbsent }) => isServing || isAbsent),
+      () => this.sim.unmetConditions().join('; '),
     );
     for (const producer of this.#producers) producer.finish(this.#partitions());
     for (const consumer of this.#consumers) consumer.renew();
     await events.until(
       'everything that was begun ends',
       () => this.#isDone(),
-      () => this.#whoWaits(),
+      () => this.#describePending(),
     );
     await this.#audit(events);
   }
@@ -128,36 +128,35 @@ export class ClusterRun implements Play {
    * again.
    */
   async #audit(events: Events): Promise<void> {
-    const { stage } = this;
+    const { sim } = this;
     for (;;) {
-      const failure = await events.of('every log can be read', audit(stage), () => false);
+      const failure = await events.of('every log can be read', audit(sim), () => false);
       if (failure === undefined) return;
-      const isRot =
-        failure instanceof BarnabasError && failure.facts?.['corrupt'] === true && stage.truth.isAnyRotten();
+      const isRot = failure instanceof BarnabasError && failure.facts?.['corrupt'] === true && sim.truth.isAnyCorrupt();
       if (!isRot) throw failure;
-      stage.tally.count('rot found by reading everything');
+      sim.counters.count('rot found by reading everything');
       await events.until(
         'what has rotted is whole again',
-        () => stage.whatIsMissing().length === 0,
-        () => stage.whatIsMissing().join('; '),
+        () => sim.unmetConditions().length === 0,
+        () => sim.unmetConditions().join('; '),
       );
     }
   }
 
   #partitions(): readonly { readonly topic: string; readonly partition: number }[] {
-    return this.stage.partitions();
+    return this.sim.partitions();
   }
 
   #isDone(): boolean {
-    const { stage } = this;
+    const { sim } = this;
     return (
-      this.#producers.every(({ isDone }) => isDone) && this.#lag().length === 0 && stage.whatIsMissing().length === 0
+      this.#producers.every(({ isDone }) => isDone) && this.#lag().length === 0 && sim.unmetConditions().length === 0
     );
   }
 
   /** Consumers that have not read everything. */
   #lag(): string[] {
-    const { image, truth } = this.stage;
+    const { image, truth } = this.sim;
     return this.#partitions().flatMap(({ topic, partition }) => {
       const name = `${topic}-${partition}`;
       const { endOffset = 0 } = truth.find(image?.topics.named(topic)?.id ?? '', partition) ?? {};
@@ -168,8 +167,8 @@ export class ClusterRun implements Play {
     });
   }
 
-  #whoWaits(): string {
+  #describePending(): string {
     const waiting = this.#producers.filter(({ isDone }) => !isDone).map((producer) => producer.describe());
-    return [...this.stage.whatIsMissing(), ...waiting, ...this.#lag()].join('; ');
+    return [...this.sim.unmetConditions(), ...waiting, ...this.#lag()].join('; ');
   }
 }

@@ -1,6 +1,6 @@
 /** Misbehaving stores, used for injected bugs. */
 import type { KeyValueStore, StoreFactory, ValueFile } from '@barnabas/store';
-import type { Dice } from '../kernel/dice.js';
+import type { Rng } from '../kernel/rng.js';
 import { withOverrides } from '../kernel/overrides.js';
 
 /** Reports successful syncs, but stops syncing once `hasBegun` is true. */
@@ -14,11 +14,11 @@ export function unsynced(store: KeyValueStore, hasBegun: () => boolean): KeyValu
 }
 
 /** One write in `oneIn` is applied, but its promise never settles. */
-export function completionsLost(store: KeyValueStore, dice: Dice, oneIn: number): KeyValueStore {
+export function completionsLost(store: KeyValueStore, rng: Rng, oneIn: number): KeyValueStore {
   return withOverrides(store, {
     write: async (operations, options) => {
       await store.write(operations, options);
-      if (dice.below(oneIn) === 0) await new Promise(() => {});
+      if (rng.below(oneIn) === 0) await new Promise(() => {});
     },
   });
 }

@@ -6,7 +6,7 @@
  */
 import { MemoryStoreFactory } from '@barnabas/store';
 import { diskError } from './disk-errors.js';
-import type { Dice } from '../kernel/dice.js';
+import type { Rng } from '../kernel/rng.js';
 import type { Scheduler } from '../kernel/scheduler.js';
 
 /** The ways in which an injected write failure can occur. */
@@ -48,7 +48,7 @@ export class SimulatedDisk {
 
   constructor(
     private readonly scheduler: Scheduler,
-    private readonly dice: Dice,
+    private readonly rng: Rng,
     private readonly latency: DiskLatency,
   ) {}
 
@@ -110,7 +110,7 @@ export class SimulatedDisk {
   }
 
   isEvicted(): boolean {
-    return this.evictsPages && this.dice.chance(0.5);
+    return this.evictsPages && this.rng.chance(0.5);
   }
 
   /** Ends all faults. */
@@ -142,7 +142,7 @@ export class SimulatedDisk {
 
   /** Picks how much of a write has reached the disk. */
   partOf(bytes: number): number {
-    return this.dice.between(0, bytes);
+    return this.rng.between(0, bytes);
   }
 
   /**
@@ -159,7 +159,7 @@ export class SimulatedDisk {
   losePower(holes: boolean): void {
     for (const write of this.#unfinished) void write.leave(this.#remainsOf(write, holes));
     this.#unfinished.clear();
-    this.files.crash(this.dice, { holes });
+    this.files.crash(this.rng, { holes });
   }
 
   /** Simulates a process crash. The operating system keeps all written data, synced or not. */
@@ -170,17 +170,17 @@ export class SimulatedDisk {
 
   /** The file's new length with zeros, or with `holes` any of the sectors. Only a whole sector can be skipped. */
   #remainsOf({ bytes, position }: UnfinishedWrite, holes: boolean): Buffer {
-    if (!holes) return Buffer.alloc(this.dice.between(0, bytes.length + SECTOR_BYTES));
+    if (!holes) return Buffer.alloc(this.rng.between(0, bytes.length + SECTOR_BYTES));
     const left = Buffer.from(bytes);
     for (let at = (SECTOR_BYTES - (position % SECTOR_BYTES)) % SECTOR_BYTES; at < left.length; at += SECTOR_BYTES) {
-      if (this.dice.chance(0.5)) left.fill(0, at, Math.min(left.length, at + SECTOR_BYTES));
+      if (this.rng.chance(0.5)) left.fill(0, at, Math.min(left.length, at + SECTOR_BYTES));
     }
     return left;
   }
 
   #took(maxMs: number): number {
     const slowness = this.scheduler.elapsedMs < this.#slowUntilMs ? this.#slowness : 1;
-    return slowness * this.dice.between(0, maxMs);
+    return slowness * this.rng.between(0, maxMs);
   }
 
   #stallMs(): number {

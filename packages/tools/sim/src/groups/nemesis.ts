@@ -18,31 +18,31 @@ export class GroupNemesis {
   ) {
     this.#outages = new Outages(world);
     this.#admin = new ClientProcess(world, 'group-admin');
-    this.#coordinatorGoesLater();
-    if (world.groups.tricks.includes('siesta')) this.#siestaLater();
+    this.#scheduleCoordinatorFault();
+    if (world.groups.actions.includes('siesta')) this.#scheduleIdlePeriod();
   }
 
-  #coordinatorGoesLater(): void {
-    const { scheduler, dice, groups } = this.world;
-    scheduler.after(dice.between(300, 2 * groups.coordinatorEveryMs), 'a coordinator is in danger', () => {
-      if (this.world.isEnding) return;
-      this.#coordinatorGoes();
-      this.#coordinatorGoesLater();
+  #scheduleCoordinatorFault(): void {
+    const { scheduler, rng, groups } = this.world;
+    scheduler.after(rng.between(300, 2 * groups.coordinatorEveryMs), 'a coordinator is in danger', () => {
+      if (this.world.isWindingDown) return;
+      this.#failCoordinator();
+      this.#scheduleCoordinatorFault();
     });
   }
 
-  #coordinatorGoes(): void {
-    const { dice, brokers, nodes, controllers, tally, trace } = this.world;
+  #failCoordinator(): void {
+    const { rng, brokers, nodes, controllers, counters, trace } = this.world;
     const ids = this.world.coordinators();
-    const broker = ids.length === 0 ? undefined : brokers[dice.pick(ids) - 1];
+    const broker = ids.length === 0 ? undefined : brokers[rng.pick(ids) - 1];
     if (broker === undefined || broker.isDown) return;
-    const way = dice.pick(['kill', 'restart', 'freeze', 'isolation', 'withoutControllers', 'power'] as const);
-    const ms = dice.between(200, 6000);
+    const way = rng.pick(['kill', 'restart', 'freeze', 'isolation', 'withoutControllers', 'power'] as const);
+    const ms = rng.between(200, 6000);
     trace.note(`  coordinator ${broker.name}: ${way}`);
-    tally.count('coordinators that went');
+    counters.count('coordinators that went');
     if (way === 'kill') broker.kill();
-    else if (way === 'power') broker.losePower(dice.chance(0.5));
-    else if (way === 'restart') broker.stop(dice.between(500, 3000));
+    else if (way === 'power') broker.losePower(rng.chance(0.5));
+    else if (way === 'restart') broker.stop(rng.between(500, 3000));
     else if (way === 'freeze') broker.freeze(ms);
     else if (way === 'isolation') this.#outages.separate([broker], nodes, ms);
     else this.#outages.separate([broker], controllers, ms);
@@ -50,36 +50,36 @@ export class GroupNemesis {
 
   // --- idle groups ---
 
-  #siestaLater(): void {
-    const { scheduler, dice } = this.world;
-    scheduler.after(dice.between(1500, 8000), 'noon', () => {
-      if (this.world.isEnding) return;
-      const [groupId, slots] = dice.pick([...this.slots]);
-      this.#siesta(groupId, slots, dice.between(2000, 8000));
-      this.#siestaLater();
+  #scheduleIdlePeriod(): void {
+    const { scheduler, rng } = this.world;
+    scheduler.after(rng.between(1500, 8000), 'noon', () => {
+      if (this.world.isWindingDown) return;
+      const [groupId, slots] = rng.pick([...this.slots]);
+      this.#idleGroup(groupId, slots, rng.between(2000, 8000));
+      this.#scheduleIdlePeriod();
     });
   }
 
-  #siesta(groupId: string, slots: readonly MemberSlot[], ms: number): void {
-    const { scheduler, dice, tally } = this.world;
-    tally.count('groups that slept');
+  #idleGroup(groupId: string, slots: readonly MemberSlot[], ms: number): void {
+    const { scheduler, rng, counters } = this.world;
+    counters.count('groups that slept');
     for (const slot of slots) {
       slot.isAway = true;
       slot.leave();
     }
     const endsAtMs = scheduler.elapsedMs + ms;
-    scheduler.after(dice.between(50, 500), `${groupId} is reset`, () => this.#resetBefore(endsAtMs, groupId));
+    scheduler.after(rng.between(50, 500), `${groupId} is reset`, () => this.#resetBefore(endsAtMs, groupId));
     scheduler.after(ms, `${groupId} wakes up`, () => slots.forEach((slot) => (slot.isAway = false)));
   }
 
   /** Retries while the group still has members. */
   #resetBefore(endsAtMs: number, groupId: string): void {
-    const { scheduler, dice, tally } = this.world;
+    const { scheduler, rng, counters } = this.world;
     this.#reset(groupId).catch((error: unknown) => {
       if (!(error instanceof BarnabasError)) return this.world.fail(error);
-      tally.count(`resets refused with ${error.errorName}`);
-      if (this.world.isEnding || scheduler.elapsedMs > endsAtMs) return;
-      scheduler.after(dice.between(100, 500), `${groupId} is reset`, () => this.#resetBefore(endsAtMs, groupId));
+      counters.count(`resets refused with ${error.errorName}`);
+      if (this.world.isWindingDown || scheduler.elapsedMs > endsAtMs) return;
+      scheduler.after(rng.between(100, 500), `${groupId} is reset`, () => this.#resetBefore(endsAtMs, groupId));
     });
   }
 
@@ -92,11 +92,11 @@ export class GroupNemesis {
       const topicId = world.image?.topics.named(topic)?.id ?? '';
       const known = committed.get(partitionKey(topicId, partition))?.offset;
       if (known === undefined) return [];
-      return [{ topic, topicId, partition, offset: world.dice.between(0, known) }];
+      return [{ topic, topicId, partition, offset: world.rng.between(0, known) }];
     });
     if (offsets.length === 0) return;
     const calls = new MemberOffsets(router, new GroupCalls(router, groupId), NOBODYS_MEMBER);
     const outcomes = await calls.commit(offsets, { timeoutMs: 3000 });
-    for (const { error } of outcomes) world.tally.count(error === undefined ? 'offsets reset' : 'offsets not reset');
+    for (const { error } of outcomes) world.counters.count(error === undefined ? 'offsets reset' : 'offsets not reset');
   }
 }

@@ -1,11 +1,11 @@
 /** The group parameters that a seed determines before a run starts: the cluster, the members, and their behaviour. */
-import type { Dice } from '../kernel/dice.js';
+import type { Rng } from '../kernel/rng.js';
 import { planCluster } from '../cluster/plan.js';
 import type { ClusterPlan, Need } from '../cluster/plan.js';
 import type { TopicPlan } from '../cluster/topics.js';
 
 /** Actions that members take, or faults that are applied to them. */
-export const TRICKS = [
+export const MEMBER_ACTIONS = [
   'leave',
   'crash',
   'stall',
@@ -19,7 +19,7 @@ export const TRICKS = [
   'lie',
   'siesta',
 ] as const;
-export type Trick = (typeof TRICKS)[number];
+export type MemberAction = (typeof MEMBER_ACTIONS)[number];
 
 export type MemberKind = 'membership' | 'consumer' | 'subscriber';
 
@@ -37,14 +37,14 @@ export interface MemberPlan {
 export interface GroupPlan {
   readonly groupId: string;
   readonly members: readonly MemberPlan[];
-  readonly hasLiar: boolean;
+  readonly hasMisbehavingMember: boolean;
 }
 
 export interface GroupsPlan {
   readonly groups: readonly GroupPlan[];
-  readonly tricks: readonly Trick[];
+  readonly actions: readonly MemberAction[];
   /** The interval between a member's tricks. */
-  readonly trickEveryMs: number;
+  readonly actionIntervalMs: number;
   /** The interval between coordinator faults. */
   readonly coordinatorEveryMs: number;
 }
@@ -52,11 +52,11 @@ export interface GroupsPlan {
 const MAX_TOPIC_PARTITIONS = 4;
 
 /** A small cluster, with enough time between faults for groups to make progress. */
-export function planClusterOfGroups(dice: Dice, needs: readonly Need[]): ClusterPlan {
-  const base = planCluster(dice, needs);
-  const sessionMs = dice.pick([1500, 3000, 6000]);
+export function planClusterOfGroups(rng: Rng, needs: readonly Need[]): ClusterPlan {
+  const base = planCluster(rng, needs);
+  const sessionMs = rng.pick([1500, 3000, 6000]);
   // A quorum uses most of a run's events, and the cluster scenario already covers it.
-  const controllers = dice.chance(0.8) ? 1 : base.controllers;
+  const controllers = rng.chance(0.8) ? 1 : base.controllers;
   const voters = {
     'controller.quorum.voters': base.controllerConfig['controller.quorum.voters']?.slice(0, controllers) ?? [],
   };
@@ -66,60 +66,60 @@ export function planClusterOfGroups(dice: Dice, needs: readonly Need[]): Cluster
     brokers: 3,
     producers: 1,
     consumers: 0,
-    topics: planTopics(dice, needs),
+    topics: planTopics(rng, needs),
     // Records that a client deletes or a disk loses are never delivered, and the run waits until all records are.
-    faults: base.faults.filter((one) => !['deletedRecords', 'rot', 'olderDisk'].includes(one)),
-    faultEveryMs: dice.between(500, 5000),
+    faults: base.faults.filter((fault) => !['deletedRecords', 'rot', 'olderDisk'].includes(fault)),
+    faultEveryMs: rng.between(500, 5000),
     controllerConfig: { ...base.controllerConfig, ...voters },
     brokerConfig: {
       ...base.brokerConfig,
       ...voters,
-      'offsets.topic.num.partitions': dice.between(1, 2),
+      'offsets.topic.num.partitions': rng.between(1, 2),
       'group.consumer.session.timeout.ms': sessionMs,
-      'group.consumer.heartbeat.interval.ms': Math.floor(sessionMs / dice.between(3, 6)),
-      'offsets.commit.timeout.ms': dice.pick([1000, 5000]),
+      'group.consumer.heartbeat.interval.ms': Math.floor(sessionMs / rng.between(3, 6)),
+      'offsets.commit.timeout.ms': rng.pick([1000, 5000]),
     },
   };
 }
 
-export function planGroups(dice: Dice, needs: readonly Trick[]): GroupsPlan {
-  const tricks = TRICKS.filter((one) => dice.chance(0.35) || needs.includes(one));
-  const groups = Array.from({ length: dice.pick([1, 1, 2]) }, (_, at) => planGroup(dice, `group-${at}`, tricks));
-  return { groups, tricks, trickEveryMs: dice.between(1000, 8000), coordinatorEveryMs: dice.between(1500, 12_000) };
+export function planGroups(rng: Rng, needs: readonly MemberAction[]): GroupsPlan {
+  const actions = MEMBER_ACTIONS.filter((action) => rng.chance(0.35) || needs.includes(action));
+  const groups = Array.from({ length: rng.pick([1, 1, 2]) }, (_, index) => planGroup(rng, `group-${index}`, actions));
+  return { groups, actions, actionIntervalMs: rng.between(1000, 8000), coordinatorEveryMs: rng.between(1500, 12_000) };
 }
 
-function planGroup(dice: Dice, groupId: string, tricks: readonly Trick[]): GroupPlan {
-  const hasStatic = tricks.includes('twin') || dice.chance(0.3);
-  const maxPollMs = dice.pick([1500, 3000, 6000]);
-  const assignor = dice.pick(['', '', 'uniform', 'range']);
-  const members = Array.from({ length: dice.between(2, 4) }, (_, at): MemberPlan => {
-    const isStatic = hasStatic && dice.chance(0.6);
+function planGroup(rng: Rng, groupId: string, actions: readonly MemberAction[]): GroupPlan {
+  const hasStatic = actions.includes('twin') || rng.chance(0.3);
+  const maxPollMs = rng.pick([1500, 3000, 6000]);
+  const assignor = rng.pick(['', '', 'uniform', 'range']);
+  const members = Array.from({ length: rng.between(2, 4) }, (_, index): MemberPlan => {
+    const isStatic = hasStatic && rng.chance(0.6);
     return {
-      name: `${groupId}-${at}`,
-      kind: dice.pick(['membership', 'consumer', 'subscriber']),
-      instanceId: isStatic ? `instance-${at}` : '',
+      name: `${groupId}-${index}`,
+      kind: rng.pick(['membership', 'consumer', 'subscriber']),
+      instanceId: isStatic ? `instance-${index}` : '',
       assignor,
       maxPollMs,
-      commitEveryMs: dice.between(100, 1500),
+      commitEveryMs: rng.between(100, 1500),
     };
   });
-  return { groupId, members, hasLiar: tricks.includes('lie') };
+  return { groupId, members, hasMisbehavingMember: actions.includes('lie') };
 }
 
-function planTopics(dice: Dice, needs: readonly Need[]): readonly TopicPlan[] {
-  const isMortal = needs.includes('mortal') || dice.chance(0.2);
-  const strict = topic(dice, 'strict', false);
-  return isMortal || dice.chance(0.6) ? [strict, topic(dice, 'other', isMortal)] : [strict];
+function planTopics(rng: Rng, needs: readonly Need[]): readonly TopicPlan[] {
+  const isDeletable = needs.includes('mortal') || rng.chance(0.2);
+  const strict = topic(rng, 'strict', false);
+  return isDeletable || rng.chance(0.6) ? [strict, topic(rng, 'other', isDeletable)] : [strict];
 }
 
-function topic(dice: Dice, name: string, isMortal: boolean): TopicPlan {
+function topic(rng: Rng, name: string, isDeletable: boolean): TopicPlan {
   return {
     name,
-    partitions: dice.between(1, MAX_TOPIC_PARTITIONS),
+    partitions: rng.between(1, MAX_TOPIC_PARTITIONS),
     replicationFactor: 3,
     isRelaxed: false,
     isUnclean: false,
-    isMortal,
-    config: { 'retention.ms': '-1', 'min.insync.replicas': String(dice.pick([1, 2])), 'file.delete.delay.ms': '100' },
+    isDeletable,
+    config: { 'retention.ms': '-1', 'min.insync.replicas': String(rng.pick([1, 2])), 'file.delete.delay.ms': '100' },
   };
 }

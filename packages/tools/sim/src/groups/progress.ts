@@ -5,12 +5,12 @@ import { partitionKey, stateOf } from '@barnabas/broker/parts';
 import type { MemberSlot } from './members/member-slot.js';
 import type { GroupsWorld } from './world.js';
 
-export function whatIsMissingOf(world: GroupsWorld, groupId: string, slots: readonly MemberSlot[]): string[] {
+export function unmetGroupConditions(world: GroupsWorld, groupId: string, slots: readonly MemberSlot[]): string[] {
   const group = world.history.image(groupId);
   const members = [...group.members.values()];
   const state = stateOf(group);
   if (state !== 'Stable') {
-    const states = members.map(({ id, epoch, state: one }) => `${id} ${one} at ${epoch}`).join(', ');
+    const states = members.map(({ id, epoch, state: item }) => `${id} ${item} at ${epoch}`).join(', ');
     return [`${groupId} is ${state} at epoch ${group.epoch}, target ${group.targetEpoch}: ${states}`];
   }
   const alive = slots.filter(({ isAlive }) => isAlive).length;

@@ -8,23 +8,23 @@ import { ClusterAdmin } from '../cluster/clients/admin.js';
 import { ClusterProducer } from '../cluster/clients/producer.js';
 import { ClusterNemesis } from '../cluster/nemesis.js';
 import { Operator } from '../cluster/operator.js';
-import { run } from '../kernel/play.js';
-import type { Events, Play } from '../kernel/play.js';
+import { run } from '../kernel/scenario-run.js';
+import type { Events, ScenarioRun } from '../kernel/scenario-run.js';
 import type { RunOptions, Scenario } from '../kernel/report.js';
 import { Violation } from '../kernel/violation.js';
-import { Liar } from './members/liar.js';
+import { MisbehavingMember } from './members/misbehaving-member.js';
 import { MemberSlot } from './members/member-slot.js';
 import { GroupNemesis } from './nemesis.js';
-import { GROUP_PLANTS } from './plants/index.js';
-import { NO_GROUP_PLANT } from './plants/plant.js';
-import { spreadOf, whatIsMissingOf } from './progress.js';
+import { GROUP_BUGS } from './injected-bugs/index.js';
+import { NO_GROUP_BUG } from './injected-bugs/injected-bug.js';
+import { spreadOf, unmetGroupConditions } from './progress.js';
 import { GroupsWorld } from './world.js';
 
 export const groupsScenario: Scenario = {
   name: 'groups',
   events: 6000,
-  plants: GROUP_PLANTS,
-  expects: {
+  bugs: GROUP_BUGS,
+  minCounts: {
     'records acknowledged': 3000,
     'records delivered': 4000,
     'records delivered again': 100,
@@ -57,64 +57,66 @@ export const groupsScenario: Scenario = {
   run: (options: RunOptions) => run('groups', options, () => new GroupsRun(options)),
 };
 
-class GroupsRun implements Play {
-  readonly stage: GroupsWorld;
+class GroupsRun implements ScenarioRun {
+  readonly sim: GroupsWorld;
   readonly #nemesis: ClusterNemesis;
   readonly #admin: ClusterAdmin;
   readonly #producers: readonly ClusterProducer[];
   readonly #slots: ReadonlyMap<string, readonly MemberSlot[]>;
-  readonly #liars: readonly Liar[];
+  readonly #misbehavingMembers: readonly MisbehavingMember[];
 
   constructor(private readonly options: RunOptions) {
-    const plant = GROUP_PLANTS.find(({ name }) => name === options.plant) ?? NO_GROUP_PLANT;
-    const world = new GroupsWorld(options.seed, plant);
+    const bug = GROUP_BUGS.find(({ name }) => name === options.bug) ?? NO_GROUP_BUG;
+    const world = new GroupsWorld(options.seed, bug);
     const { groups } = world.groups;
-    this.stage = world;
+    this.sim = world;
     this.#admin = new ClusterAdmin(world);
-    this.#producers = Array.from({ length: world.plan.producers }, (_, at) => new ClusterProducer(world, at));
+    this.#producers = Array.from({ length: world.plan.producers }, (_, index) => new ClusterProducer(world, index));
     this.#slots = new Map(
       groups.map(({ groupId, members }) => [groupId, members.map((plan) => new MemberSlot(world, groupId, plan))]),
     );
-    this.#liars = groups.filter(({ hasLiar }) => hasLiar).map(({ groupId }) => new Liar(world, groupId));
+    this.#misbehavingMembers = groups
+      .filter(({ hasMisbehavingMember }) => hasMisbehavingMember)
+      .map(({ groupId }) => new MisbehavingMember(world, groupId));
     this.#nemesis = new ClusterNemesis(world, this.#admin);
     new GroupNemesis(world, this.#slots);
     new Operator(world, this.#admin);
   }
 
   check(): void {
-    this.stage.look();
+    this.sim.runChecks();
   }
 
   async act(events: Events): Promise<void> {
-    const { stage } = this;
+    const { sim } = this;
     await this.#nemesis.healAfter(events, this.options.events);
     await events.until(
       'every topic is there and every node serves',
-      () => this.#admin.isDone && stage.nodes.every(({ isServing }) => isServing),
-      () => this.stage.whatIsMissing().join('; '),
+      () => this.#admin.isDone && sim.nodes.every(({ isServing }) => isServing),
+      () => this.sim.unmetConditions().join('; '),
     );
-    for (const liar of this.#liars) liar.end();
+    for (const misbehaving of this.#misbehavingMembers) misbehaving.end();
     for (const slots of this.#slots.values()) for (const slot of slots) slot.heal();
-    for (const producer of this.#producers) producer.finish(stage.partitions());
+    for (const producer of this.#producers) producer.finish(sim.partitions());
     await events.until(
       'every group is stable and has read and committed everything',
       () => this.#missing().length === 0,
       () => this.#missing().join('; '),
     );
-    for (const { groupId, members } of stage.groups.groups) {
-      const spread = spreadOf(stage, groupId);
+    for (const { groupId, members } of sim.groups.groups) {
+      const spread = spreadOf(sim, groupId);
       if (spread > 1 && members.every(({ assignor }) => assignor !== 'range')) {
         throw new Violation('balanced', 'a group at rest is not balanced', { groupId, spread });
       }
     }
-    const failure = await events.of('every log can be read', audit(stage), () => false);
+    const failure = await events.of('every log can be read', audit(sim), () => false);
     if (failure !== undefined) throw failure;
   }
 
   #missing(): string[] {
     const waiting = this.#producers.filter(({ isDone }) => !isDone).map((producer) => producer.describe());
-    const early = [...waiting, ...this.stage.whatIsMissing()];
+    const early = [...waiting, ...this.sim.unmetConditions()];
     if (early.length > 0) return early;
-    return [...this.#slots].flatMap(([groupId, slots]) => whatIsMissingOf(this.stage, groupId, slots));
+    return [...this.#slots].flatMap(([groupId, slots]) => unmetGroupConditions(this.sim, groupId, slots));
   }
 }

@@ -2,18 +2,18 @@
 import type { GroupShard } from '@barnabas/broker/parts';
 import { CONSUMER_OFFSETS_TOPIC } from '@barnabas/protocol';
 import { Cluster } from '../cluster/cluster.js';
-import type { Onlooker } from '../cluster/cluster.js';
+import type { ClusterObserver } from '../cluster/cluster.js';
 import { planClusterOfGroups, planGroups } from './plan.js';
 import type { GroupsPlan } from './plan.js';
-import type { GroupPlant } from './plants/plant.js';
-import { AnswerChecks } from './truth/answer-checks.js';
+import type { GroupBug } from './injected-bugs/injected-bug.js';
+import { ResponseChecks } from './truth/response-checks.js';
 import { GroupHistory } from './truth/group-history.js';
 import { Ledger } from './truth/ledger.js';
 import { RecordChecks } from './truth/record-checks.js';
 import { Rewinds } from './truth/rewinds.js';
 
 /** The identity of a simulated member. */
-export interface LifeOfAMember {
+export interface MemberIdentity {
   readonly groupId: string;
   readonly memberId: string;
   readonly incarnation: number;
@@ -24,37 +24,40 @@ export class GroupsWorld extends Cluster {
   readonly history: GroupHistory;
   readonly ledger: Ledger;
   /** The running incarnations, excluding deliberately misbehaving members. */
-  readonly lives = new Set<LifeOfAMember>();
+  readonly runningMembers = new Set<MemberIdentity>();
   /** The names of all topics that have had records, by id. */
   readonly #topicNames = new Map<string, string>();
 
-  readonly #planted = new WeakSet<GroupShard>();
+  readonly #shardsWithBug = new WeakSet<GroupShard>();
 
   constructor(
     seed: number,
-    override readonly plant: GroupPlant,
+    override readonly bug: GroupBug,
   ) {
-    const onlooker: { -readonly [K in keyof Onlooker]: Onlooker[K] } = {};
-    super(seed, plant, planClusterOfGroups, onlooker);
-    this.groups = planGroups(this.dice, plant.tricks ?? []);
+    const observer: { -readonly [K in keyof ClusterObserver]: ClusterObserver[K] } = {};
+    super(seed, bug, planClusterOfGroups, observer);
+    this.groups = planGroups(this.rng, bug.actions ?? []);
     const rewinds = new Rewinds();
     const checks = new RecordChecks(rewinds);
     const history = new GroupHistory((record, before, after) => checks.check(record, before, after));
-    const count = (what: string) => this.tally.count(what);
+    const count = (what: string) => this.counters.count(what);
     this.history = history;
     this.ledger = new Ledger({ truth: this.truth, count, image: (groupId) => history.image(groupId) });
-    const answers = new AnswerChecks({
+    const responseChecks = new ResponseChecks({
       history,
       rewinds,
       count,
       topicId: (name) => this.image?.topics.named(name)?.id,
-      goesOn: (groupId, memberId, incarnation) =>
-        [...this.lives].some(
-          (one) => one.groupId === groupId && one.memberId === memberId && one.incarnation === incarnation,
+      isStillRunning: (groupId, memberId, incarnation) =>
+        [...this.runningMembers].some(
+          (runningMember) =>
+            runningMember.groupId === groupId &&
+            runningMember.memberId === memberId &&
+            runningMember.incarnation === incarnation,
         ),
     });
-    onlooker.heard = (envelope) => answers.heard(envelope);
-    onlooker.committed = ({ topic, topicId }, { bytes }) => {
+    observer.onReceive = (envelope) => responseChecks.onReceive(envelope);
+    observer.committed = ({ topic, topicId }, { bytes }) => {
       this.#topicNames.set(topicId, topic);
       if (topic === CONSUMER_OFFSETS_TOPIC) history.take(bytes);
     };
@@ -66,14 +69,14 @@ export class GroupsWorld extends Cluster {
   }
 
   /** After every event. */
-  override look(): void {
-    super.look();
-    const { plant } = this;
-    if (plant.shard === undefined) return;
+  override runChecks(): void {
+    super.runChecks();
+    const { bug } = this;
+    if (bug.shard === undefined) return;
     for (const shard of this.#shards()) {
-      if (this.#planted.has(shard)) continue;
-      this.#planted.add(shard);
-      plant.shard(shard, this);
+      if (this.#shardsWithBug.has(shard)) continue;
+      this.#shardsWithBug.add(shard);
+      bug.shard(shard, this);
     }
   }
 

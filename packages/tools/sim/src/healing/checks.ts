@@ -38,17 +38,17 @@ export class HealingChecks {
 
   constructor(private readonly cluster: Cluster) {
     cluster.watch((image) => {
-      cluster.judge(() => this.#look(image));
+      cluster.runCheck(() => this.#runChecks(image));
       return false;
     });
   }
 
-  #look(image: MetadataImage): void {
+  #runChecks(image: MetadataImage): void {
     const before = this.#before ?? image;
     this.#before = image;
     const [known, { moves }] = [healingMovesOf(before).moves, healingMovesOf(image)];
     for (const move of moves) {
-      if (!known.some((one) => JSON.stringify(one) === JSON.stringify(move))) this.#started(move, before, image);
+      if (!known.some((item) => JSON.stringify(item) === JSON.stringify(move))) this.#started(move, before, image);
     }
     for (const [number, partition] of partitionsOf(image).entries()) {
       const old = partitionsOf(before)[number];
@@ -71,7 +71,7 @@ export class HealingChecks {
     const require = (check: string, holds: boolean, what: string): void => {
       if (!holds) throw new Violation(`healing-${check}`, what, { move: JSON.stringify(move) });
     };
-    this.cluster.tally.count(`moves: ${move.reason}`);
+    this.cluster.counters.count(`moves: ${move.reason}`);
     this.lastMoveMs = this.#now;
     const brokers = [...before.brokers.values()];
     const ageOf = ({ id }: BrokerImage): number => this.#now - (this.#brokers.get(id)?.sinceMs ?? this.#now);

@@ -1,15 +1,15 @@
 /** A cluster for self-healing: six brokers, a short delay, and faults that leave quiet times in between. */
 import { planCluster } from '../cluster/plan.js';
 import type { ClusterPlan, Need } from '../cluster/plan.js';
-import type { Dice } from '../kernel/dice.js';
+import type { Rng } from '../kernel/rng.js';
 
 export const DELAY_MS = 3_000;
 export const MAX_MOVES = 2;
 export const BYTES_PER_SECOND = 200_000;
 export const TOPIC = 'strict';
 
-export function planHealing(dice: Dice, needs: readonly Need[]): ClusterPlan {
-  const plan = planCluster(dice, needs);
+export function planHealing(rng: Rng, needs: readonly Need[]): ClusterPlan {
+  const plan = planCluster(rng, needs);
   return {
     ...plan,
     brokers: 6,
@@ -17,7 +17,7 @@ export function planHealing(dice: Dice, needs: readonly Need[]): ClusterPlan {
     consumers: 1,
     // A partition with fewer replicas could not survive the loss of a broker.
     topics: plan.topics.filter(({ name }) => name === TOPIC).map((topic) => ({ ...topic, partitions: 8 })),
-    faultEveryMs: dice.between(1_500, 5_000),
+    faultEveryMs: rng.between(1_500, 5_000),
     controllerConfig: {
       ...plan.controllerConfig,
       'barnabas.healing.delay.ms': DELAY_MS,

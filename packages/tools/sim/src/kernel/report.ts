@@ -3,7 +3,7 @@ export interface RunReport {
   readonly scenario: string;
   readonly seed: number;
   /** The name of the injected bug, if any. */
-  readonly plant: string | undefined;
+  readonly bug: string | undefined;
   readonly events: number;
   readonly virtualMs: number;
   /** A hash of the whole trace, which is always the same for a given seed. */
@@ -25,8 +25,8 @@ export interface RunOptions {
   readonly seed: number;
   /** The number of events before all faults are healed. */
   readonly events: number;
-  readonly plant?: string;
-  /** Runs the directed scenario of this injected bug. By default, that of `plant` if it has one. */
+  readonly bug?: string;
+  /** Runs the directed scenario of this injected bug. By default, that of `bug` if it has one. */
   readonly directed?: string;
 }
 
@@ -34,10 +34,14 @@ export interface Scenario {
   readonly name: string;
   /** The default number of events before all faults are healed. */
   readonly events: number;
-  readonly plants: readonly { readonly name: string; readonly says: string; readonly caughtBy: readonly string[] }[];
+  readonly bugs: readonly {
+    readonly name: string;
+    readonly description: string;
+    readonly caughtBy: readonly string[];
+  }[];
   /** The injected bugs that are run in a directed scenario, a fixed sequence of steps, instead of under random faults. */
   readonly directed?: readonly string[];
   /** The minimum counts of events across forty runs. Runs in which nothing happens prove nothing. */
-  readonly expects: Readonly<Record<string, number>>;
+  readonly minCounts: Readonly<Record<string, number>>;
   run(options: RunOptions): Promise<RunReport>;
 }

@@ -9,7 +9,7 @@
  */
 import { VirtualTime, present } from '@barnabas/common';
 import type { Clock, Timer, Timers } from '@barnabas/common';
-import type { Dice } from './dice.js';
+import type { Rng } from './rng.js';
 import type { Trace } from './trace.js';
 
 interface Task {
@@ -24,7 +24,7 @@ export class Scheduler {
   #events = 0;
 
   constructor(
-    private readonly dice: Dice,
+    private readonly rng: Rng,
     private readonly trace: Trace,
   ) {}
 
@@ -70,7 +70,7 @@ export class Scheduler {
   #take(): Task | undefined {
     while (true) {
       while (this.#due.length > 0) {
-        const at = this.dice.below(this.#due.length);
+        const at = this.rng.below(this.#due.length);
         const task = present(this.#due[at], 'a task that is due');
         this.#due.splice(at, 1);
         if (!task.cancelled) return task;
@@ -91,7 +91,7 @@ function microtasksDone(): Promise<void> {
 export class Scope implements Timers {
   readonly #pending = new Set<Timer>();
   #over = false;
-  #standsStillUntilMs = 0;
+  #suspendedUntilMs = 0;
 
   constructor(
     private readonly scheduler: Scheduler,
@@ -107,7 +107,7 @@ export class Scope implements Timers {
     let isCancelled = false;
     const timer = this.scheduler.after(delayMs, `${this.name} ${what}`, () => {
       this.#pending.delete(timer);
-      this.whenMoving(() => {
+      this.whenRunning(() => {
         if (!isCancelled) callback();
       });
     });
@@ -122,16 +122,16 @@ export class Scope implements Timers {
   }
 
   /** Runs now, or when the suspended process resumes. Never runs if the process dies first. */
-  whenMoving(run: () => void): void {
+  whenRunning(run: () => void): void {
     if (this.#over) return;
-    const ms = this.#standsStillUntilMs - this.scheduler.elapsedMs;
+    const ms = this.#suspendedUntilMs - this.scheduler.elapsedMs;
     if (ms <= 0) run();
     else this.after(ms, run, 'moves again');
   }
 
   /** Suspends the process, as SIGSTOP does. Everything that becomes due meanwhile runs together when it resumes. */
-  standStill(ms: number): void {
-    this.#standsStillUntilMs = Math.max(this.#standsStillUntilMs, this.scheduler.elapsedMs + ms);
+  suspend(ms: number): void {
+    this.#suspendedUntilMs = Math.max(this.#suspendedUntilMs, this.scheduler.elapsedMs + ms);
   }
 
   /** Never settles once the scope has ended. */

@@ -54,7 +54,7 @@ export function checkLinearizable<State, Action>(
   maxStates = MAX_STATES,
 ): Verdict<Action> {
   const head = linked(history);
-  const placed = new Placed(history.length);
+  const placed = new LinearizedSet(history.length);
   const seen = new Set<string>();
   const steps: { readonly node: Node<Action>; readonly state: State }[] = [];
   let furthest: Verdict<Action> = { linearizable: true };
@@ -104,7 +104,7 @@ export function checkLinearizable<State, Action>(
 }
 
 /** The set of linearized operations, with a compact key. */
-class Placed {
+class LinearizedSet {
   readonly #is: Uint8Array;
   /** All operations before this index are linearized. */
   #prefix = 0;
@@ -139,7 +139,7 @@ class Placed {
 
 /** Links invocations and completions in time order, after a sentinel head. */
 function linked<Action>(history: readonly Operation<Action>[]): { after: Node<Action> | undefined } {
-  const byInvocation = [...history].sort((one, other) => one.invokedAt - other.invokedAt);
+  const byInvocation = [...history].sort((a, b) => a.invokedAt - b.invokedAt);
   const numbered = [
     ...byInvocation.filter(({ endedAt }) => endedAt !== undefined),
     ...byInvocation.filter(({ endedAt }) => endedAt === undefined),
@@ -152,7 +152,7 @@ function linked<Action>(history: readonly Operation<Action>[]): { after: Node<Ac
     moments.push({ at: operation.invokedAt, node: { ...plain, isEnd: false, end } });
     if (end !== undefined) moments.push({ at: operation.endedAt ?? 0, node: end });
   });
-  moments.sort((one, other) => one.at - other.at);
+  moments.sort((a, b) => a.at - b.at);
   const head: { after: Node<Action> | undefined } = { after: undefined };
   let last: Node<Action> | undefined;
   for (const { node } of moments) {

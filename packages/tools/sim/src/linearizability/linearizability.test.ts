@@ -5,14 +5,14 @@ import { checkLinearizable } from './checker.js';
 import { registersProblem } from './registers.js';
 import type { RegisterOperation } from './registers.js';
 
-type Drawn = readonly [line: string, what: 'w' | 'r', value: string];
+type DiagramRow = readonly [line: string, what: 'w' | 'r', value: string];
 
 /**
  * A history as it is drawn in papers: each operation on a line of its own, from `|` to `|`; one that
  * does not end in `|` has an unknown outcome. Columns are moments.
  */
-function history(...drawn: readonly Drawn[]): RegisterOperation[] {
-  return drawn.map(([line, what, value], row) => {
+function history(...rows: readonly DiagramRow[]): RegisterOperation[] {
+  return rows.map(([line, what, value], row) => {
     // No two moments are equal: rows in one column come one after another, invocations first.
     const invokedAt = line.indexOf('|') * 100 + row;
     const endedAt = line.lastIndexOf('|') > line.indexOf('|') ? line.lastIndexOf('|') * 100 + 50 + row : undefined;
@@ -23,7 +23,7 @@ function history(...drawn: readonly Drawn[]): RegisterOperation[] {
 }
 
 describe('linearizable', () => {
-  it.each<[string, readonly Drawn[]]>([
+  it.each<[string, readonly DiagramRow[]]>([
     ['nothing', []],
     ['a read of nothing', [['|--|', 'r', '-']]],
     [
@@ -79,13 +79,13 @@ describe('linearizable', () => {
         ['      |-|      ', 'r', 'b'],
       ],
     ],
-  ])('%s', (_, drawn) => {
-    expect(registersProblem(history(...drawn))).toBeUndefined();
+  ])('%s', (_, rows) => {
+    expect(registersProblem(history(...rows))).toBeUndefined();
   });
 });
 
 describe('not linearizable', () => {
-  it.each<[string, readonly Drawn[], string]>([
+  it.each<[string, readonly DiagramRow[], string]>([
     ['a value from nowhere', [['|--|', 'r', 'a']], 'read of a'],
     [
       'a stale read',
@@ -143,8 +143,8 @@ describe('not linearizable', () => {
       ],
       'read of a',
     ],
-  ])('%s', (_, drawn, text) => {
-    expect(registersProblem(history(...drawn))).toContain(text);
+  ])('%s', (_, rows, text) => {
+    expect(registersProblem(history(...rows))).toContain(text);
   });
 });
 
@@ -160,7 +160,7 @@ test('registers do not depend on each other, and the one that is wrong is named'
 
 test('gives up instead of searching for ever', () => {
   // Any subset may have been placed, and none of them explains the read.
-  const writes = Array.from({ length: 30 }, (_, n): Drawn => ['|    ', 'w', `${n}`]);
+  const writes = Array.from({ length: 30 }, (_, n): DiagramRow => ['|    ', 'w', `${n}`]);
   const operations = history(...writes, ['   |-|', 'r', 'other']);
   const model = {
     initial: '',
@@ -174,14 +174,14 @@ test('gives up instead of searching for ever', () => {
 });
 
 /** True if some order of all completed operations, and any of the others, explains the history: by trying all. */
-function byTryingAll(operations: readonly RegisterOperation[], state?: string): boolean {
+function bruteForceCheck(operations: readonly RegisterOperation[], state?: string): boolean {
   if (operations.every(({ endedAt }) => endedAt === undefined)) return true;
   const firstEnd = Math.min(...operations.map(({ endedAt }) => endedAt ?? Number.POSITIVE_INFINITY));
   return operations.some((operation) => {
     const { invokedAt, action } = operation;
     if (invokedAt > firstEnd || (action.type === 'read' && action.value !== state)) return false;
-    const rest = operations.filter((one) => one !== operation);
-    return byTryingAll(rest, action.value);
+    const rest = operations.filter((item) => item !== operation);
+    return bruteForceCheck(rest, action.value);
   });
 }
 
@@ -189,16 +189,16 @@ test('agrees with trying all orders, on thousands of small histories', () => {
   const random = new SeededRandom(1);
   const verdicts = { good: 0, bad: 0 };
   for (let run = 0; run < runs(4000); run++) {
-    const moments = Array.from({ length: 12 }, (_, at) => at).sort(() => random.below(3) - 1);
+    const moments = Array.from({ length: 12 }, (_, index) => index).sort(() => random.below(3) - 1);
     const operations = Array.from({ length: 6 }, (_, n): RegisterOperation => {
-      const [one = 0, other = 0] = moments.slice(2 * n, 2 * n + 2);
-      const [invokedAt, end] = [Math.min(one, other), Math.max(one, other)];
+      const [item = 0, other = 0] = moments.slice(2 * n, 2 * n + 2);
+      const [invokedAt, end] = [Math.min(item, other), Math.max(item, other)];
       const endedAt = random.below(5) === 0 ? undefined : end;
       if (n < 3) return { invokedAt, endedAt, action: { type: 'write', register: 'x', value: `${n}` } };
       const value = [undefined, '0', '1', '2'][random.below(4)];
       return { invokedAt, endedAt: end, action: { type: 'read', register: 'x', value } };
     });
-    const good = byTryingAll(operations);
+    const good = bruteForceCheck(operations);
     expect({ operations, good: registersProblem(operations) === undefined }).toEqual({ operations, good });
     verdicts[good ? 'good' : 'bad'] += 1;
   }

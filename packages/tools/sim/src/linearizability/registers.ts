@@ -42,7 +42,7 @@ export function registersProblem(history: readonly RegisterOperation[]): string 
     const verdict = checkLinearizable(withoutUnseen(operations), registerModel);
     if (verdict.linearizable === 'undecided') return `register ${register}: its history is too tangled to be judged`;
     if (!verdict.linearizable) {
-      return `register ${register}: no order explains ${told(verdict.stuckAt)}; around it: ${around(operations, verdict.stuckAt)}`;
+      return `register ${register}: no order explains ${describeOperation(verdict.stuckAt)}; around it: ${describeNearby(operations, verdict.stuckAt)}`;
     }
   }
   return undefined;
@@ -53,17 +53,17 @@ function withoutUnseen(operations: readonly RegisterOperation[]): readonly Regis
   return operations.filter(({ endedAt, action }) => endedAt !== undefined || seen.has(action.value));
 }
 
-function told({ action, invokedAt, endedAt }: RegisterOperation): string {
+function describeOperation({ action, invokedAt, endedAt }: RegisterOperation): string {
   return `${action.type} of ${action.value ?? 'nothing'} from ${invokedAt} to ${endedAt ?? 'an unknown end'}`;
 }
 
 /** Describes the concurrent operations, and the writes and reads shortly before. */
-function around(operations: readonly RegisterOperation[], at: RegisterOperation): string {
+function describeNearby(operations: readonly RegisterOperation[], at: RegisterOperation): string {
   const end = at.endedAt ?? Number.POSITIVE_INFINITY;
-  const earlier = operations.filter((one) => one !== at && one.invokedAt < end);
+  const earlier = operations.filter((operation) => operation !== at && operation.invokedAt < end);
   return earlier
-    .sort((one, other) => one.invokedAt - other.invokedAt)
+    .sort((a, b) => a.invokedAt - b.invokedAt)
     .slice(-8)
-    .map(told)
+    .map(describeOperation)
     .join('; ');
 }

@@ -5,10 +5,10 @@
 import type { AcknowledgeType, QueueRecord } from '@barnabas/client';
 import { ClusterAdmin } from '../cluster/clients/admin.js';
 import { ClientProcess } from '../cluster/clients/client-process.js';
-import type { Events, Play } from '../kernel/play.js';
+import type { Events, ScenarioRun } from '../kernel/scenario-run.js';
 import { DEAD_LETTERS, QUEUE } from './plan.js';
 import type { QueueGroupPlan } from './plan.js';
-import type { QueuePlant } from './plants.js';
+import type { QueueBug } from './injected-bugs.js';
 import { QueuesWorld } from './world.js';
 
 /** What the worker does with the first delivery of each offset. `hold` lets its lock expire. */
@@ -37,39 +37,39 @@ const GROUP: QueueGroupPlan = {
   },
 };
 
-export class DirectedQueuesRun implements Play {
-  readonly stage: QueuesWorld;
+export class DirectedQueuesRun implements ScenarioRun {
+  readonly sim: QueuesWorld;
   /** The first delivery of each offset. */
   readonly #first: QueueRecord[] = [];
 
   constructor(
     seed: number,
-    plant: QueuePlant,
+    bug: QueueBug,
     private readonly firstDeliveries: FirstDeliveries,
   ) {
-    this.stage = new QueuesWorld(seed, plant, {
+    this.sim = new QueuesWorld(seed, bug, {
       groups: [GROUP],
       sendEveryMs: 0,
       keys: 1,
       coordinatorEveryMs: Infinity,
     });
-    this.stage.network.links.calm();
+    this.sim.network.links.disableLateDelivery();
   }
 
   check(): void {
-    this.stage.look();
+    this.sim.runChecks();
   }
 
   async act(events: Events): Promise<void> {
-    const { stage } = this;
-    const admin = new ClusterAdmin(stage);
+    const { sim } = this;
+    const admin = new ClusterAdmin(sim);
     await events.until(
       'the topics exist',
-      () => admin.isDone && stage.whatIsMissing().length === 0,
-      () => stage.whatIsMissing().join('; '),
+      () => admin.isDone && sim.unmetConditions().length === 0,
+      () => sim.unmetConditions().join('; '),
     );
-    const process = new ClientProcess(stage, 'worker');
-    this.#work(process).catch((error: unknown) => stage.fail(error));
+    const process = new ClientProcess(sim, 'worker');
+    this.#work(process).catch((error: unknown) => sim.fail(error));
     await events.until(
       'the worker has every record',
       () => this.#first.length === this.firstDeliveries.length,
@@ -77,14 +77,14 @@ export class DirectedQueuesRun implements Play {
     );
     await events.until(
       'every record is finished',
-      () => stage.unfinished().length === 0,
-      () => stage.unfinished().join('; '),
+      () => sim.unfinished().length === 0,
+      () => sim.unfinished().join('; '),
     );
-    stage.ledger.judge([GROUP]);
+    sim.ledger.verify([GROUP]);
   }
 
   async #work({ client, scope }: ClientProcess): Promise<void> {
-    const { stage, firstDeliveries } = this;
+    const { sim, firstDeliveries } = this;
     const producer = client.producer();
     const send = () => producer.send({ topic: QUEUE, partition: 0, value: ` ${this.#first.length}` });
     await send();
@@ -92,12 +92,12 @@ export class DirectedQueuesRun implements Play {
     const consumer = queue.consumer({ maxRecords: firstDeliveries.length });
     const finish = async (record: QueueRecord, action: FirstDeliveries[number] = 'ACCEPT'): Promise<void> => {
       if (action === 'hold') return;
-      stage.ledger.asked(GROUP, record, action);
+      sim.ledger.requested(GROUP, record, action);
       await consumer.acknowledge(record, action);
-      stage.judge(() => stage.ledger.answered(GROUP, record, action));
+      sim.runCheck(() => sim.ledger.confirmed(GROUP, record, action));
     };
     for await (const record of consumer) {
-      stage.judge(() => stage.ledger.received(GROUP, record));
+      sim.runCheck(() => sim.ledger.received(GROUP, record));
       if (record.offset < this.#first.length) await finish(record);
       else if (this.#first.push(record) < firstDeliveries.length) await scope.delay(GAP_MS, 'waits').then(send);
       else for (const first of this.#first) await finish(first, firstDeliveries[first.offset]);

@@ -12,50 +12,50 @@
 import type { AcknowledgeType, QueueRecord } from '@barnabas/client';
 import type { v1 } from '@barnabas/protocol';
 import { Violation } from '../kernel/violation.js';
-import type { Committed } from './committed.js';
-import type { Dispatch } from './holds.js';
+import type { CommittedQueueState } from './committed-state.js';
+import type { Dispatch } from './record-locks.js';
 import { QUEUE } from './plan.js';
 import type { QueueGroupPlan } from './plan.js';
 
-interface Given extends Dispatch {
+interface Delivery extends Dispatch {
   /** The event number. */
   readonly at: number;
 }
 
-class Story {
-  readonly given: Given[] = [];
-  readonly asked = new Set<AcknowledgeType>();
+class RecordHistory {
+  readonly given: Delivery[] = [];
+  readonly requested = new Set<AcknowledgeType>();
   /** The event in which a worker's ACCEPT was confirmed. */
   acceptedAt = Infinity;
 }
 
-export type RecordPlace = Pick<QueueRecord, 'partition' | 'offset' | 'deliveryCount'>;
+export type DeliveredRecord = Pick<QueueRecord, 'partition' | 'offset' | 'deliveryCount'>;
 
 export class QueueLedger {
-  readonly #stories = new Map<string, Story>();
+  readonly #histories = new Map<string, RecordHistory>();
 
   constructor(
-    private readonly committed: Committed,
+    private readonly committed: CommittedQueueState,
     private readonly now: () => number,
   ) {}
 
   dispatched(dispatch: Dispatch): void {
-    this.#story(dispatch.groupId, dispatch).given.push({ ...dispatch, at: this.now() });
+    this.#history(dispatch.groupId, dispatch).given.push({ ...dispatch, at: this.now() });
   }
 
   /** Records a delivery to a worker. */
-  received({ groupId, options }: QueueGroupPlan, record: RecordPlace): void {
+  received({ groupId, options }: QueueGroupPlan, record: DeliveredRecord): void {
     const { partition, offset, deliveryCount } = record;
     const facts = { groupId, partition, offset, deliveryCount };
-    const story = this.#story(groupId, record);
-    const given = story.given.filter((one) => one.deliveryCount === deliveryCount);
-    if (given.every(({ at }) => at > story.acceptedAt)) {
+    const history = this.#history(groupId, record);
+    const given = history.given.filter((item) => item.deliveryCount === deliveryCount);
+    if (given.every(({ at }) => at > history.acceptedAt)) {
       throw new Violation('again', 'a record is delivered that was accepted', { ...facts, known: given.length });
     }
     if (deliveryCount > options.deliveryCountLimit) {
       throw new Violation('counts', 'a record is delivered more often than the group allows', facts);
     }
-    const tries = this.committed.tried(groupId, partition, offset);
+    const tries = this.committed.deliveryStates(groupId, partition, offset);
     const index = tries.findIndex(({ deliveries }) => deliveries === deliveryCount - 1);
     const [before, after] = [tries[index], tries[index + 1]];
     if (before === undefined || given.every(({ at }) => at > (after?.since ?? Infinity))) {
@@ -71,20 +71,20 @@ export class QueueLedger {
     if (options.order === 'key') this.#checkOrder(groupId, record);
   }
 
-  asked({ groupId }: QueueGroupPlan, record: RecordPlace, type: AcknowledgeType): void {
-    this.#story(groupId, record).asked.add(type);
+  requested({ groupId }: QueueGroupPlan, record: DeliveredRecord, type: AcknowledgeType): void {
+    this.#history(groupId, record).requested.add(type);
   }
 
   /** Records that a worker's acknowledgement was confirmed. */
-  answered({ groupId }: QueueGroupPlan, record: RecordPlace, type: AcknowledgeType): void {
+  confirmed({ groupId }: QueueGroupPlan, record: DeliveredRecord, type: AcknowledgeType): void {
     const { partition, offset, deliveryCount } = record;
     const facts = { groupId, partition, offset, deliveryCount, type };
-    const story = this.#story(groupId, record);
+    const history = this.#history(groupId, record);
     if (type === 'ACCEPT') {
-      if (story.acceptedAt < Infinity) throw new Violation('again', 'two deliveries of a record are accepted', facts);
-      story.acceptedAt = this.now();
+      if (history.acceptedAt < Infinity) throw new Violation('again', 'two deliveries of a record are accepted', facts);
+      history.acceptedAt = this.now();
     }
-    const failed = this.committed.tried(groupId, partition, offset).at(-1)?.deliveries ?? 0;
+    const failed = this.committed.deliveryStates(groupId, partition, offset).at(-1)?.deliveries ?? 0;
     const isWritten =
       type === 'RENEW' ||
       this.committed.isFinished(groupId, partition, offset) ||
@@ -94,38 +94,40 @@ export class QueueLedger {
   }
 
   /** Runs the final checks, once all work has finished. */
-  judge(groups: readonly QueueGroupPlan[]): void {
+  verify(groups: readonly QueueGroupPlan[]): void {
     for (const [partition, records] of this.committed.records) {
-      for (const record of records) for (const group of groups) this.#judgeOne(group, partition, record);
+      for (const record of records) for (const group of groups) this.#verifyOne(group, partition, record);
     }
   }
 
-  #judgeOne({ groupId, options }: QueueGroupPlan, partition: number, record: v1.ConsumedRecord): void {
+  #verifyOne({ groupId, options }: QueueGroupPlan, partition: number, record: v1.ConsumedRecord): void {
     const { offset } = record;
     const place = { partition, offset };
-    const { asked, given, acceptedAt } = this.#story(groupId, place);
+    const { requested, given, acceptedAt } = this.#history(groupId, place);
     const deliveries = Math.max(0, ...given.map(({ deliveryCount }) => deliveryCount));
     const facts = { groupId, partition, offset, deliveries };
     const mayBeDead =
-      asked.has('REJECT') || deliveries >= options.deliveryCountLimit || timeIn(record, 'barnabas.expires.at.ms') > 0;
-    const letters = this.committed.letters.filter((letter) => isOf(letter, groupId, place));
-    if (letters.length > 0) {
+      requested.has('REJECT') ||
+      deliveries >= options.deliveryCountLimit ||
+      timeIn(record, 'barnabas.expires.at.ms') > 0;
+    const deadLetters = this.committed.deadLetters.filter((deadLetter) => isOf(deadLetter, groupId, place));
+    if (deadLetters.length > 0) {
       if (!mayBeDead) throw new Violation('dead-letters', 'a record is given up without a reason', facts);
       if (acceptedAt < Infinity) throw new Violation('dead-letters', 'a record is accepted, and a dead letter', facts);
-      const isWhole = letters.every((letter) => text(letter.value) === text(record.value));
+      const isWhole = deadLetters.every((deadLetter) => text(deadLetter.value) === text(record.value));
       if (!isWhole) {
-        const values = { value: text(record.value), letters: letters.map(({ value }) => text(value)).join() };
+        const values = { value: text(record.value), deadLetters: deadLetters.map(({ value }) => text(value)).join() };
         throw new Violation('dead-letters', 'a dead letter is not what the record was', { ...facts, ...values });
       }
       return;
     }
-    if (asked.has('ACCEPT')) return;
+    if (requested.has('ACCEPT')) return;
     if (!mayBeDead) throw new Violation('lost', 'a record is done with, and no worker has accepted it', facts);
     if (options.deadLetterTopic !== '') throw new Violation('dead-letters', 'a dead letter is missing', facts);
   }
 
   /** Delayed records are delivered after the other records with the same key. */
-  #checkOrder(groupId: string, { partition, offset }: RecordPlace): void {
+  #checkOrder(groupId: string, { partition, offset }: DeliveredRecord): void {
     const records = this.committed.records.get(partition) ?? [];
     const record = this.#recordAt({ partition, offset });
     const key = text(record?.key);
@@ -144,17 +146,17 @@ export class QueueLedger {
     }
   }
 
-  #recordAt({ partition, offset }: Pick<RecordPlace, 'partition' | 'offset'>): v1.ConsumedRecord | undefined {
+  #recordAt({ partition, offset }: Pick<DeliveredRecord, 'partition' | 'offset'>): v1.ConsumedRecord | undefined {
     const records = this.committed.records.get(partition) ?? [];
     const found = records[offset];
-    return found?.offset === offset ? found : records.find((one) => one.offset === offset);
+    return found?.offset === offset ? found : records.find((record) => record.offset === offset);
   }
 
-  #story(groupId: string, { partition, offset }: Pick<RecordPlace, 'partition' | 'offset'>): Story {
+  #history(groupId: string, { partition, offset }: Pick<DeliveredRecord, 'partition' | 'offset'>): RecordHistory {
     const key = `${groupId}/${partition}/${offset}`;
-    const story = this.#stories.get(key) ?? new Story();
-    this.#stories.set(key, story);
-    return story;
+    const history = this.#histories.get(key) ?? new RecordHistory();
+    this.#histories.set(key, history);
+    return history;
   }
 }
 
@@ -175,7 +177,11 @@ function isDelayed(record: v1.ConsumedRecord): boolean {
   return timeIn(record, 'barnabas.deliver.at.ms') > 0;
 }
 
-function isOf(letter: v1.ConsumedRecord, groupId: string, { partition, offset }: Omit<RecordPlace, 'deliveryCount'>) {
-  const said = ['group', 'topic', 'partition', 'offset'].map((name) => headerOf(letter, `__dlq.errors.${name}`));
-  return said.join('/') === `${groupId}/${QUEUE}/${partition}/${offset}`;
+function isOf(
+  deadLetter: v1.ConsumedRecord,
+  groupId: string,
+  { partition, offset }: Omit<DeliveredRecord, 'deliveryCount'>,
+) {
+  const origin = ['group', 'topic', 'partition', 'offset'].map((name) => headerOf(deadLetter, `__dlq.errors.${name}`));
+  return origin.join('/') === `${groupId}/${QUEUE}/${partition}/${offset}`;
 }

@@ -2,7 +2,7 @@
 import type { QueueOptions } from '@barnabas/client';
 import { planCluster } from '../cluster/plan.js';
 import type { ClusterPlan, Need } from '../cluster/plan.js';
-import type { Dice } from '../kernel/dice.js';
+import type { Rng } from '../kernel/rng.js';
 
 export const QUEUE = 'jobs';
 export const DEAD_LETTERS = 'dead';
@@ -33,11 +33,11 @@ export interface QueuesPlan {
 }
 
 /** Excluded faults. Deleted records are never delivered, and a clock that is set back stalls delayed records. */
-const UNFIT = ['deletedRecords', 'rot', 'olderDisk', 'deletedTopic', 'clockStep'];
+const EXCLUDED_FAULTS = ['deletedRecords', 'rot', 'olderDisk', 'deletedTopic', 'clockStep'];
 
 /** A small cluster, with enough time between faults for workers to make progress. */
-export function planClusterOfQueues(dice: Dice, needs: readonly Need[]): ClusterPlan {
-  const base = planCluster(dice, needs);
+export function planClusterOfQueues(rng: Rng, needs: readonly Need[]): ClusterPlan {
+  const base = planCluster(rng, needs);
   // A quorum uses most of a run's events, and the cluster scenario already covers it.
   const voters = { 'controller.quorum.voters': base.controllerConfig['controller.quorum.voters']?.slice(0, 1) ?? [] };
   const topic = (name: string, partitions: number) => ({
@@ -46,7 +46,7 @@ export function planClusterOfQueues(dice: Dice, needs: readonly Need[]): Cluster
     replicationFactor: 3,
     isRelaxed: false,
     isUnclean: false,
-    isMortal: false,
+    isDeletable: false,
     config: { 'retention.ms': '-1', 'min.insync.replicas': '2', 'file.delete.delay.ms': '100' },
   });
   return {
@@ -55,39 +55,39 @@ export function planClusterOfQueues(dice: Dice, needs: readonly Need[]): Cluster
     brokers: 3,
     producers: 0,
     consumers: 0,
-    topics: [topic(QUEUE, dice.between(1, 3)), topic(DEAD_LETTERS, 1)],
-    faults: base.faults.filter((one) => !UNFIT.includes(one)),
-    faultEveryMs: dice.between(1000, 6000),
+    topics: [topic(QUEUE, rng.between(1, 3)), topic(DEAD_LETTERS, 1)],
+    faults: base.faults.filter((fault) => !EXCLUDED_FAULTS.includes(fault)),
+    faultEveryMs: rng.between(1000, 6000),
     controllerConfig: { ...base.controllerConfig, ...voters },
     brokerConfig: {
       ...base.brokerConfig,
       ...voters,
-      'share.coordinator.state.topic.num.partitions': dice.between(1, 2),
-      'offsets.commit.timeout.ms': dice.pick([1000, 5000]),
+      'share.coordinator.state.topic.num.partitions': rng.between(1, 2),
+      'offsets.commit.timeout.ms': rng.pick([1000, 5000]),
     },
   };
 }
 
-export function planQueues(dice: Dice): QueuesPlan {
-  const groups = Array.from({ length: dice.pick([1, 1, 2]) }, (_, at): QueueGroupPlan => {
-    const retryBackoffMs = dice.pick([0, 100, 400]);
+export function planQueues(rng: Rng): QueuesPlan {
+  const groups = Array.from({ length: rng.pick([1, 1, 2]) }, (_, index): QueueGroupPlan => {
+    const retryBackoffMs = rng.pick([0, 100, 400]);
     return {
-      groupId: `group-${at}`,
-      workers: dice.between(1, 3),
+      groupId: `group-${index}`,
+      workers: rng.between(1, 3),
       options: {
         retryBackoffMs,
         retryBackoffMaxMs: 2 * retryBackoffMs + 100,
-        deliveryCountLimit: dice.between(2, 5),
-        recordLockDurationMs: dice.pick([800, 2000]),
-        deadLetterTopic: dice.chance(0.8) ? DEAD_LETTERS : '',
-        order: dice.chance(0.8) ? 'key' : 'none',
+        deliveryCountLimit: rng.between(2, 5),
+        recordLockDurationMs: rng.pick([800, 2000]),
+        deadLetterTopic: rng.chance(0.8) ? DEAD_LETTERS : '',
+        order: rng.chance(0.8) ? 'key' : 'none',
       },
     };
   });
   return {
     groups,
-    sendEveryMs: dice.between(50, 250),
-    keys: dice.pick([1, 3, 8]),
-    coordinatorEveryMs: dice.between(1500, 8000),
+    sendEveryMs: rng.between(50, 250),
+    keys: rng.pick([1, 3, 8]),
+    coordinatorEveryMs: rng.between(1500, 8000),
   };
 }

@@ -7,12 +7,12 @@ import { audit } from '../cluster/checks/audit.js';
 import { ClusterAdmin } from '../cluster/clients/admin.js';
 import { ClusterNemesis } from '../cluster/nemesis.js';
 import { Operator } from '../cluster/operator.js';
-import { run } from '../kernel/play.js';
-import type { Events, Play } from '../kernel/play.js';
+import { run } from '../kernel/scenario-run.js';
+import type { Events, ScenarioRun } from '../kernel/scenario-run.js';
 import type { RunOptions, Scenario } from '../kernel/report.js';
 import { DIRECTED_QUEUE_SCENARIOS, DirectedQueuesRun } from './directed.js';
-import { NO_QUEUE_PLANT, QUEUE_PLANTS } from './plants.js';
-import type { QueuePlant } from './plants.js';
+import { NO_QUEUE_BUG, QUEUE_BUGS } from './injected-bugs.js';
+import type { QueueBug } from './injected-bugs.js';
 import { QueueSender } from './sender.js';
 import { WorkerSlot } from './worker.js';
 import { QueuesWorld } from './world.js';
@@ -20,9 +20,9 @@ import { QueuesWorld } from './world.js';
 export const queuesScenario: Scenario = {
   name: 'queues',
   events: 4000,
-  plants: QUEUE_PLANTS,
+  bugs: QUEUE_BUGS,
   directed: [...DIRECTED_QUEUE_SCENARIOS.keys()],
-  expects: {
+  minCounts: {
     'records delivered': 1000,
     'records delivered again': 200,
     'records with ACCEPT': 500,
@@ -33,58 +33,58 @@ export const queuesScenario: Scenario = {
     'workers that died': 40,
     'workers that closed': 40,
   },
-  run: (options: RunOptions) => run('queues', options, () => playOf(options)),
+  run: (options: RunOptions) => run('queues', options, () => createRun(options)),
 };
 
-function playOf(options: RunOptions): Play {
-  const plant = QUEUE_PLANTS.find(({ name }) => name === options.plant) ?? NO_QUEUE_PLANT;
-  const directed = DIRECTED_QUEUE_SCENARIOS.get(options.directed ?? plant.name);
-  return directed === undefined ? new QueuesRun(options, plant) : new DirectedQueuesRun(options.seed, plant, directed);
+function createRun(options: RunOptions): ScenarioRun {
+  const bug = QUEUE_BUGS.find(({ name }) => name === options.bug) ?? NO_QUEUE_BUG;
+  const directed = DIRECTED_QUEUE_SCENARIOS.get(options.directed ?? bug.name);
+  return directed === undefined ? new QueuesRun(options, bug) : new DirectedQueuesRun(options.seed, bug, directed);
 }
 
-class QueuesRun implements Play {
-  readonly stage: QueuesWorld;
+class QueuesRun implements ScenarioRun {
+  readonly sim: QueuesWorld;
   readonly #nemesis: ClusterNemesis;
   readonly #admin: ClusterAdmin;
   readonly #sender: QueueSender;
 
   constructor(
     private readonly options: RunOptions,
-    plant: QueuePlant,
+    bug: QueueBug,
   ) {
-    const world = new QueuesWorld(options.seed, plant);
-    this.stage = world;
+    const world = new QueuesWorld(options.seed, bug);
+    this.sim = world;
     this.#admin = new ClusterAdmin(world);
     this.#sender = new QueueSender(world);
     for (const group of world.queues.groups) {
-      for (let at = 0; at < group.workers; at++) new WorkerSlot(world, group, `${group.groupId}-${at}`);
+      for (let index = 0; index < group.workers; index++) new WorkerSlot(world, group, `${group.groupId}-${index}`);
     }
     this.#nemesis = new ClusterNemesis(world, this.#admin);
     new Operator(world, this.#admin);
   }
 
   check(): void {
-    this.stage.look();
+    this.sim.runChecks();
   }
 
   async act(events: Events): Promise<void> {
-    const { stage } = this;
+    const { sim } = this;
     await this.#nemesis.healAfter(events, this.options.events);
     await events.until(
       'every group is done with every record',
       () => this.#missing().length === 0,
       () => this.#missing().join('; '),
     );
-    stage.ledger.judge(stage.queues.groups);
-    const failure = await events.of('every log can be read', audit(stage), () => false);
+    sim.ledger.verify(sim.queues.groups);
+    const failure = await events.of('every log can be read', audit(sim), () => false);
     if (failure !== undefined) throw failure;
   }
 
   #missing(): string[] {
-    const { stage } = this;
+    const { sim } = this;
     if (!this.#admin.isDone) return ['not every topic is there'];
     if (!this.#sender.isDone) return ['the sender waits'];
-    const early = stage.whatIsMissing();
-    return early.length > 0 ? early : stage.unfinished();
+    const early = sim.unmetConditions();
+    return early.length > 0 ? early : sim.unfinished();
   }
 }

@@ -10,32 +10,32 @@ export class QueueSender {
 
   constructor(private readonly world: QueuesWorld) {
     const queue = new ClientProcess(world, 'sender').client.queue(QUEUE, { allowAutoCreateTopics: false });
-    const { scheduler, dice, tally } = world;
+    const { scheduler, rng, counters } = world;
     const send = async (): Promise<void> => {
       // Cluster-wide marks end at the first space, so these records have no mark.
       const value = ` ${this.#made++}`;
-      const key = dice.chance(0.8) ? `key ${dice.below(world.queues.keys)}` : null;
-      const delay = dice.chance(0.15) ? { delayMs: dice.between(50, 4000) } : {};
-      const expiry = dice.chance(0.05) ? { expiresInMs: dice.between(50, 4000) } : {};
+      const key = rng.chance(0.8) ? `key ${rng.below(world.queues.keys)}` : null;
+      const delay = rng.chance(0.15) ? { delayMs: rng.between(50, 4000) } : {};
+      const expiry = rng.chance(0.05) ? { expiresInMs: rng.between(50, 4000) } : {};
       await queue.send({ value, key, ...delay, ...expiry });
-      tally.count('records sent');
+      counters.count('records sent');
     };
-    const think = (): void => {
-      scheduler.after(dice.between(1, 2 * world.queues.sendEveryMs), 'sender thinks', () => {
-        if (world.isEnding) return;
-        think();
+    const scheduleSend = (): void => {
+      scheduler.after(rng.between(1, 2 * world.queues.sendEveryMs), 'sender thinks', () => {
+        if (world.isWindingDown) return;
+        scheduleSend();
         if (!world.isReady || this.#pending > 20) return;
         this.#pending += 1;
         send()
           .catch((error: unknown) => {
             if (!(error instanceof BarnabasError)) return world.fail(error);
-            tally.count(`sending failed with ${error.errorName}`);
+            counters.count(`sending failed with ${error.errorName}`);
           })
           .finally(() => (this.#pending -= 1))
           .catch((error: unknown) => world.fail(error));
       });
     };
-    think();
+    scheduleSend();
   }
 
   /** Whether no sends are in flight. */

@@ -2,36 +2,36 @@
 import type { ShareShard } from '@barnabas/broker/parts';
 import { SHARE_GROUP_STATE_TOPIC } from '@barnabas/protocol';
 import { Cluster } from '../cluster/cluster.js';
-import type { Onlooker } from '../cluster/cluster.js';
+import type { ClusterObserver } from '../cluster/cluster.js';
 import { Outages } from '../cluster/outages.js';
-import { Committed } from './committed.js';
-import { Holds } from './holds.js';
+import { CommittedQueueState } from './committed-state.js';
+import { RecordLockChecks } from './record-locks.js';
 import { QueueLedger } from './ledger.js';
 import { QUEUE, planClusterOfQueues, planQueues } from './plan.js';
 import type { QueuesPlan } from './plan.js';
-import type { QueuePlant } from './plants.js';
+import type { QueueBug } from './injected-bugs.js';
 
 export class QueuesWorld extends Cluster {
   readonly queues: QueuesPlan;
   readonly ledger: QueueLedger;
-  readonly committed: Committed;
+  readonly committed: CommittedQueueState;
   readonly #known = new WeakSet<ShareShard>();
 
   constructor(
     seed: number,
-    override readonly plant: QueuePlant,
+    override readonly bug: QueueBug,
     /** The plan of a directed scenario. By default, the seed determines it. */
     directed?: QueuesPlan,
   ) {
-    const onlooker: { -readonly [K in keyof Onlooker]: Onlooker[K] } = {};
-    super(seed, plant, planClusterOfQueues, onlooker);
-    this.queues = directed ?? planQueues(this.dice);
+    const observer: { -readonly [K in keyof ClusterObserver]: ClusterObserver[K] } = {};
+    super(seed, bug, planClusterOfQueues, observer);
+    this.queues = directed ?? planQueues(this.rng);
     const now = (): number => this.scheduler.events;
-    const committed = new Committed(now);
+    const committed = new CommittedQueueState(now);
     this.committed = committed;
     this.ledger = new QueueLedger(committed, now);
-    onlooker.committed = (partition, batch) => this.judge(() => committed.take(partition, batch));
-    if (directed === undefined) this.#coordinatorGoesLater();
+    observer.committed = (partition, batch) => this.runCheck(() => committed.take(partition, batch));
+    if (directed === undefined) this.#scheduleCoordinatorFault();
   }
 
   /** Whether the topics exist. */
@@ -40,18 +40,18 @@ export class QueuesWorld extends Cluster {
   }
 
   /** After every event. */
-  override look(): void {
-    super.look();
+  override runChecks(): void {
+    super.runChecks();
     for (const { node, isServing } of this.brokers) {
       if (node?.shares === undefined || !isServing) continue;
       for (const running of node.shares.coordinator.runners()) {
         if (running.kind !== 'active' || this.#known.has(running.runner.shard)) continue;
         this.#known.add(running.runner.shard);
-        this.tally.count('coordinators of queues');
-        this.plant.shard?.(running.runner.shard, this);
-        new Holds(running.runner.shard, {
+        this.counters.count('coordinators of queues');
+        this.bug.shard?.(running.runner.shard, this);
+        new RecordLockChecks(running.runner.shard, {
           groups: this.queues.groups,
-          judge: (check) => this.judge(check),
+          runCheck: (check) => this.runCheck(check),
           dispatched: (dispatch) => this.ledger.dispatched(dispatch),
         });
       }
@@ -72,27 +72,27 @@ export class QueuesWorld extends Cluster {
     );
   }
 
-  #coordinatorGoesLater(): void {
-    this.troubleAfter(this.dice.between(300, 2 * this.queues.coordinatorEveryMs), 'a coordinator is in danger', () => {
-      this.#coordinatorGoes();
-      this.#coordinatorGoesLater();
+  #scheduleCoordinatorFault(): void {
+    this.scheduleFault(this.rng.between(300, 2 * this.queues.coordinatorEveryMs), 'a coordinator is in danger', () => {
+      this.#failCoordinator();
+      this.#scheduleCoordinatorFault();
     });
   }
 
-  #coordinatorGoes(): void {
-    const { dice, brokers, nodes, controllers, tally, trace } = this;
+  #failCoordinator(): void {
+    const { rng, brokers, nodes, controllers, counters, trace } = this;
     const partitions = this.image?.topics.named(SHARE_GROUP_STATE_TOPIC)?.partitions ?? [];
     const leaders = partitions.map(({ leader }) => leader).filter((leader) => leader > 0);
-    const broker = leaders.length === 0 ? undefined : brokers[dice.pick(leaders) - 1];
+    const broker = leaders.length === 0 ? undefined : brokers[rng.pick(leaders) - 1];
     if (broker === undefined || broker.isDown) return;
-    const way = dice.pick(['kill', 'restart', 'freeze', 'isolation', 'withoutControllers', 'power'] as const);
-    const ms = dice.between(200, 6000);
+    const way = rng.pick(['kill', 'restart', 'freeze', 'isolation', 'withoutControllers', 'power'] as const);
+    const ms = rng.between(200, 6000);
     trace.note(`  coordinator ${broker.name}: ${way}`);
-    tally.count('coordinators that went');
+    counters.count('coordinators that went');
     const outages = new Outages(this);
     if (way === 'kill') broker.kill();
-    else if (way === 'power') broker.losePower(dice.chance(0.5));
-    else if (way === 'restart') broker.stop(dice.between(500, 3000));
+    else if (way === 'power') broker.losePower(rng.chance(0.5));
+    else if (way === 'restart') broker.stop(rng.between(500, 3000));
     else if (way === 'freeze') broker.freeze(ms);
     else if (way === 'isolation') outages.separate([broker], nodes, ms);
     else outages.separate([broker], controllers, ms);

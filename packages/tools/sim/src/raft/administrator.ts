@@ -11,7 +11,7 @@ import type { RaftNode, RaftStatus, ReplicaStatus } from '@barnabas/raft';
 import type { Quorum } from './quorum.js';
 
 const MAX_VOTERS = 5;
-const PATIENCE_MS = 2500;
+const CALL_TIMEOUT_MS = 2500;
 
 export class Administrator {
   /** The ids of lost directories. */
@@ -24,41 +24,41 @@ export class Administrator {
   }
 
   #pause(everyMs: number): void {
-    const { scheduler, dice } = this.quorum;
-    scheduler.after(dice.between(1, 2 * everyMs), 'administrator', () => {
+    const { scheduler, rng } = this.quorum;
+    scheduler.after(rng.between(1, 2 * everyMs), 'administrator', () => {
       let isOver = false;
-      const goOn = (): void => {
+      const next = (): void => {
         if (!isOver) this.#pause(everyMs);
         isOver = true;
       };
       // The node may die while handling the call.
-      const patience = scheduler.after(PATIENCE_MS, 'administrator waits no longer', goOn);
-      this.#act()
-        .catch((error: unknown) => this.#refused(error))
+      const timeout = scheduler.after(CALL_TIMEOUT_MS, 'administrator waits no longer', next);
+      this.#scheduleNextAction()
+        .catch((error: unknown) => this.#onRejected(error))
         .finally(() => {
-          patience.cancel();
-          goOn();
+          timeout.cancel();
+          next();
         })
         .catch((error: unknown) => this.quorum.fail(error));
     });
   }
 
-  async #act(): Promise<void> {
-    const { nodes, dice } = this.quorum;
-    const leaders = nodes.flatMap(({ life }) => (life?.raft?.status.role === 'leader' ? [life.raft] : []));
+  async #scheduleNextAction(): Promise<void> {
+    const { nodes, rng } = this.quorum;
+    const leaders = nodes.flatMap(({ process }) => (process?.raft?.status.role === 'leader' ? [process.raft] : []));
     if (leaders.length === 0) return;
-    const raft = dice.pick(leaders);
+    const raft = rng.pick(leaders);
     const { status } = raft;
     const gone = [...status.voters, ...status.observers].find(({ directoryId }) => this.#lost.has(directoryId));
     // No replacement is left half done at the end: a node with a new disk follows only once its lost disk is removed.
-    if (gone !== undefined && (this.quorum.isEnding || dice.chance(0.7))) return this.#remove(raft, status, gone);
-    if (this.quorum.isEnding) return;
-    switch (dice.below(5)) {
+    if (gone !== undefined && (this.quorum.isWindingDown || rng.chance(0.7))) return this.#remove(raft, status, gone);
+    if (this.quorum.isWindingDown) return;
+    switch (rng.below(5)) {
       case 0:
         return this.#transfer(raft);
       case 1:
         return gone === undefined && status.voters.length > 1
-          ? this.#remove(raft, status, dice.pick(status.voters))
+          ? this.#remove(raft, status, rng.pick(status.voters))
           : undefined;
       case 2:
         return this.#loseADisk(status);
@@ -69,39 +69,41 @@ export class Administrator {
 
   async #add(raft: RaftNode, { voters, observers }: RaftStatus): Promise<void> {
     if (observers.length === 0 || voters.length >= MAX_VOTERS) return;
-    const { id, directoryId } = this.quorum.dice.pick(observers);
+    const { id, directoryId } = this.quorum.rng.pick(observers);
     this.#note(`node ${id} (${directoryId}) is to vote`);
-    await this.#change(raft.addVoter({ id, directoryId }, this.#patience()));
-    this.quorum.tally.count('voters added');
+    await this.#change(raft.addVoter({ id, directoryId }, this.#callOptions()));
+    this.quorum.counters.count('voters added');
   }
 
   async #remove(raft: RaftNode, { nodeId }: RaftStatus, { id, directoryId }: ReplicaStatus): Promise<void> {
     this.#note(`node ${id} (${directoryId}) is to vote no more`);
-    await this.#change(raft.removeVoter({ id, directoryId }, this.#patience()));
-    const { tally } = this.quorum;
-    tally.count(id === nodeId ? 'leaders removed' : 'voters removed');
-    if (this.#lost.has(directoryId)) tally.count('lost voters removed');
+    await this.#change(raft.removeVoter({ id, directoryId }, this.#callOptions()));
+    const { counters } = this.quorum;
+    counters.count(id === nodeId ? 'leaders removed' : 'voters removed');
+    if (this.#lost.has(directoryId)) counters.count('lost voters removed');
   }
 
   async #transfer(raft: RaftNode): Promise<void> {
-    const { dice, nodes, tally } = this.quorum;
-    const to = dice.chance(0.5) ? undefined : dice.pick(nodes).id;
+    const { rng, nodes, counters } = this.quorum;
+    const to = rng.chance(0.5) ? undefined : rng.pick(nodes).id;
     this.#note(`the lead is to go to ${to ?? 'the voter with the longest log'}`);
-    await raft.transferLeadership(to, this.#patience());
-    tally.count('leads handed over');
+    await raft.transferLeadership(to, this.#callOptions());
+    counters.count('leads handed over');
   }
 
   #loseADisk({ voters }: RaftStatus): void {
-    const { nodes, dice, tally } = this.quorum;
+    const { nodes, rng, counters } = this.quorum;
     const key = (all: readonly ReplicaStatus[]): string => all.map(({ directoryId }) => directoryId).join();
-    const agree = nodes.every(({ life }) => life?.raft !== undefined && key(life.raft.status.voters) === key(voters));
+    const agree = nodes.every(
+      ({ process }) => process?.raft !== undefined && key(process.raft.status.voters) === key(voters),
+    );
     const isWhole = voters.every(({ directoryId }) => !this.#lost.has(directoryId));
     if (!this.#isSettled || !agree || !isWhole || voters.length < 3) return;
-    const { id, directoryId } = dice.pick(voters);
+    const { id, directoryId } = rng.pick(voters);
     this.#note(`node ${id} loses its disk (${directoryId})`);
     this.#lost.add(directoryId);
     nodes.find((node) => node.id === id)?.loseDisk();
-    tally.count('disks lost');
+    counters.count('disks lost');
   }
 
   async #change(change: Promise<void>): Promise<void> {
@@ -110,16 +112,16 @@ export class Administrator {
     this.#isSettled = true;
   }
 
-  #patience(): { readonly timeoutMs: number } {
-    return { timeoutMs: this.quorum.dice.between(100, 2000) };
+  #callOptions(): { readonly timeoutMs: number } {
+    return { timeoutMs: this.quorum.rng.between(100, 2000) };
   }
 
   #note(what: string): void {
     this.quorum.trace.note(`  administrator: ${what}`);
   }
 
-  #refused(error: unknown): void {
-    if (error instanceof BarnabasError) this.quorum.tally.count(`administrator refused ${error.errorName}`);
+  #onRejected(error: unknown): void {
+    if (error instanceof BarnabasError) this.quorum.counters.count(`administrator refused ${error.errorName}`);
     else this.quorum.fail(error);
   }
 }

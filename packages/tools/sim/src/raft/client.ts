@@ -1,17 +1,17 @@
 /** A client that writes and reads registers one call at a time, usually on the node that it believes is the leader. */
 import { BarnabasError } from '@barnabas/protocol';
 import type { RaftNode } from '@barnabas/raft';
-import type { Ledger } from './ledger.js';
+import type { RegisterStateMachine } from './register-state-machine.js';
 import type { Quorum } from './quorum.js';
 import type { QuorumNode } from './quorum-node.js';
 
 /** The client's response timeout. The node may have died while handling the request. */
-const MAX_PATIENCE_MS = 2000;
+const MAX_CALL_TIMEOUT_MS = 2000;
 const REGISTERS = ['r0', 'r1', 'r2'];
 
 /** A client that has timed out ignores a late response, so the outcome remains unknown to it. */
 interface Call {
-  isWaitedFor: boolean;
+  isAwaited: boolean;
 }
 
 export class QuorumClient {
@@ -34,59 +34,59 @@ export class QuorumClient {
   }
 
   #pause(): void {
-    const { scheduler, dice } = this.quorum;
-    scheduler.after(dice.between(1, 60), this.name, () => this.#act());
+    const { scheduler, rng } = this.quorum;
+    scheduler.after(rng.between(1, 60), this.name, () => this.#scheduleNextAction());
   }
 
-  #act(): void {
+  #scheduleNextAction(): void {
     const { quorum } = this;
-    const { scheduler, dice } = quorum;
+    const { scheduler, rng } = quorum;
     const node = this.#node();
-    const { life } = node;
-    if (life?.raft === undefined || (quorum.isEnding && this.isDone)) {
+    const { process } = node;
+    if (process?.raft === undefined || (quorum.isWindingDown && this.isDone)) {
       this.#pause();
       return;
     }
-    const reads = quorum.isEnding ? this.#hasWritten : dice.chance(0.4);
+    const reads = quorum.isWindingDown ? this.#hasWritten : rng.chance(0.4);
     this.#isWaiting = true;
-    const call: Call = { isWaitedFor: true };
-    const goOn = (): void => {
-      if (!call.isWaitedFor) return;
-      call.isWaitedFor = false;
+    const call: Call = { isAwaited: true };
+    const next = (): void => {
+      if (!call.isAwaited) return;
+      call.isAwaited = false;
       this.#isWaiting = false;
       this.#pause();
     };
-    const patience = scheduler.after(dice.between(100, MAX_PATIENCE_MS), `${this.name} waits no longer`, goOn);
-    const work = reads ? this.#read(call, node, life.raft, life.ledger) : this.#write(call, life.raft);
+    const timeout = scheduler.after(rng.between(100, MAX_CALL_TIMEOUT_MS), `${this.name} waits no longer`, next);
+    const work = reads ? this.#read(call, node, process.raft, process.registers) : this.#write(call, process.raft);
     work
-      .catch((error: unknown) => this.#refused(error))
+      .catch((error: unknown) => this.#onRejected(error))
       .finally(() => {
-        patience.cancel();
-        goOn();
+        timeout.cancel();
+        next();
       })
       .catch((error: unknown) => quorum.fail(error));
   }
 
   /** Usually picks a node that believes that it is the leader. */
   #node(): QuorumNode {
-    const { nodes, dice } = this.quorum;
-    const leaders = nodes.filter(({ life }) => life?.raft?.status.role === 'leader');
-    return leaders.length > 0 && dice.chance(0.8) ? dice.pick(leaders) : dice.pick(nodes);
+    const { nodes, rng } = this.quorum;
+    const leaders = nodes.filter(({ process }) => process?.raft?.status.role === 'leader');
+    return leaders.length > 0 && rng.chance(0.8) ? rng.pick(leaders) : rng.pick(nodes);
   }
 
   async #write(call: Call, raft: RaftNode): Promise<void> {
-    const { dice, trace, tally, logs, history } = this.quorum;
-    const writes = Array.from({ length: dice.between(1, 3) }, () =>
-      history.invoke({ type: 'write', register: dice.pick(REGISTERS), value: `${this.name}.${this.#made++}` }),
+    const { rng, trace, counters, logs, history } = this.quorum;
+    const writes = Array.from({ length: rng.between(1, 3) }, () =>
+      history.invoke({ type: 'write', register: rng.pick(REGISTERS), value: `${this.name}.${this.#made++}` }),
     );
     const commands = writes.map(({ action }) => `${action.value} ${action.register}`);
-    const isEnd = this.quorum.isEnding;
+    const isEnd = this.quorum.isWindingDown;
     try {
       const committed = await raft.propose(commands.map((command) => Buffer.from(command)));
-      if (call.isWaitedFor) for (const write of writes) history.written(write);
+      if (call.isAwaited) for (const write of writes) history.written(write);
       trace.note(`  ${this.name}: ${commands.join(', ')} at ${committed.firstIndex} of term ${committed.term}`);
-      tally.count('commands acknowledged', commands.length);
-      this.quorum.judge(() => logs.acknowledged(commands, committed));
+      counters.count('commands acknowledged', commands.length);
+      this.quorum.runCheck(() => logs.acknowledged(commands, committed));
       if (isEnd) this.#hasWritten = true;
     } catch (error) {
       if (!isUnknown(error)) for (const write of writes) history.failed(write);
@@ -94,23 +94,23 @@ export class QuorumClient {
     }
   }
 
-  async #read(call: Call, node: QuorumNode, raft: RaftNode, ledger: Ledger): Promise<void> {
-    const { dice, trace, tally, logs, history } = this.quorum;
-    const register = dice.pick(REGISTERS);
+  async #read(call: Call, node: QuorumNode, raft: RaftNode, registers: RegisterStateMachine): Promise<void> {
+    const { rng, trace, counters, logs, history } = this.quorum;
+    const register = rng.pick(REGISTERS);
     const read = history.invoke({ type: 'read', register, value: undefined });
-    const isEnd = this.quorum.isEnding;
-    const least = logs.told;
+    const isEnd = this.quorum.isWindingDown;
+    const minIndex = logs.highestReported;
     const index = await raft.readBarrier();
-    const value = ledger.valueOf(register);
-    if (call.isWaitedFor) history.read(read, value);
+    const value = registers.valueOf(register);
+    if (call.isAwaited) history.read(read, value);
     trace.note(`  ${this.name}: ${register} is ${value ?? 'empty'} at ${index} of node ${node.id}`);
-    tally.count('reads answered');
-    this.quorum.judge(() => logs.read(node.id, index, least, ledger.length));
+    counters.count('reads answered');
+    this.quorum.runCheck(() => logs.read(node.id, index, minIndex, registers.length));
     if (isEnd) this.#hasRead = true;
   }
 
-  #refused(error: unknown): void {
-    if (error instanceof BarnabasError) this.quorum.tally.count(`refused ${error.errorName}`);
+  #onRejected(error: unknown): void {
+    if (error instanceof BarnabasError) this.quorum.counters.count(`refused ${error.errorName}`);
     else this.quorum.fail(error);
   }
 }

@@ -2,33 +2,33 @@
 import type { RegisterAction, RegisterOperation } from '../linearizability/registers.js';
 
 /** A started operation. Its outcome is unknown until its result is recorded. */
-export interface Begun {
+export interface PendingOperation {
   action: RegisterAction;
   readonly invokedAt: number;
   endedAt: number | undefined;
 }
 
 export class History {
-  readonly #operations = new Set<Begun>();
+  readonly #operations = new Set<PendingOperation>();
   #moment = 0;
 
-  invoke(action: RegisterAction): Begun {
+  invoke(action: RegisterAction): PendingOperation {
     const begun = { action, invokedAt: this.#moment++, endedAt: undefined };
     this.#operations.add(begun);
     return begun;
   }
 
-  written(write: Begun): void {
+  written(write: PendingOperation): void {
     write.endedAt = this.#moment++;
   }
 
-  read(read: Begun, value: string | undefined): void {
+  read(read: PendingOperation, value: string | undefined): void {
     read.action = { type: 'read', register: read.action.register, value };
     read.endedAt = this.#moment++;
   }
 
   /** Removes an operation that definitely had no effect. */
-  failed(operation: Begun): void {
+  failed(operation: PendingOperation): void {
     this.#operations.delete(operation);
   }
 

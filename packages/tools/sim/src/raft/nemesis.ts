@@ -6,7 +6,7 @@ import type { QuorumNode } from './quorum-node.js';
 
 export class QuorumNemesis {
   constructor(private readonly quorum: Quorum) {
-    this.#act();
+    this.#scheduleNextAction();
     this.#operate();
   }
 
@@ -15,34 +15,34 @@ export class QuorumNemesis {
     for (const node of this.quorum.nodes) node.disk.heal();
   }
 
-  #act(): void {
-    const { scheduler, dice, plan } = this.quorum;
+  #scheduleNextAction(): void {
+    const { scheduler, rng, plan } = this.quorum;
     if (plan.faults.length === 0) return;
-    scheduler.after(dice.between(1, 2 * plan.faultEveryMs), 'nemesis', () => {
-      if (this.quorum.isEnding) return;
-      this.#strike(dice.pick(plan.faults));
-      this.#act();
+    scheduler.after(rng.between(1, 2 * plan.faultEveryMs), 'nemesis', () => {
+      if (this.quorum.isWindingDown) return;
+      this.#inject(rng.pick(plan.faults));
+      this.#scheduleNextAction();
     });
   }
 
-  #strike(fault: Fault): void {
-    const { dice, nodes, trace, tally } = this.quorum;
-    const node = dice.chance(0.5) ? dice.pick(nodes) : this.#leader();
+  #inject(fault: Fault): void {
+    const { rng, nodes, trace, counters } = this.quorum;
+    const node = rng.chance(0.5) ? rng.pick(nodes) : this.#leader();
     trace.note(`  ${fault} of node ${node.id}`);
-    tally.count(fault);
+    counters.count(fault);
     switch (fault) {
       case 'powerLoss':
-        return node.losePower(dice.chance(0.5));
+        return node.losePower(rng.chance(0.5));
       case 'kill':
         return node.kill();
       case 'freeze':
-        return node.freeze(dice.between(10, 2000));
+        return node.freeze(rng.between(10, 2000));
       case 'stall':
-        return node.disk.stall(dice.between(10, 1000));
+        return node.disk.stall(rng.between(10, 1000));
       case 'slowDisk':
-        return node.disk.slow(dice.between(2, 20), dice.between(100, 3000));
+        return node.disk.slow(rng.between(2, 20), rng.between(100, 3000));
       case 'failedWrite':
-        return node.disk.failNextWrite(dice.pick(['refused', 'unsynced']));
+        return node.disk.failNextWrite(rng.pick(['refused', 'unsynced']));
       case 'failedSync':
         return node.disk.failNextSync();
       case 'failedRead':
@@ -52,9 +52,9 @@ export class QuorumNemesis {
       case 'deposition':
         return this.#depose();
       case 'oneWay':
-        return this.#oneWay(node, dice.pick(nodes));
+        return this.#oneWay(node, rng.pick(nodes));
       case 'split':
-        return this.#cutOff(nodes.filter(() => dice.chance(0.5)));
+        return this.#cutOff(nodes.filter(() => rng.chance(0.5)));
       default:
         unreachable(fault);
     }
@@ -62,10 +62,10 @@ export class QuorumNemesis {
 
   /** Picks the node with the highest term among those that believe that they are the leader. */
   #leader(): QuorumNode {
-    const { dice, nodes } = this.quorum;
-    const termOf = ({ life }: QuorumNode): number => life?.raft?.status.term ?? 0;
-    const leaders = nodes.filter(({ life }) => life?.raft?.status.role === 'leader');
-    return leaders.sort((one, other) => termOf(other) - termOf(one))[0] ?? dice.pick(nodes);
+    const { rng, nodes } = this.quorum;
+    const termOf = ({ process }: QuorumNode): number => process?.raft?.status.term ?? 0;
+    const leaders = nodes.filter(({ process }) => process?.raft?.status.role === 'leader');
+    return leaders.sort((a, b) => termOf(b) - termOf(a))[0] ?? rng.pick(nodes);
   }
 
   /**
@@ -94,13 +94,13 @@ export class QuorumNemesis {
   }
 
   #joinLater(): void {
-    const { scheduler, dice, network } = this.quorum;
-    scheduler.after(dice.between(50, 2000), 'the network is whole', () => network.join());
+    const { scheduler, rng, network } = this.quorum;
+    scheduler.after(rng.between(50, 2000), 'the network is whole', () => network.join());
   }
 
   #operate(): void {
-    const { scheduler, dice, nodes } = this.quorum;
-    scheduler.after(dice.between(20, 400), 'operator', () => {
+    const { scheduler, rng, nodes } = this.quorum;
+    scheduler.after(rng.between(20, 400), 'operator', () => {
       for (const node of nodes) if (node.isDown) node.start();
       this.#operate();
     });

@@ -4,9 +4,9 @@
  */
 import type { PeerMessage, RaftStatus, RaftTransport } from '@barnabas/raft';
 import type { Scope } from '../kernel/scheduler.js';
-import type { Stage } from '../kernel/stage.js';
+import type { Simulation } from '../kernel/simulation.js';
 import type { QuorumPlan } from './plan.js';
-import type { QuorumPlant } from './plants/plant.js';
+import type { QuorumBug } from './injected-bugs/injected-bug.js';
 
 const VERY_LATE_MS = 3000;
 
@@ -21,10 +21,10 @@ export class Network {
   readonly #cut = new Set<string>();
 
   constructor(
-    private readonly stage: Stage,
+    private readonly sim: Simulation,
     private readonly plan: QuorumPlan,
     private readonly observe: (message: PeerMessage) => void,
-    private readonly plant: Pick<QuorumPlant, 'said' | 'heard' | 'forged'>,
+    private readonly bug: Pick<QuorumBug, 'onSend' | 'onReceive' | 'forge'>,
     /** Returns a node's status, or undefined while it is down. */
     private readonly statusOf: (nodeId: number) => RaftStatus | undefined,
   ) {}
@@ -35,7 +35,7 @@ export class Network {
       start: (_self, receive) => this.#receivers.set(nodeId, { scope, receive }),
       connect: () => undefined,
       send: (message) => {
-        if (!scope.isOver) this.#say(nodeId, message);
+        if (!scope.isOver) this.#sendFrom(nodeId, message);
       },
       stop: () => {
         if (this.#receivers.get(nodeId)?.scope === scope) this.#receivers.delete(nodeId);
@@ -51,34 +51,34 @@ export class Network {
     this.#cut.clear();
   }
 
-  #say(from: number, meant: PeerMessage): void {
-    const { plant, stage } = this;
-    const message = plant.said?.(meant, stage, this.statusOf(from)) ?? meant;
-    stage.judge(() => this.observe(message));
+  #sendFrom(from: number, original: PeerMessage): void {
+    const { bug, sim } = this;
+    const message = bug.onSend?.(original, sim, this.statusOf(from)) ?? original;
+    sim.runCheck(() => this.observe(message));
     this.#send(from, message);
-    for (const forged of plant.forged?.(message, stage) ?? []) this.#send(forged.from, forged);
+    for (const forge of bug.forge?.(message, sim) ?? []) this.#send(forge.from, forge);
   }
 
   #send(from: number, message: PeerMessage): void {
-    const { dice } = this.stage;
+    const { rng } = this.sim;
     const to = message.type === 'announce' ? idAt(message.toEndpoint) : message.to;
     if (this.#cut.has(`${from}>${to}`)) return;
-    const isCalm = this.stage.isEnding;
-    if (!isCalm && dice.chance(this.plan.loss)) return;
+    const isReliable = this.sim.isWindingDown;
+    if (!isReliable && rng.chance(this.plan.loss)) return;
     this.#deliver(message, to);
-    if (!isCalm && dice.chance(this.plan.duplication)) this.#deliver(message, to);
+    if (!isReliable && rng.chance(this.plan.duplication)) this.#deliver(message, to);
   }
 
   #deliver(message: PeerMessage, to: number): void {
-    const { scheduler, dice } = this.stage;
-    const isLate = !this.stage.isEnding && dice.chance(this.plan.lateness);
-    const delayMs = dice.between(0, isLate ? VERY_LATE_MS : this.plan.maxNetworkMs);
+    const { scheduler, rng } = this.sim;
+    const isLate = !this.sim.isWindingDown && rng.chance(this.plan.lateness);
+    const delayMs = rng.between(0, isLate ? VERY_LATE_MS : this.plan.maxNetworkMs);
     const what = `${message.from} -> ${to} ${message.type} of term ${message.term}`;
     scheduler.after(delayMs, what, () => {
       const receiver = this.#receivers.get(to);
-      const arrived = this.plant.heard?.(message, this.stage, this.statusOf(to)) ?? message;
+      const arrived = this.bug.onReceive?.(message, this.sim, this.statusOf(to)) ?? message;
       // A suspended node receives the message when it resumes.
-      receiver?.scope.whenMoving(() => receiver.receive(arrived));
+      receiver?.scope.whenRunning(() => receiver.receive(arrived));
     });
   }
 }

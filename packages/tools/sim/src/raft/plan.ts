@@ -1,7 +1,7 @@
 /** The quorum parameters that a seed determines: the number of nodes, the timeouts, and the faults. */
 import type { RaftConfig } from '@barnabas/raft';
 import type { DiskLatency } from '../disk/simulated-disk.js';
-import type { Dice } from '../kernel/dice.js';
+import type { Rng } from '../kernel/rng.js';
 
 export const FAULTS = [
   'powerLoss',
@@ -44,36 +44,36 @@ export interface QuorumPlan {
 /** Clock drift: none, typical of a crystal, and worse than any real machine. */
 const SKEWS = [0, 0.001, 0.2];
 
-export function planQuorum(dice: Dice, needs: readonly Fault[]): QuorumPlan {
-  const heartbeatIntervalMs = dice.between(10, 40);
-  const voters = dice.pick([1, 3, 3, 3, 5, 5]);
-  const nodes = Math.min(5, voters + dice.between(0, 2 * voters));
-  const skew = dice.pick(SKEWS);
-  const electionTimeoutMs = heartbeatIntervalMs * dice.between(5, 8);
+export function planQuorum(rng: Rng, needs: readonly Fault[]): QuorumPlan {
+  const heartbeatIntervalMs = rng.between(10, 40);
+  const voters = rng.pick([1, 3, 3, 3, 5, 5]);
+  const nodes = Math.min(5, voters + rng.between(0, 2 * voters));
+  const skew = rng.pick(SKEWS);
+  const electionTimeoutMs = heartbeatIntervalMs * rng.between(5, 8);
   return {
     nodes,
     voters,
-    changeEveryMs: dice.chance(0.7) ? dice.between(10, 300) : undefined,
-    clients: dice.between(2, 5),
-    faults: FAULTS.filter((one) => dice.chance(0.5) || needs.includes(one)),
-    faultEveryMs: dice.between(30, 300),
-    latency: { maxReadMs: dice.between(0, 2), maxWriteMs: dice.between(0, 3), maxSyncMs: dice.between(0, 10) },
-    maxNetworkMs: dice.between(1, 20),
-    loss: dice.pick([0, 0.01, 0.1]),
-    duplication: dice.pick([0, 0.05]),
-    lateness: dice.pick([0, 0.01]),
-    clockRates: Array.from({ length: nodes }, () => 1 + skew * (2 * dice.float() - 1)),
+    changeEveryMs: rng.chance(0.7) ? rng.between(10, 300) : undefined,
+    clients: rng.between(2, 5),
+    faults: FAULTS.filter((fault) => rng.chance(0.5) || needs.includes(fault)),
+    faultEveryMs: rng.between(30, 300),
+    latency: { maxReadMs: rng.between(0, 2), maxWriteMs: rng.between(0, 3), maxSyncMs: rng.between(0, 10) },
+    maxNetworkMs: rng.between(1, 20),
+    loss: rng.pick([0, 0.01, 0.1]),
+    duplication: rng.pick([0, 0.05]),
+    lateness: rng.pick([0, 0.01]),
+    clockRates: Array.from({ length: nodes }, () => 1 + skew * (2 * rng.float() - 1)),
     config: {
       heartbeatIntervalMs,
       electionTimeoutMs,
-      snapshotWindowChunks: dice.between(1, 3),
+      snapshotWindowChunks: rng.between(1, 3),
       maxCommandBytes: 100,
-      maxAppendBytes: dice.pick([50, 500]),
-      maxInflightAppends: dice.between(1, 4),
+      maxAppendBytes: rng.pick([50, 500]),
+      maxInflightAppends: rng.between(1, 4),
       maxUncommittedBytes: 2000,
-      snapshotAfterBytes: dice.pick([200, 1000, 1_000_000]),
-      keepBehindSnapshotBytes: dice.pick([0, 200]),
-      snapshotChunkBytes: dice.pick([50, 1000]),
+      snapshotAfterBytes: rng.pick([200, 1000, 1_000_000]),
+      keepBehindSnapshotBytes: rng.pick([0, 200]),
+      snapshotChunkBytes: rng.pick([50, 1000]),
     },
   };
 }

@@ -6,30 +6,30 @@ import { MountedFactory } from '../disk/mounted-factory.js';
 import { SimulatedDisk } from '../disk/simulated-disk.js';
 import { Scope } from '../kernel/scheduler.js';
 import { SkewedTime } from '../kernel/skewed-time.js';
-import type { Stage } from '../kernel/stage.js';
-import { Ledger } from './ledger.js';
-import type { LedgerListener } from './ledger.js';
+import type { Simulation } from '../kernel/simulation.js';
+import { RegisterStateMachine } from './register-state-machine.js';
+import type { StateMachineListener } from './register-state-machine.js';
 import type { Network } from './network.js';
 import type { QuorumPlan } from './plan.js';
-import type { QuorumPlant } from './plants/plant.js';
+import type { QuorumBug } from './injected-bugs/injected-bug.js';
 
 export interface QuorumNodeOptions {
   readonly id: number;
-  readonly stage: Stage;
+  readonly sim: Simulation;
   readonly plan: QuorumPlan;
   readonly network: Network;
-  readonly plant: QuorumPlant;
-  readonly listener: LedgerListener;
+  readonly bug: QuorumBug;
+  readonly listener: StateMachineListener;
 }
 
 const endpointOf = (id: number): string => `node-${id}:7800`;
 const membersUpTo = (last: number) =>
-  Array.from({ length: last }, (_, at) => ({ id: at + 1, endpoint: endpointOf(at + 1) }));
+  Array.from({ length: last }, (_, index) => ({ id: index + 1, endpoint: endpointOf(index + 1) }));
 
 /** One process of the node. */
-export interface Life {
+export interface NodeProcess {
   readonly scope: Scope;
-  readonly ledger: Ledger;
+  readonly registers: RegisterStateMachine;
   /** Undefined while it reads its disk. */
   raft: RaftNode | undefined;
 }
@@ -39,13 +39,13 @@ export class QuorumNode {
   #disk: SimulatedDisk;
   /** Whether its disk was formatted as an initial voter's. */
   #isFirstVoter: boolean;
-  #life: Life | undefined;
-  #lives = 0;
+  #process: NodeProcess | undefined;
+  #incarnationCount = 0;
 
   constructor(private readonly options: QuorumNodeOptions) {
-    const { id, stage, plan } = options;
+    const { id, sim, plan } = options;
     this.id = id;
-    this.#disk = new SimulatedDisk(stage.scheduler, stage.dice, plan.latency);
+    this.#disk = new SimulatedDisk(sim.scheduler, sim.rng, plan.latency);
     this.#isFirstVoter = id <= plan.voters;
   }
 
@@ -54,91 +54,91 @@ export class QuorumNode {
   }
 
   get isDown(): boolean {
-    return this.#life === undefined;
+    return this.#process === undefined;
   }
 
   /** Undefined while it is down. */
-  get life(): Life | undefined {
-    return this.#life;
+  get process(): NodeProcess | undefined {
+    return this.#process;
   }
 
   /** The number of entries that its state machine has applied. */
   get applied(): number {
-    return this.#life?.ledger.length ?? 0;
+    return this.#process?.registers.length ?? 0;
   }
 
   start(): void {
-    if (this.#life !== undefined) return;
-    this.#lives += 1;
-    const { scheduler } = this.options.stage;
-    const scope = new Scope(scheduler, `node ${this.id}#${this.#lives}`);
-    const life: Life = { scope, ledger: new Ledger(this.options.listener), raft: undefined };
-    this.#life = life;
-    this.#startRaft(life).catch((error: unknown) => this.#ended(life, error));
+    if (this.#process !== undefined) return;
+    this.#incarnationCount += 1;
+    const { scheduler } = this.options.sim;
+    const scope = new Scope(scheduler, `node ${this.id}#${this.#incarnationCount}`);
+    const process: NodeProcess = { scope, registers: new RegisterStateMachine(this.options.listener), raft: undefined };
+    this.#process = process;
+    this.#startRaft(process).catch((error: unknown) => this.#ended(process, error));
   }
 
   /** Suspends the process, as SIGSTOP does. */
   freeze(ms: number): void {
-    this.#life?.scope.standStill(ms);
+    this.#process?.scope.suspend(ms);
   }
 
   kill(): void {
-    const life = this.#life;
-    if (life === undefined) return;
-    this.#die(life);
-    this.disk.loseProcess().catch((error: unknown) => this.options.stage.fail(error));
+    const process = this.#process;
+    if (process === undefined) return;
+    this.#die(process);
+    this.disk.loseProcess().catch((error: unknown) => this.options.sim.fail(error));
   }
 
   losePower(holes: boolean): void {
-    if (this.#life !== undefined) this.#die(this.#life);
+    if (this.#process !== undefined) this.#die(this.#process);
     this.disk.losePower(holes);
   }
 
   /** Replaces the machine with one that has an empty disk. */
   loseDisk(): void {
-    const { stage, plan } = this.options;
+    const { sim, plan } = this.options;
     this.losePower(false);
-    this.#disk = new SimulatedDisk(stage.scheduler, stage.dice, plan.latency);
+    this.#disk = new SimulatedDisk(sim.scheduler, sim.rng, plan.latency);
     this.#isFirstVoter = false;
   }
 
-  async #startRaft(life: Life): Promise<void> {
-    const { id, stage, plan, network, plant } = this.options;
-    const files = new MountedFactory(this.disk, life.scope);
+  async #startRaft(process: NodeProcess): Promise<void> {
+    const { id, sim, plan, network, bug } = this.options;
+    const files = new MountedFactory(this.disk, process.scope);
     const store = await files.open('metadata');
-    const time = new SkewedTime(stage.scheduler, life.scope, plan.clockRates[id - 1] ?? 1);
+    const time = new SkewedTime(sim.scheduler, process.scope, plan.clockRates[id - 1] ?? 1);
     const options: RaftOptions = {
       nodeId: id,
       clusterId: 'simulated',
       endpoint: endpointOf(id),
       ...(this.#isFirstVoter ? { initialVoters: membersUpTo(plan.voters) } : {}),
       bootstrapServers: membersUpTo(plan.nodes).map(({ endpoint }) => endpoint),
-      store: plant.store?.(store, stage) ?? store,
-      transport: network.transport(id, life.scope),
+      store: bug.store?.(store, sim) ?? store,
+      transport: network.transport(id, process.scope),
       clock: time,
       timers: time,
-      random: stage.dice,
+      random: sim.rng,
       logger: silentLogger,
-      stateMachine: plant.stateMachine?.(life.ledger, stage) ?? life.ledger,
+      stateMachine: bug.stateMachine?.(process.registers, sim) ?? process.registers,
       config: plan.config,
     };
-    const rules = plant.rules?.();
+    const rules = bug.rules?.();
     const raft = await startRaft(options, rules === undefined ? {} : { rules });
-    raft.failed.catch((error: unknown) => this.#ended(life, error));
-    life.raft = plant.node?.(raft, stage) ?? raft;
+    raft.failed.catch((error: unknown) => this.#ended(process, error));
+    process.raft = bug.node?.(raft, sim) ?? raft;
   }
 
   /** A disk failure ends the process. Any other error is a bug in the code under test. */
-  #ended(life: Life, error: unknown): void {
-    const { stage } = this.options;
-    stage.trace.note(`  node ${this.id} ended: ${String(error)}`);
-    if (!String(error).includes('simulated disk')) stage.fail(error);
-    stage.tally.count('nodes ended by their disk');
-    if (this.#life === life) this.kill();
+  #ended(process: NodeProcess, error: unknown): void {
+    const { sim } = this.options;
+    sim.trace.note(`  node ${this.id} ended: ${String(error)}`);
+    if (!String(error).includes('simulated disk')) sim.fail(error);
+    sim.counters.count('nodes ended by their disk');
+    if (this.#process === process) this.kill();
   }
 
-  #die(life: Life): void {
-    life.scope.end();
-    this.#life = undefined;
+  #die(process: NodeProcess): void {
+    process.scope.end();
+    this.#process = undefined;
   }
 }

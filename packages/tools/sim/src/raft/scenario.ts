@@ -2,20 +2,20 @@
  * Quorums of one, three and five real Raft nodes, each with its own disk, with clients and faults. After all faults are
  * healed, the quorum must commit again and all nodes must catch up.
  */
-import { run } from '../kernel/play.js';
-import type { Events, Play } from '../kernel/play.js';
+import { run } from '../kernel/scenario-run.js';
+import type { Events, ScenarioRun } from '../kernel/scenario-run.js';
 import type { RunOptions, Scenario } from '../kernel/report.js';
 import { Administrator } from './administrator.js';
 import { QuorumClient } from './client.js';
 import { QuorumNemesis } from './nemesis.js';
-import { NO_QUORUM_PLANT, QUORUM_PLANTS } from './plants/index.js';
+import { NO_QUORUM_BUG, QUORUM_BUGS } from './injected-bugs/index.js';
 import { Quorum } from './quorum.js';
 
 export const raftScenario: Scenario = {
   name: 'raft',
   events: 2000,
-  plants: QUORUM_PLANTS,
-  expects: {
+  bugs: QUORUM_BUGS,
+  minCounts: {
     'commands acknowledged': 300,
     'reads answered': 30,
     'operations judged': 300,
@@ -42,30 +42,33 @@ export const raftScenario: Scenario = {
   run: (options: RunOptions) => run('raft', options, () => new QuorumRun(options)),
 };
 
-class QuorumRun implements Play {
-  readonly stage: Quorum;
+class QuorumRun implements ScenarioRun {
+  readonly sim: Quorum;
   readonly #clients: readonly QuorumClient[];
   readonly #nemesis: QuorumNemesis;
 
   constructor(private readonly options: RunOptions) {
-    const plant = QUORUM_PLANTS.find(({ name }) => name === options.plant) ?? NO_QUORUM_PLANT;
-    const quorum = new Quorum(options.seed, plant);
-    this.stage = quorum;
-    this.#clients = Array.from({ length: quorum.plan.clients }, (_, at) => new QuorumClient(quorum, `client-${at}`));
+    const bug = QUORUM_BUGS.find(({ name }) => name === options.bug) ?? NO_QUORUM_BUG;
+    const quorum = new Quorum(options.seed, bug);
+    this.sim = quorum;
+    this.#clients = Array.from(
+      { length: quorum.plan.clients },
+      (_, index) => new QuorumClient(quorum, `client-${index}`),
+    );
     this.#nemesis = new QuorumNemesis(quorum);
     new Administrator(quorum);
   }
 
   check(): void {
-    this.stage.look();
+    this.sim.runChecks();
   }
 
   async act(events: Events): Promise<void> {
     await events.upTo(this.options.events);
-    this.stage.isEnding = true;
+    this.sim.isWindingDown = true;
     this.#nemesis.heal();
-    const isDone = () => this.#clients.every((client) => client.isDone) && this.stage.isLevel;
-    await events.until('every client is answered, and all nodes are level', isDone, () => this.stage.describe());
-    this.stage.judgeHistory();
+    const isDone = () => this.#clients.every((client) => client.isDone) && this.sim.isCaughtUp;
+    await events.until('every client is answered, and all nodes are level', isDone, () => this.sim.describe());
+    this.sim.checkHistory();
   }
 }

@@ -26,7 +26,7 @@ const labelOf = ({ scenario, name }: Bug): string => `${scenario.name} ${name}`;
 function loadBugs(): Bug[] {
   const recorded = readSeeds();
   return SCENARIOS.flatMap((scenario) =>
-    scenario.plants.map(({ name, caughtBy }) => {
+    scenario.bugs.map(({ name, caughtBy }) => {
       const isDirected = scenario.directed?.includes(name) === true;
       return { scenario, name, caughtBy, isDirected, seed: recorded[scenario.name]?.[name] ?? DEFAULT_SEED };
     }),
@@ -58,7 +58,7 @@ function candidatesOf({ seed, isDirected }: Bug, maxSeeds: number): number[] {
 }
 
 async function catches(runner: RunnerProcess, { scenario, name, caughtBy }: Bug, seed: number): Promise<boolean> {
-  const options = { seed, events: scenario.events, plant: name };
+  const options = { seed, events: scenario.events, bug: name };
   const { failure } = await runner.run({ scenario: scenario.name, options });
   return failure !== undefined && caughtBy.includes(failure.check);
 }

@@ -48,7 +48,7 @@ export function testScenario(scenario: Scenario, { seeds = 4 }: ScenarioTestOpti
   });
 
   it('names only plants that there are', () => {
-    const names = scenario.plants.map(({ name }) => name);
+    const names = scenario.bugs.map(({ name }) => name);
     expect([...Object.keys(recorded), ...directed].filter((name) => !names.includes(name))).toEqual([]);
   });
 
@@ -59,9 +59,9 @@ export function testScenario(scenario: Scenario, { seeds = 4 }: ScenarioTestOpti
     });
   }
 
-  it.each(scenario.plants.map((plant) => [plant.name, plant] as const))('catches: %s', async (name, { caughtBy }) => {
+  it.each(scenario.bugs.map((bug) => [bug.name, bug] as const))('catches: %s', async (name, { caughtBy }) => {
     const seed = recorded[name] ?? DEFAULT_SEED;
-    const { failure } = await run({ seed, events, plant: name });
+    const { failure } = await run({ seed, events, bug: name });
     if (failure !== undefined && caughtBy.includes(failure.check)) return;
     const outcome = failure === undefined ? 'no check failed' : `${failure.check} failed: ${failure.message}`;
     const remedy = directed.includes(name)

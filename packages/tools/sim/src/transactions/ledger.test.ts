@@ -1,5 +1,5 @@
 import { Ledger } from './ledger.js';
-import type { Place, Transaction } from './ledger.js';
+import type { RecordLocation, Transaction } from './ledger.js';
 
 let ledger: Ledger;
 beforeEach(() => {
@@ -14,20 +14,20 @@ function committed(writer: number, ...marks: string[]): Transaction {
 }
 
 /** `a@0` stands at offset 0 of the partition p. */
-function found(...places: string[]): Map<string, Place[]> {
-  const all = new Map<string, Place[]>();
+function found(...places: string[]): Map<string, RecordLocation[]> {
+  const all = new Map<string, RecordLocation[]>();
   for (const [mark = '', offset] of places.map((place) => place.split('@'))) {
     all.set(mark, [...(all.get(mark) ?? []), { partition: 'p', offset: Number(offset) }]);
   }
   return all;
 }
 
-const broken = (check: string) => expect.objectContaining({ check });
+const violationOf = (check: string) => expect.objectContaining({ check });
 
 test('what is whole and in order is sound', () => {
   committed(0, 'a', 'b');
   committed(0, 'c');
-  expect(() => ledger.judge(found('a@0', 'b@1', 'c@3'))).not.toThrow();
+  expect(() => ledger.verify(found('a@0', 'b@1', 'c@3'))).not.toThrow();
 });
 
 test.each([
@@ -38,33 +38,33 @@ test.each([
 ])('%s is found', (check, places) => {
   committed(0, 'a', 'b');
   committed(0, 'c');
-  expect(() => ledger.judge(found(...places))).toThrow(broken(check));
+  expect(() => ledger.verify(found(...places))).toThrow(violationOf(check));
 });
 
 test('G1c: what was read before a transaction began stands before it', () => {
   committed(0, 'a');
   ledger.read('a', { partition: 'p', offset: 5 });
   committed(1, 'b');
-  expect(() => ledger.judge(found('b@0', 'a@5'))).toThrow(broken('G1c'));
+  expect(() => ledger.verify(found('b@0', 'a@5'))).toThrow(violationOf('G1c'));
 });
 
 test('G1a and precommitted: what is aborted or open is not read', () => {
   const open = ledger.begin(0);
   ledger.wrote(open, 'a');
   const where = { partition: 'p', offset: 0 };
-  expect(() => ledger.read('a', where)).toThrow(broken('precommitted'));
+  expect(() => ledger.read('a', where)).toThrow(violationOf('precommitted'));
   ledger.ended(open, 'aborted');
-  expect(() => ledger.read('a', where)).toThrow(broken('G1a'));
-  expect(() => ledger.judge(found('a@0'))).toThrow(broken('G1a'));
+  expect(() => ledger.read('a', where)).toThrow(violationOf('G1a'));
+  expect(() => ledger.verify(found('a@0'))).toThrow(violationOf('G1a'));
 });
 
 test('late: a transaction came when another producer had its id', () => {
-  const fenced = ledger.begin(0, ledger.began(0, [], new Map()));
+  const fenced = ledger.begin(0, ledger.producerStarted(0, [], new Map()));
   ledger.wrote(fenced, 'a');
   // It asked at the same time, and need not be the later one.
-  ledger.began(0, [], new Map([['p', 0]]));
-  ledger.began(0, ledger.producersOf(0), new Map([['p', 3]]));
+  ledger.producerStarted(0, [], new Map([['p', 0]]));
+  ledger.producerStarted(0, ledger.producersOf(0), new Map([['p', 3]]));
   ledger.ended(fenced, 'unknown');
-  expect(() => ledger.judge(found('a@2'))).not.toThrow();
-  expect(() => ledger.judge(found('a@3'))).toThrow(broken('late'));
+  expect(() => ledger.verify(found('a@2'))).not.toThrow();
+  expect(() => ledger.verify(found('a@3'))).toThrow(violationOf('late'));
 });

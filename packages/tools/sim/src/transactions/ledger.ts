@@ -12,22 +12,22 @@
  */
 import { Violation } from '../kernel/violation.js';
 
-export interface Place {
+export interface RecordLocation {
   readonly partition: string;
   readonly offset: number;
 }
 
-export type Fate = 'open' | 'asked' | 'committed' | 'aborted' | 'unknown';
+export type Outcome = 'open' | 'asked' | 'committed' | 'aborted' | 'unknown';
 
 /** One incarnation of a writer. */
 export interface Producer {
   readonly writer: number;
   /** The partitions' end offsets when another producer took over its id. Undefined if none has. */
-  endsThen?: ReadonlyMap<string, number>;
+  endOffsetsAtFencing?: ReadonlyMap<string, number>;
 }
 
 export class Transaction {
-  fate: Fate = 'open';
+  outcome: Outcome = 'open';
   readonly marks: string[] = [];
   constructor(
     readonly name: string,
@@ -52,22 +52,22 @@ export class Ledger {
   }
 
   producersOf(writer: number): readonly Producer[] {
-    return this.#producers.filter((one) => one.writer === writer);
+    return this.#producers.filter((producer) => producer.writer === writer);
   }
 
   /**
    * Records that a new producer has taken the writer's id. `before` lists those that held it at the time of the
    * request, which must write nothing more.
    */
-  began(writer: number, before: readonly Producer[], ends: ReadonlyMap<string, number>): Producer {
-    for (const one of before) one.endsThen ??= ends;
+  producerStarted(writer: number, before: readonly Producer[], ends: ReadonlyMap<string, number>): Producer {
+    for (const item of before) item.endOffsetsAtFencing ??= ends;
     const producer: Producer = { writer };
     this.#producers.push(producer);
     return producer;
   }
 
   begin(writer: number, producer?: Producer): Transaction {
-    const number = this.#all.filter((one) => one.writer === writer).length;
+    const number = this.#all.filter((item) => item.writer === writer).length;
     const transaction = new Transaction(`${writer}/${number}`, writer, number, [...this.#seen], producer);
     this.#all.push(transaction);
     return transaction;
@@ -78,53 +78,55 @@ export class Ledger {
     this.#byMark.set(mark, transaction);
   }
 
-  ended(transaction: Transaction, fate: Fate): void {
-    transaction.fate = fate;
-    if (fate === 'aborted' && this.#seen.has(transaction)) {
+  ended(transaction: Transaction, outcome: Outcome): void {
+    transaction.outcome = outcome;
+    if (outcome === 'aborted' && this.#seen.has(transaction)) {
       throw new Violation('G1a', 'a transaction was read, and is aborted', { transaction: transaction.name });
     }
   }
 
   /** Records that a read-committed consumer received this record. */
-  read(mark: string, where: Place): void {
+  read(mark: string, where: RecordLocation): void {
     const transaction = this.#byMark.get(mark);
     if (transaction === undefined) return;
-    const { name, fate } = transaction;
-    if (fate === 'open') throw new Violation('precommitted', 'a record was read too early', { name, mark, ...where });
-    if (fate === 'aborted') throw new Violation('G1a', 'a record of an aborted transaction was read', { name, mark });
+    const { name, outcome } = transaction;
+    if (outcome === 'open')
+      throw new Violation('precommitted', 'a record was read too early', { name, mark, ...where });
+    if (outcome === 'aborted')
+      throw new Violation('G1a', 'a record of an aborted transaction was read', { name, mark });
     this.#seen.add(transaction);
   }
 
   /** `found` holds everything that a read-committed consumer reads from start to end, after the run. */
-  judge(found: ReadonlyMap<string, readonly Place[]>): void {
+  verify(found: ReadonlyMap<string, readonly RecordLocation[]>): void {
     for (const [mark, places] of found) {
       if (places.length > 1)
         throw new Violation('duplicate', 'a record is there twice', { mark, times: places.length });
     }
-    for (const transaction of this.#all) this.#judgeOne(transaction, found);
+    for (const transaction of this.#all) this.#verifyOne(transaction, found);
     for (const transaction of this.#all) {
       const { writer, number } = transaction;
-      this.#mustBeInTime(transaction, found);
-      const before = this.#all.filter((one) => one.writer === writer && one.number < number);
-      this.#mustFollow('G0', transaction, before, found);
-      this.#mustFollow('G1c', transaction, transaction.seenBefore, found);
+      this.#checkNotAfterFencing(transaction, found);
+      const before = this.#all.filter((item) => item.writer === writer && item.number < number);
+      this.#checkOrder('G0', transaction, before, found);
+      this.#checkOrder('G1c', transaction, transaction.seenBefore, found);
     }
   }
 
-  #judgeOne({ name, fate, marks }: Transaction, found: ReadonlyMap<string, readonly Place[]>): void {
+  #verifyOne({ name, outcome, marks }: Transaction, found: ReadonlyMap<string, readonly RecordLocation[]>): void {
     const there = marks.filter((mark) => found.has(mark)).length;
-    const facts = { transaction: name, fate, records: marks.length, there };
-    if (fate === 'aborted' && there > 0)
+    const facts = { transaction: name, outcome, records: marks.length, there };
+    if (outcome === 'aborted' && there > 0)
       throw new Violation('G1a', 'records of an aborted transaction are there', facts);
     if (there > 0 && there < marks.length) throw new Violation('torn', 'a part of a transaction is there', facts);
-    if (fate === 'committed' && there < marks.length) {
+    if (outcome === 'committed' && there < marks.length) {
       throw new Violation('lost', 'a committed transaction is not there', facts);
     }
   }
 
-  #mustBeInTime(transaction: Transaction, found: ReadonlyMap<string, readonly Place[]>): void {
-    for (const { partition, offset } of placesOf(transaction, found)) {
-      const end = transaction.producer?.endsThen?.get(partition) ?? Infinity;
+  #checkNotAfterFencing(transaction: Transaction, found: ReadonlyMap<string, readonly RecordLocation[]>): void {
+    for (const { partition, offset } of locationsOf(transaction, found)) {
+      const end = transaction.producer?.endOffsetsAtFencing?.get(partition) ?? Infinity;
       if (offset < end) continue;
       throw new Violation('late', 'a transaction came after its producer had been replaced', {
         transaction: transaction.name,
@@ -135,18 +137,18 @@ export class Ledger {
     }
   }
 
-  #mustFollow(
+  #checkOrder(
     check: string,
     transaction: Transaction,
     before: readonly Transaction[],
-    found: ReadonlyMap<string, readonly Place[]>,
+    found: ReadonlyMap<string, readonly RecordLocation[]>,
   ): void {
     const first = new Map<string, number>();
-    for (const { partition, offset } of placesOf(transaction, found)) {
+    for (const { partition, offset } of locationsOf(transaction, found)) {
       first.set(partition, Math.min(first.get(partition) ?? Infinity, offset));
     }
     for (const earlier of before) {
-      for (const { partition, offset } of placesOf(earlier, found)) {
+      for (const { partition, offset } of locationsOf(earlier, found)) {
         if (offset < (first.get(partition) ?? Infinity)) continue;
         throw new Violation(check, 'an earlier transaction stands behind a later one', {
           earlier: earlier.name,
@@ -159,6 +161,9 @@ export class Ledger {
   }
 }
 
-function placesOf({ marks }: Transaction, found: ReadonlyMap<string, readonly Place[]>): readonly Place[] {
+function locationsOf(
+  { marks }: Transaction,
+  found: ReadonlyMap<string, readonly RecordLocation[]>,
+): readonly RecordLocation[] {
   return marks.flatMap((mark) => found.get(mark) ?? []);
 }

@@ -2,8 +2,8 @@
 import type { Consumer } from '@barnabas/client';
 import { BarnabasError } from '@barnabas/protocol';
 import { ClientProcess } from '../cluster/clients/client-process.js';
-import { markIn } from '../cluster/truth/replica-log.js';
-import type { Ledger, Place } from './ledger.js';
+import { tagIn } from '../cluster/truth/replica-log.js';
+import type { Ledger, RecordLocation } from './ledger.js';
 import type { TransactionsWorld } from './world.js';
 
 export class CommittedReader {
@@ -19,7 +19,7 @@ export class CommittedReader {
   }
 
   #readAgain(): void {
-    this.world.scheduler.after(this.world.dice.between(100, 2000), 'the reader begins', () => {
+    this.world.scheduler.after(this.world.rng.between(100, 2000), 'the reader begins', () => {
       this.#read()
         .catch((error: unknown) => {
           if (!(error instanceof BarnabasError)) this.world.fail(error);
@@ -34,11 +34,11 @@ export class CommittedReader {
     const consumer = this.#open();
     this.#consumer = consumer;
     try {
-      await consumer.assign(this.world.partitions().map((one) => ({ ...one, position: 'earliest' })));
+      await consumer.assign(this.world.partitions().map((item) => ({ ...item, position: 'earliest' })));
       for await (const { topic, partition, offset, value } of consumer) {
-        this.world.tally.count('records read');
-        const mark = value === null ? '' : markIn(value);
-        this.world.judge(() => this.ledger.read(mark, { partition: `${topic}-${partition}`, offset }));
+        this.world.counters.count('records read');
+        const mark = value === null ? '' : tagIn(value);
+        this.world.runCheck(() => this.ledger.read(mark, { partition: `${topic}-${partition}`, offset }));
       }
     } finally {
       await consumer.close();
@@ -46,21 +46,27 @@ export class CommittedReader {
   }
 
   /** Reads all records up to the partitions' current end offsets. */
-  async readAll(): Promise<ReadonlyMap<string, readonly Place[]>> {
+  async readAll(): Promise<ReadonlyMap<string, readonly RecordLocation[]>> {
     await this.#consumer?.close();
-    const found = new Map<string, Place[]>();
+    const found = new Map<string, RecordLocation[]>();
     const consumer = this.#open();
     const partitions = this.world.partitions();
     const ends = await consumer.endOffsets(partitions);
-    const left = new Map(partitions.map((one, at) => [`${one.topic}-${one.partition}`, ends[at]?.offset ?? 0]));
-    await consumer.assign(partitions.map((one) => ({ ...one, position: 'earliest' })));
+    const left = new Map(
+      partitions.map((partition, index) => [`${partition.topic}-${partition.partition}`, ends[index]?.offset ?? 0]),
+    );
+    await consumer.assign(partitions.map((partition) => ({ ...partition, position: 'earliest' })));
     const batches = consumer.batches();
-    while (partitions.some((one) => consumer.position(one) < (left.get(`${one.topic}-${one.partition}`) ?? 0))) {
+    while (
+      partitions.some(
+        (partition) => consumer.position(partition) < (left.get(`${partition.topic}-${partition.partition}`) ?? 0),
+      )
+    ) {
       const next = await Promise.race([batches.next(), this.#process.scope.delay(500, 'looks').then(() => undefined)]);
       if (next === undefined || next.done === true) continue;
       const { topic, partition } = next.value;
       for (const { offset, value } of next.value) {
-        const mark = value === null ? '' : markIn(value);
+        const mark = value === null ? '' : tagIn(value);
         found.set(mark, [...(found.get(mark) ?? []), { partition: `${topic}-${partition}`, offset }]);
       }
     }

@@ -2,24 +2,24 @@
 import { Cluster } from '../cluster/cluster.js';
 import { planCluster } from '../cluster/plan.js';
 import type { ClusterPlan, Need } from '../cluster/plan.js';
-import type { ClusterPlant } from '../cluster/plants/plant.js';
-import type { Dice } from '../kernel/dice.js';
+import type { ClusterBug } from '../cluster/injected-bugs/injected-bug.js';
+import type { Rng } from '../kernel/rng.js';
 
 /** The topic in which conditional appends race. No transaction writes to it. */
-export const DECIDED_TOPIC = 'decided';
+export const CONDITIONAL_TOPIC = 'decided';
 
 export class TransactionsWorld extends Cluster {
-  constructor(seed: number, plant: ClusterPlant) {
-    super(seed, plant, plan);
+  constructor(seed: number, bug: ClusterBug) {
+    super(seed, bug, plan);
   }
 
-  get decidedPartitions(): number {
-    return this.plan.topics.find(({ name }) => name === DECIDED_TOPIC)?.partitions ?? 0;
+  get conditionalPartitions(): number {
+    return this.plan.topics.find(({ name }) => name === CONDITIONAL_TOPIC)?.partitions ?? 0;
   }
 
   /** The partitions that transactions write to. */
   transactional() {
-    return this.partitions().filter(({ topic }) => topic !== DECIDED_TOPIC);
+    return this.partitions().filter(({ topic }) => topic !== CONDITIONAL_TOPIC);
   }
 
   /** The highest end offset of any replica, by partition. No record has been written beyond it. */
@@ -42,30 +42,30 @@ export class TransactionsWorld extends Cluster {
 /** Excluded faults. They delete records or recreate a topic, which would remove part of a transaction. */
 const DESTRUCTIVE = ['deletedRecords', 'rot', 'olderDisk', 'deletedTopic'];
 
-function plan(dice: Dice, needs: readonly Need[]): ClusterPlan {
-  const base = planCluster(dice, needs);
+function plan(rng: Rng, needs: readonly Need[]): ClusterPlan {
+  const base = planCluster(rng, needs);
   const config = { 'retention.ms': '-1', 'min.insync.replicas': '2', 'file.delete.delay.ms': '100' };
-  const common = { replicationFactor: 3, isRelaxed: false, isUnclean: false, isMortal: false };
+  const common = { replicationFactor: 3, isRelaxed: false, isUnclean: false, isDeletable: false };
   return {
     ...base,
     brokers: 3,
     producers: 0,
     consumers: 0,
     topics: [
-      { name: 'strict', partitions: dice.between(2, 4), ...common, config },
+      { name: 'strict', partitions: rng.between(2, 4), ...common, config },
       {
-        name: DECIDED_TOPIC,
-        partitions: dice.between(1, 2),
+        name: CONDITIONAL_TOPIC,
+        partitions: rng.between(1, 2),
         ...common,
         config: { ...config, 'key.index.enable': 'true' },
       },
     ],
-    faults: base.faults.filter((one) => !DESTRUCTIVE.includes(one)),
-    faultEveryMs: dice.between(500, 4000),
+    faults: base.faults.filter((fault) => !DESTRUCTIVE.includes(fault)),
+    faultEveryMs: rng.between(500, 4000),
     brokerConfig: {
       ...base.brokerConfig,
-      'transaction.state.log.num.partitions': dice.between(1, 2),
-      'offsets.commit.timeout.ms': dice.pick([1000, 5000]),
+      'transaction.state.log.num.partitions': rng.between(1, 2),
+      'offsets.commit.timeout.ms': rng.pick([1000, 5000]),
     },
   };
 }

@@ -5,14 +5,14 @@
 import type { Producer } from '@barnabas/client';
 import { BarnabasError } from '@barnabas/protocol';
 import { ClientProcess } from '../cluster/clients/client-process.js';
-import { markOf } from '../cluster/truth/marks.js';
+import { tagOf } from '../cluster/truth/record-tags.js';
 import type { Ledger, Producer as LedgerProducer, Transaction } from './ledger.js';
 import type { TransactionsWorld } from './world.js';
 
 class WorkFailed extends Error {}
 
 export class TransactionalWriter {
-  #lives = 0;
+  #incarnationCount = 0;
   #process: ClientProcess | undefined;
   #isDone = false;
 
@@ -21,8 +21,8 @@ export class TransactionalWriter {
     private readonly ledger: Ledger,
     private readonly number: number,
   ) {
-    this.#live();
-    this.#dieNowAndThen();
+    this.#startProcess();
+    this.#scheduleCrash();
   }
 
   /** Whether it has committed a transaction since all faults were healed. */
@@ -30,15 +30,15 @@ export class TransactionalWriter {
     return this.#isDone;
   }
 
-  #live(): void {
-    const process = new ClientProcess(this.world, `writer-${this.number}#${this.#lives++}`);
+  #startProcess(): void {
+    const process = new ClientProcess(this.world, `writer-${this.number}#${this.#incarnationCount++}`);
     this.#process = process;
-    const { dice } = this.world;
+    const { rng } = this.world;
     const producer = process.client.producer({
       transactionalId: `writer-${this.number}`,
-      transactionTimeoutMs: dice.pick([1500, 10_000]),
-      lingerMs: dice.pick([0, 5]),
-      batchSize: dice.pick([1, 500, 500]),
+      transactionTimeoutMs: rng.pick([1500, 10_000]),
+      lingerMs: rng.pick([0, 5]),
+      batchSize: rng.pick([1, 500, 500]),
       requestTimeoutMs: 1500,
       deliveryTimeoutMs: 6000,
       maxBlockMs: 8000,
@@ -47,46 +47,46 @@ export class TransactionalWriter {
     this.#work(process, producer).catch((error: unknown) => this.world.fail(error));
   }
 
-  #dieNowAndThen(): void {
-    this.world.troubleAfter(this.world.dice.between(2000, 20_000), `writer-${this.number} dies`, () => {
-      if (this.world.dice.chance(0.5)) {
-        this.world.tally.count('writers that died');
+  #scheduleCrash(): void {
+    this.world.scheduleFault(this.world.rng.between(2000, 20_000), `writer-${this.number} dies`, () => {
+      if (this.world.rng.chance(0.5)) {
+        this.world.counters.count('writers that died');
         this.#process?.kill();
-      } else this.world.tally.count('writers taken for dead');
-      this.#live();
-      this.#dieNowAndThen();
+      } else this.world.counters.count('writers taken for dead');
+      this.#startProcess();
+      this.#scheduleCrash();
     });
   }
 
   async #work(process: ClientProcess, producer: Producer): Promise<void> {
-    const { dice, tally, trace } = this.world;
+    const { rng, counters, trace } = this.world;
     let begun: LedgerProducer | undefined;
     // Transactions that write only to this partition are committed by its leader.
-    const home = dice.pick(this.world.transactional());
+    const home = rng.pick(this.world.transactional());
     while (!this.#isDone) {
-      await process.scope.delay(dice.between(1, 200), 'thinks');
+      await process.scope.delay(rng.between(1, 200), 'thinks');
       if (!this.world.isReady) continue;
-      if (this.world.isEnding && process !== this.#process) break;
+      if (this.world.isWindingDown && process !== this.#process) break;
       if (begun === undefined) {
         begun = await this.#begin(producer);
         continue;
       }
-      const wasHealed = this.world.isEnding;
+      const wasHealed = this.world.isWindingDown;
       const transaction = this.ledger.begin(this.number, begun);
       try {
-        const isAtHome = dice.chance(0.7);
-        const awaited = dice.pick([0, 0.3]);
+        const isAtHome = rng.chance(0.7);
+        const awaited = rng.pick([0, 0.3]);
         await producer.transaction(async (open) => {
-          const count = dice.between(1, 5);
-          for (let at = 0; at < count; at++) {
-            const { topic, partition } = isAtHome ? home : dice.pick(this.world.transactional());
+          const count = rng.between(1, 5);
+          for (let index = 0; index < count; index++) {
+            const { topic, partition } = isAtHome ? home : rng.pick(this.world.transactional());
             const value = this.#mark(transaction, `${topic}-${partition}`);
             this.ledger.wrote(transaction, value);
             const sent = open.send({ topic, partition, value });
-            if (dice.chance(awaited)) await sent;
+            if (rng.chance(awaited)) await sent;
           }
-          if (!wasHealed && dice.chance(0.2)) throw new WorkFailed();
-          transaction.fate = 'asked';
+          if (!wasHealed && rng.chance(0.2)) throw new WorkFailed();
+          transaction.outcome = 'asked';
         });
         this.#ended(transaction, 'committed');
         if (wasHealed) this.#isDone = true;
@@ -94,13 +94,13 @@ export class TransactionalWriter {
         if (!(error instanceof WorkFailed) && !(error instanceof BarnabasError)) throw error;
         const name = error instanceof BarnabasError ? error.errorName : 'its work';
         trace.note(`  writer-${this.number}: ${transaction.name} failed: ${name} ${error.message}`);
-        tally.count(`transactions that failed by ${name}`);
+        counters.count(`transactions that failed by ${name}`);
         // A transaction whose commit was not requested is aborted by this producer, the next one, or a timeout.
         // Otherwise its outcome is unknown.
-        this.#ended(transaction, transaction.fate === 'asked' ? 'unknown' : 'aborted');
+        this.#ended(transaction, transaction.outcome === 'asked' ? 'unknown' : 'aborted');
         if (name === 'PRODUCER_FENCED') {
           // A delayed call from its previous incarnation may have fenced it. The error requires a new producer.
-          if (process === this.#process) this.#live();
+          if (process === this.#process) this.#startProcess();
           break;
         }
       }
@@ -116,16 +116,16 @@ export class TransactionalWriter {
       if (!(error instanceof BarnabasError)) throw error;
       return undefined;
     }
-    return this.ledger.began(this.number, before, this.world.ends());
+    return this.ledger.producerStarted(this.number, before, this.world.ends());
   }
 
   /** Each transaction is its own session. The ledger checks the order between transactions. */
   #mark({ number: transaction, marks }: Transaction, topicPartition: string): string {
-    return markOf(100 * (transaction + 1) + this.number, true, topicPartition, marks.length);
+    return tagOf(100 * (transaction + 1) + this.number, true, topicPartition, marks.length);
   }
 
-  #ended(transaction: Transaction, fate: 'committed' | 'aborted' | 'unknown'): void {
-    this.world.tally.count(`transactions ${fate}`);
-    this.world.judge(() => this.ledger.ended(transaction, fate));
+  #ended(transaction: Transaction, outcome: 'committed' | 'aborted' | 'unknown'): void {
+    this.world.counters.count(`transactions ${outcome}`);
+    this.world.runCheck(() => this.ledger.ended(transaction, outcome));
   }
 }

@@ -8,13 +8,13 @@ import type { ReadBatch } from '../batches.js';
 import type { BrokerProcess } from '../broker-process.js';
 import type { PartitionHistory } from '../partition-history.js';
 import type { World } from '../world.js';
-import { NumbersInOrder } from './numbers-in-order.js';
+import { ProducerOrderCheck } from './producer-order.js';
 
 const READ_BYTES = 50_000;
 
 export async function audit(world: World, broker: BrokerProcess): Promise<void> {
   for (const partition of world.history.partitions()) {
-    if (!partition.isRotten) await auditPartition(world, broker, partition);
+    if (!partition.isCorrupt) await auditPartition(world, broker, partition);
   }
 }
 
@@ -28,10 +28,10 @@ async function auditPartition(world: World, broker: BrokerProcess, partition: Pa
   const { corruption } = await log.verify();
   if (corruption !== undefined)
     throw new Violation('audit', corruption.message, { partition: partition.topicPartition });
-  const order = new NumbersInOrder(world.history);
+  const order = new ProducerOrderCheck(world.history);
   // Skip batches above the high watermark, which no client has seen. A broken connection may leave some.
   const maxOffset = replica.highWatermark;
-  const { toldEndOffset } = partition;
+  const { reportedEndOffset } = partition;
   let position = log.logStartOffset;
   while (position < maxOffset) {
     const { batches, nextOffset } = await log.read({
@@ -44,7 +44,7 @@ async function auditPartition(world: World, broker: BrokerProcess, partition: Pa
     if (position !== nextOffset)
       throw new Violation('dense', 'a read ends elsewhere than its batches', { position, nextOffset });
   }
-  if (position < toldEndOffset) {
+  if (position < reportedEndOffset) {
     throw new Violation('durable', 'what was told is missing at the end', {
       partition: partition.topicPartition,
       position,
@@ -56,7 +56,7 @@ async function auditPartition(world: World, broker: BrokerProcess, partition: Pa
 function auditBatch(
   world: World,
   partition: PartitionHistory,
-  order: NumbersInOrder,
+  order: ProducerOrderCheck,
   { header, records }: ReadBatch,
   position: number,
 ): number {
@@ -74,11 +74,11 @@ function auditBatch(
       throw new Violation('audit', 'the log has another record than was told', {
         partition: partition.topicPartition,
         offset,
-        told: nameOf(known),
+        reported: nameOf(known),
         found: nameOf(mark),
       });
     }
-    world.history.told(partition, offset, mark);
+    world.history.recordReported(partition, offset, mark);
   }
   return header.lastOffset + 1;
 }

@@ -29,23 +29,23 @@ export class StateCheck {
   constructor(private readonly world: World) {}
 
   run(): void {
-    const { broker, history, plant } = this.world;
+    const { broker, history, bug } = this.world;
     const driver = broker?.node?.driver;
     if (broker === undefined || driver === undefined) return;
     for (const replica of driver.partitions()) {
-      plant.partition?.(replica, this.world);
+      bug.partition?.(replica, this.world);
       const partition = history.partition(replica.topicId, replica.partition);
       const log = driver.openedLog(replica);
       if (partition === undefined || log === undefined) continue;
       if (this.#openedBy.get(partition) !== broker) this.#opened(broker, replica, log, partition);
       // A stopped driver no longer tracks its logs, and without a leader clients receive nothing.
-      if (broker.serves && replica.log.kind === 'online' && replica.isLeader) {
-        this.#look(broker, replica, log, partition);
+      if (broker.isServing && replica.log.kind === 'online' && replica.isLeader) {
+        this.#runChecks(broker, replica, log, partition);
       }
     }
   }
 
-  #look(broker: BrokerProcess, replica: ReplicaPartition, log: PartitionLog, partition: PartitionHistory): void {
+  #runChecks(broker: BrokerProcess, replica: ReplicaPartition, log: PartitionLog, partition: PartitionHistory): void {
     const before = this.#seen.get(partition);
     if (before !== undefined) this.#checkMoves(broker, replica, partition, before);
     this.#checkBounds(replica, log, partition);
@@ -65,7 +65,7 @@ export class StateCheck {
     if (endedAt < partition.recoveryPoint) {
       throw violation('durable', 'the log ends below what was synced before the power went', partition, replica);
     }
-    this.world.tally.count('losses that are allowed', endedAt < partition.toldEndOffset ? 1 : 0);
+    this.world.counters.count('losses that are allowed', endedAt < partition.reportedEndOffset ? 1 : 0);
     partition.forgetFrom(endedAt);
     this.#seen.delete(partition);
   }
@@ -78,21 +78,21 @@ export class StateCheck {
       stableEndOffset <= log.stableEndOffset &&
       log.stableEndOffset <= log.logEndOffset;
     if (!inOrder) throw violation('bounds', 'the offsets of a partition are out of order', partition, replica);
-    if (partition.isRotten) return;
-    if (highWatermark < partition.toldEndOffset) {
+    if (partition.isCorrupt) return;
+    if (highWatermark < partition.reportedEndOffset) {
       throw violation('durable', 'what was told is no longer below the high watermark', partition, replica);
     }
     if (logStartOffset < partition.deletedBefore) {
       throw violation('log-start', 'deleted records are back', partition, replica);
     }
-    if (!partition.plan.hasRetention && logStartOffset > partition.deletionAsked) {
+    if (!partition.plan.hasRetention && logStartOffset > partition.requestedDeleteOffset) {
       throw violation('log-start', 'records are gone that no client has deleted', partition, replica);
     }
   }
 
   #checkMoves(broker: BrokerProcess, replica: ReplicaPartition, partition: PartitionHistory, before: Seen): void {
     const wentBack = before.leaderEpoch === replica.leaderEpoch && replica.highWatermark < before.highWatermark;
-    if (wentBack && !partition.isRotten && !partition.hasLost) {
+    if (wentBack && !partition.isCorrupt && !partition.hasLost) {
       throw violation('watermark', `the high watermark was ${before.highWatermark} in this epoch`, partition, replica);
     }
     if (before.broker === broker && replica.logStartOffset < before.logStartOffset) {
@@ -109,7 +109,7 @@ function violation(check: string, what: string, partition: PartitionHistory, rep
     highWatermark: replica.highWatermark,
     stableEndOffset: replica.stableEndOffset,
     logEndOffset: replica.logEndOffset,
-    toldEndOffset: partition.toldEndOffset,
+    reportedEndOffset: partition.reportedEndOffset,
     deletedBefore: partition.deletedBefore,
     recoveryPoint: partition.recoveryPoint,
   });

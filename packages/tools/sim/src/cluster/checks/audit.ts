@@ -7,7 +7,7 @@ import { isInternalTopic } from '@barnabas/metadata';
 import { decodeRecords, splitBatches } from '@barnabas/protocol';
 import { Violation } from '../../kernel/violation.js';
 import type { Cluster } from '../cluster.js';
-import { markIn } from '../truth/replica-log.js';
+import { tagIn } from '../truth/replica-log.js';
 
 export async function audit(cluster: Cluster): Promise<void> {
   const { image, brokers, truth } = cluster;
@@ -23,7 +23,7 @@ export async function audit(cluster: Cluster): Promise<void> {
       for (const { id, log } of logs) {
         if (log === undefined) continue;
         const content = await readAll(log, startOffset, endOffset);
-        cluster.tally.count('logs read');
+        cluster.counters.count('logs read');
         const [first] = contents;
         // Each replica compacts internal topics independently.
         if (first !== undefined && !isInternalTopic(topic.name) && !first.equals(content)) {
@@ -33,8 +33,8 @@ export async function audit(cluster: Cluster): Promise<void> {
       }
       for (const { header, bytes } of splitBatches(contents[0] ?? Buffer.alloc(0))) {
         for (const { offset, value } of decodeRecords(bytes)) {
-          const mark = value === null || header.isControl ? '' : markIn(value);
-          const expected = known?.markAt(offset);
+          const mark = value === null || header.isControl ? '' : tagIn(value);
+          const expected = known?.tagAt(offset);
           if (mark === expected) continue;
           throw new Violation('audit', 'a log does not hold what is committed', {
             partition: name,

@@ -9,75 +9,75 @@ import type { MetadataImage, PartitionImage, TopicImage } from '@barnabas/metada
 import { Violation } from '../../kernel/violation.js';
 import type { PartitionTruth } from '../truth/partition-truth.js';
 import type { ReplicaLog } from '../truth/replica-log.js';
-import type { Truth } from '../truth/truth.js';
+import type { GroundTruth } from '../truth/ground-truth.js';
 
 interface Member {
   readonly id: number;
   readonly log: ReplicaLog;
   /** The log's truncation count when it was last checked. */
-  cuts: number;
+  truncations: number;
   /** The offset up to which it has been compared since. */
   upTo: number;
 }
 
-interface Looked {
+interface CheckedPartition {
   readonly partition: PartitionImage;
   readonly truth: PartitionTruth;
   readonly members: readonly Member[];
 }
 
-export interface ElectableParts {
-  readonly truth: Truth;
+export interface ElectableOptions {
+  readonly truth: GroundTruth;
   /** Whether a power loss removed records, and the broker has not registered since or was the last replica. */
-  readonly mayLack: (brokerId: number, topicId: string, partition: number) => boolean;
+  readonly mayBeMissingRecords: (brokerId: number, topicId: string, partition: number) => boolean;
 }
 
 export class ElectableChecks {
   /** By topic, as it is in the image; each with its partitions. */
-  #looked = new Map<TopicImage, readonly Looked[]>();
+  #checked = new Map<TopicImage, readonly CheckedPartition[]>();
   #image: MetadataImage | undefined;
 
-  constructor(private readonly parts: ElectableParts) {}
+  constructor(private readonly parts: ElectableOptions) {}
 
   /** Called after every event, with the newest metadata that any node has. */
-  look(image: MetadataImage): void {
+  runChecks(image: MetadataImage): void {
     if (image !== this.#image) this.#take(image);
-    for (const partitions of this.#looked.values()) {
-      for (const looked of partitions) for (const member of looked.members) this.#lookAt(member, looked);
+    for (const partitions of this.#checked.values()) {
+      for (const checked of partitions) for (const member of checked.members) this.#checkMember(member, checked);
     }
   }
 
   #take(image: MetadataImage): void {
     this.#image = image;
     const topics = [...image.topics.values()];
-    this.#looked = new Map(topics.map((topic) => [topic, this.#looked.get(topic) ?? this.#begin(topic)]));
+    this.#checked = new Map(topics.map((topic) => [topic, this.#checked.get(topic) ?? this.#begin(topic)]));
   }
 
-  #begin({ name, id: topicId, partitions }: TopicImage): readonly Looked[] {
+  #begin({ name, id: topicId, partitions }: TopicImage): readonly CheckedPartition[] {
     const { truth } = this.parts;
-    return partitions.map((partition, number): Looked => {
+    return partitions.map((partition, number): CheckedPartition => {
       const ids = [...partition.isr, ...partition.eligibleLeaderReplicas];
-      const members = ids.map((id) => ({ id, log: truth.replica(id, topicId, number), cuts: -1, upTo: 0 }));
+      const members = ids.map((id) => ({ id, log: truth.replica(id, topicId, number), truncations: -1, upTo: 0 }));
       return { partition, truth: truth.partition(name, topicId, number), members };
     });
   }
 
-  #lookAt(member: Member, { partition, truth }: Looked): void {
+  #checkMember(member: Member, { partition, truth }: CheckedPartition): void {
     const { id, log } = member;
     const { topicId, partition: number, endOffset } = truth;
-    if (member.cuts === log.cuts && member.upTo === endOffset) return;
-    const from = member.cuts === log.cuts ? Math.min(member.upTo, endOffset) : 0;
-    member.cuts = log.cuts;
+    if (member.truncations === log.truncations && member.upTo === endOffset) return;
+    const from = member.truncations === log.truncations ? Math.min(member.upTo, endOffset) : 0;
+    member.truncations = log.truncations;
     member.upTo = endOffset;
     // A corrupted log differs from what was written, which the cluster cannot know until the damaged bytes are read.
-    if (truth.mayHaveLost || log.isRotten) return;
+    if (truth.mayHaveLost || log.isCorrupt) return;
     // Nor can it know of a restore before the broker registers. A replica marked as lost is not elected cleanly.
     if (log.isRestored || partition.lostReplicas?.some(({ brokerId }) => brokerId === id) === true) return;
-    const lacking = truth.firstLacking(log, from);
+    const lacking = truth.firstMissing(log, from);
     if (lacking === undefined) return;
-    if (log.wasTaken(lacking) && this.parts.mayLack(id, topicId, number)) {
+    if (log.wasLostInPowerFailure(lacking) && this.parts.mayBeMissingRecords(id, topicId, number)) {
       // Check it again once the broker has registered.
-      member.cuts = -1;
+      member.truncations = -1;
       return;
     }
     throw new Violation('electable', 'a replica could be elected that lacks what is committed', {
@@ -85,7 +85,7 @@ export class ElectableChecks {
       topicId,
       broker: id,
       committed: endOffset,
-      lacks: lacking.print,
+      lacks: lacking.fingerprint,
       logEndOffset: log.endOffset,
       state: JSON.stringify(partition),
     });

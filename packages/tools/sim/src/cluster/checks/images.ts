@@ -17,7 +17,7 @@ import { Violation } from '../../kernel/violation.js';
 
 export class ImageChecks {
   /** By offset. */
-  readonly #prints = new Map<number, string>();
+  readonly #fingerprints = new Map<number, string>();
   readonly #seen = new Map<object, MetadataImage>();
   #newest: MetadataImage | undefined;
 
@@ -27,20 +27,20 @@ export class ImageChecks {
   ) {}
 
   /** `who` identifies one process of a node. */
-  look(who: object, name: string, image: MetadataImage): void {
-    if (this.#seen.get(who) === image) return;
-    this.#seen.set(who, image);
-    const print = printOf(image);
-    const known = this.#prints.get(image.offset) ?? print;
-    this.#prints.set(image.offset, known);
-    if (known !== print) {
+  runChecks(process: object, name: string, image: MetadataImage): void {
+    if (this.#seen.get(process) === image) return;
+    this.#seen.set(process, image);
+    const fingerprint = fingerprintOf(image);
+    const known = this.#fingerprints.get(image.offset) ?? fingerprint;
+    this.#fingerprints.set(image.offset, known);
+    if (known !== fingerprint) {
       throw new Violation('images', 'two nodes see different metadata', { node: name, offset: image.offset });
     }
     if (image.offset > (this.#newest?.offset ?? -1)) this.#advance(image);
   }
 
-  forget(who: object): void {
-    this.#seen.delete(who);
+  forget(process: object): void {
+    this.#seen.delete(process);
   }
 
   #advance(image: MetadataImage): void {
@@ -81,19 +81,19 @@ export class ImageChecks {
 
 function checkSets(partition: PartitionImage, facts: Readonly<Record<string, string>>): void {
   const { replicas, isr, leader, eligibleLeaderReplicas: elr } = partition;
-  const isSound =
+  const isConsistent =
     [...isr, ...elr].every((id) => replicas.includes(id)) &&
     (leader === NO_LEADER || isr.includes(leader)) &&
     !elr.some((id) => isr.includes(id)) &&
     new Set(isr).size === isr.length &&
     new Set(replicas).size === replicas.length;
-  if (!isSound) throw new Violation('isr', 'a partition’s sets do not fit together', facts);
+  if (!isConsistent) throw new Violation('isr', 'a partition’s sets do not fit together', facts);
 }
 
 function checkEpochs(now: PartitionImage, old: PartitionImage, facts: Readonly<Record<string, string>>): void {
-  const fell = now.leaderEpoch < old.leaderEpoch || now.partitionEpoch < old.partitionEpoch;
+  const decreased = now.leaderEpoch < old.leaderEpoch || now.partitionEpoch < old.partitionEpoch;
   const isSilent = now.leader !== old.leader && now.leaderEpoch === old.leaderEpoch;
-  if (fell || isSilent) {
+  if (decreased || isSilent) {
     throw new Violation('epochs', 'a partition’s epochs do not fit its changes', {
       ...facts,
       before: JSON.stringify(old),
@@ -101,7 +101,7 @@ function checkEpochs(now: PartitionImage, old: PartitionImage, facts: Readonly<R
   }
 }
 
-function printOf(image: MetadataImage): string {
+function fingerprintOf(image: MetadataImage): string {
   const records = [...snapshotRecords(image)].map((record) =>
     Buffer.from(internal.MetadataRecord.encode(record).finish()).toString('latin1'),
   );

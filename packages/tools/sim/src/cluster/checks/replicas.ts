@@ -9,15 +9,15 @@
  *   committed             a high watermark is at a batch boundary
  *   committed-prefix      below its high watermark, every replica matches the committed records
  *   leader-completeness   a leader has all committed records
- *   contents, no-duplicates, order    see truth/marks.ts
+ *   contents, no-duplicates, order    see truth/record-tags.ts
  */
 import type { ReplicaNode, ReplicaPartition } from '@barnabas/broker/parts';
 import { Violation } from '../../kernel/violation.js';
 import type { PartitionTruth } from '../truth/partition-truth.js';
-import type { Truth } from '../truth/truth.js';
+import type { GroundTruth } from '../truth/ground-truth.js';
 
 /** One broker process. */
-export interface LookedAt {
+export interface CheckedBroker {
   readonly id: number;
   readonly node: ReplicaNode;
 }
@@ -36,15 +36,15 @@ export class ReplicaChecks {
   /** `<topic id>-<partition>@<epoch>` to broker. */
   readonly #leaders = new Map<string, number>();
 
-  constructor(private readonly truth: Truth) {}
+  constructor(private readonly truth: GroundTruth) {}
 
-  look({ id, node }: LookedAt): void {
+  runChecks({ id, node }: CheckedBroker): void {
     for (const replica of node.driver.partitions()) {
-      if (replica.log.kind === 'online') this.#look(id, replica);
+      if (replica.log.kind === 'online') this.#runChecks(id, replica);
     }
   }
 
-  #look(brokerId: number, replica: ReplicaPartition): void {
+  #runChecks(brokerId: number, replica: ReplicaPartition): void {
     const { leaderEpoch, highWatermark, isLeader, logStartOffset } = replica;
     const before = this.#seen.get(replica);
     if (
@@ -61,28 +61,28 @@ export class ReplicaChecks {
     this.#seen.set(replica, seen);
     const asked = this.truth.deletable(truth.name);
     if (logStartOffset > asked) {
-      throw broken('log-start', 'records are gone that no client has deleted', brokerId, replica, {
+      throw violation('log-start', 'records are gone that no client has deleted', brokerId, replica, {
         logStartOffset,
         asked,
       });
     }
-    if (isLeader) this.#lookAtLeader(brokerId, replica, truth, before);
+    if (isLeader) this.#checkLeader(brokerId, replica, truth, before);
     this.#compare(brokerId, replica, truth, seen);
   }
 
-  #lookAtLeader(brokerId: number, replica: ReplicaPartition, truth: PartitionTruth, before: Seen | undefined): void {
+  #checkLeader(brokerId: number, replica: ReplicaPartition, truth: PartitionTruth, before: Seen | undefined): void {
     const { topicId, partition, leaderEpoch, highWatermark } = replica;
     const key = `${topicId}-${partition}@${leaderEpoch}`;
     const other = this.#leaders.get(key) ?? brokerId;
     this.#leaders.set(key, other);
-    if (other !== brokerId) throw broken('one-leader', 'an epoch has two leaders', brokerId, replica, { other });
+    if (other !== brokerId) throw violation('one-leader', 'an epoch has two leaders', brokerId, replica, { other });
     const wentBack =
       before !== undefined &&
       before.isLeader &&
       before.leaderEpoch === leaderEpoch &&
       highWatermark < before.highWatermark;
     if (wentBack) {
-      throw broken('watermark', 'the high watermark fell', brokerId, replica, { before: before.highWatermark });
+      throw violation('watermark', 'the high watermark fell', brokerId, replica, { before: before.highWatermark });
     }
     const log = this.truth.replica(brokerId, topicId, partition);
     truth.led(brokerId, leaderEpoch, log);
@@ -92,7 +92,7 @@ export class ReplicaChecks {
   #compare(brokerId: number, replica: ReplicaPartition, truth: PartitionTruth, seen: Seen): void {
     const { topicId, partition, highWatermark } = replica;
     if (highWatermark > truth.highestEndOffset && !truth.mayHaveLost) {
-      throw broken('watermark', 'a follower’s high watermark is above everything committed', brokerId, replica, {
+      throw violation('watermark', 'a follower’s high watermark is above everything committed', brokerId, replica, {
         committed: truth.endOffset,
       });
     }
@@ -103,7 +103,7 @@ export class ReplicaChecks {
   }
 }
 
-function broken(
+function violation(
   check: string,
   what: string,
   brokerId: number,

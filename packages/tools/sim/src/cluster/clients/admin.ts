@@ -1,7 +1,7 @@
 /** A simulated administrator that creates the run's topics, recreates deleted ones, and alters existing ones. */
 import type { DeleteRecords, TopicPartition } from '@barnabas/client';
 import { BarnabasError } from '@barnabas/protocol';
-import type { Surroundings } from '../surroundings.js';
+import type { ClusterEnvironment } from '../environment.js';
 import type { TopicPlan } from '../topics.js';
 import { ClientProcess } from './client-process.js';
 
@@ -10,40 +10,40 @@ const MAX_PARTITIONS = 4;
 export class ClusterAdmin {
   readonly #process: ClientProcess;
 
-  constructor(private readonly around: Surroundings) {
-    this.#process = new ClientProcess(around, 'admin');
-    this.#act();
+  constructor(private readonly env: ClusterEnvironment) {
+    this.#process = new ClientProcess(env, 'admin');
+    this.#scheduleNextAction();
   }
 
   /** Whether all of the run's topics exist. */
   get isDone(): boolean {
-    return this.around.plan.topics.every(({ name }) => this.#exists(name));
+    return this.env.plan.topics.every(({ name }) => this.#exists(name));
   }
 
-  deleteSome(): void {
-    const mortal = this.around.plan.topics.filter(({ isMortal }) => isMortal);
+  deleteRandomTopic(): void {
+    const mortal = this.env.plan.topics.filter(({ isDeletable }) => isDeletable);
     if (mortal.length === 0) return;
-    this.#try('deletion', this.#admin.deleteTopics([this.around.dice.pick(mortal).name]));
+    this.#try('deletion', this.#admin.deleteTopics([this.env.rng.pick(mortal).name]));
   }
 
   /**
    * Reassigns a partition, possibly changing its replication factor, and occasionally reverts to its previous replicas.
    */
-  reassignSome(): void {
-    const { dice, plan, image } = this.around;
-    const { topic, partition } = dice.pick(this.around.partitions());
+  reassignRandomPartition(): void {
+    const { rng, plan, image } = this.env;
+    const { topic, partition } = rng.pick(this.env.partitions());
     const count = image?.topics.named(topic)?.partitions[partition]?.replicas.length ?? 1;
-    const ids = Array.from({ length: plan.brokers }, (_, at) => at + 1);
+    const ids = Array.from({ length: plan.brokers }, (_, index) => index + 1);
     const replicas: number[] = [];
-    while (replicas.length < count) replicas.push(...ids.splice(dice.below(ids.length), 1));
-    const cancels = dice.chance(0.2);
+    while (replicas.length < count) replicas.push(...ids.splice(rng.below(ids.length), 1));
+    const cancels = rng.chance(0.2);
     const change = { topic, partition, replicas: cancels ? null : replicas };
     this.#try('reassignment', this.#admin.alterPartitionReassignments([change]));
   }
 
   addPartitions(): void {
-    const { dice, plan, image } = this.around;
-    const { name } = dice.pick(plan.topics);
+    const { rng, plan, image } = this.env;
+    const { name } = rng.pick(plan.topics);
     const count = image?.topics.named(name)?.partitions.length ?? 0;
     if (count === 0 || count >= MAX_PARTITIONS) return;
     this.#try('more partitions', this.#admin.createPartitions([{ name, totalCount: count + 1 }]));
@@ -59,12 +59,12 @@ export class ClusterAdmin {
   }
 
   /** Deletes a partition's records below a random committed record, and occasionally all committed records. */
-  deleteRecordsSomewhere(): void {
-    const { dice, truth, image } = this.around;
-    const { topic, partition } = dice.pick(this.around.partitions());
+  deleteRandomRecords(): void {
+    const { rng, truth, image } = this.env;
+    const { topic, partition } = rng.pick(this.env.partitions());
     const name = `${topic}-${partition}`;
     const committed = truth.find(image?.topics.named(topic)?.id ?? '', partition)?.endOffset ?? 0;
-    const beforeOffset = dice.between(0, committed);
+    const beforeOffset = rng.between(0, committed);
     truth.mayDelete(name, beforeOffset);
     this.#try('deletion of records', this.#deleteRecords(name, { topic, partition, beforeOffset }));
   }
@@ -85,12 +85,12 @@ export class ClusterAdmin {
   async #deleteRecords(name: string, cut: DeleteRecords): Promise<void> {
     for (const { logStartOffset } of await this.#admin.deleteRecords([cut])) {
       const { beforeOffset } = cut;
-      this.around.judge(() => this.around.truth.deleted(name, beforeOffset, logStartOffset));
+      this.env.runCheck(() => this.env.truth.deleted(name, beforeOffset, logStartOffset));
     }
   }
 
   async #lead({ topic, partition }: TopicPartition, broker: number | undefined): Promise<void> {
-    const { replicas = [] } = this.around.image?.topics.named(topic)?.partitions[partition] ?? {};
+    const { replicas = [] } = this.env.image?.topics.named(topic)?.partitions[partition] ?? {};
     if (broker !== undefined && replicas.includes(broker)) {
       const others = replicas.filter((id) => id !== broker);
       await this.#admin.alterPartitionReassignments([{ topic, partition, replicas: [broker, ...others] }]);
@@ -99,36 +99,36 @@ export class ClusterAdmin {
   }
 
   #exists(topic: string): boolean {
-    return this.around.image?.topics.named(topic) !== undefined;
+    return this.env.image?.topics.named(topic) !== undefined;
   }
 
-  #act(): void {
-    const { scheduler, dice, plan } = this.around;
-    scheduler.after(dice.between(20, 500), 'admin', () => {
+  #scheduleNextAction(): void {
+    const { scheduler, rng, plan } = this.env;
+    scheduler.after(rng.between(20, 500), 'admin', () => {
       const missing = plan.topics.find(({ name }) => !this.#exists(name));
       const work = missing === undefined ? Promise.resolve() : this.#create(missing);
       work
-        .catch((error: unknown) => this.#refused('creation', error))
-        .finally(() => this.#act())
-        .catch((error: unknown) => this.around.fail(error));
+        .catch((error: unknown) => this.#onRejected('creation', error))
+        .finally(() => this.#scheduleNextAction())
+        .catch((error: unknown) => this.env.fail(error));
     });
   }
 
   async #create({ name, partitions, replicationFactor, config }: TopicPlan): Promise<void> {
     await this.#admin.createTopics([{ name, partitions, replicationFactor, configs: config }]);
-    this.around.tally.count('topics made');
+    this.env.counters.count('topics made');
   }
 
   #try(what: string, work: Promise<unknown>): void {
     work.then(
-      () => this.around.tally.count(what),
-      (error: unknown) => this.#refused(what, error),
+      () => this.env.counters.count(what),
+      (error: unknown) => this.#onRejected(what, error),
     );
   }
 
-  #refused(what: string, error: unknown): void {
-    if (!(error instanceof BarnabasError)) return this.around.fail(error);
-    this.around.trace.note(`  ${what} refused: ${error.errorName} ${error.message}`);
-    this.around.tally.count(`${what} refused: ${error.errorName}`);
+  #onRejected(what: string, error: unknown): void {
+    if (!(error instanceof BarnabasError)) return this.env.fail(error);
+    this.env.trace.note(`  ${what} refused: ${error.errorName} ${error.message}`);
+    this.env.counters.count(`${what} refused: ${error.errorName}`);
   }
 }

@@ -5,7 +5,7 @@ import { createConnector } from '@barnabas/rpc';
 import { Scope } from '../../kernel/scheduler.js';
 import type { Host } from '../network/host.js';
 import { simulatedLogger } from '../nodes/simulated-logger.js';
-import type { Surroundings } from '../surroundings.js';
+import type { ClusterEnvironment } from '../environment.js';
 
 export class ClientProcess {
   readonly scope: Scope;
@@ -13,24 +13,24 @@ export class ClientProcess {
   readonly #host: Host;
 
   constructor(
-    private readonly around: Surroundings,
+    private readonly env: ClusterEnvironment,
     /** The machine's name. */
     readonly name: string,
   ) {
-    const { scheduler, dice, network, plan } = around;
+    const { scheduler, rng, network, plan } = env;
     this.scope = new Scope(scheduler, name);
     this.#host = network.host(name);
-    const logger = simulatedLogger(around, name);
+    const logger = simulatedLogger(env, name);
     const connector = createConnector({
       clientId: name,
       local: network.from(this.#host, this.scope),
       logger,
-      onFault: (fault) => around.fail(fault),
+      onFault: (fault) => env.fail(fault),
     });
     this.client = new BarnabasClient({
-      bootstrap: Array.from({ length: plan.brokers }, (_, at) => `broker-${at + 1}:7700`),
+      bootstrap: Array.from({ length: plan.brokers }, (_, index) => `broker-${index + 1}:7700`),
       connector,
-      environment: { clock: scheduler.clock(), timers: this.scope, random: dice, logger, metrics: noMetrics },
+      environment: { clock: scheduler.clock(), timers: this.scope, random: rng, logger, metrics: noMetrics },
       requestTimeoutMs: 2000,
       defaultApiTimeoutMs: 10_000,
       socketConnectionSetupTimeoutMs: 2000,
@@ -39,6 +39,6 @@ export class ClientProcess {
 
   kill(): void {
     this.scope.end();
-    this.around.network.died(this.#host, this.scope, 'kill');
+    this.env.network.died(this.#host, this.scope, 'kill');
   }
 }

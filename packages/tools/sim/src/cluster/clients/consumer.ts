@@ -5,8 +5,8 @@
 import type { Consumer, ConsumerRecord, TopicPartition } from '@barnabas/client';
 import { BarnabasError } from '@barnabas/protocol';
 import { Violation } from '../../kernel/violation.js';
-import type { Surroundings } from '../surroundings.js';
-import { markIn } from '../truth/replica-log.js';
+import type { ClusterEnvironment } from '../environment.js';
+import { tagIn } from '../truth/replica-log.js';
 import { ClientProcess } from './client-process.js';
 
 export class ClusterConsumer {
@@ -15,14 +15,14 @@ export class ClusterConsumer {
   #consumer: Consumer | undefined;
 
   constructor(
-    private readonly around: Surroundings,
+    private readonly env: ClusterEnvironment,
     private readonly number: number,
     /** Whether all of the run's topics exist. */
     private readonly exists: () => boolean,
   ) {
-    this.#process = new ClientProcess(around, this.name);
+    this.#process = new ClientProcess(env, this.name);
     this.#beginSoon();
-    this.#mood();
+    this.#scheduleDisruption();
   }
 
   get name(): string {
@@ -39,38 +39,38 @@ export class ClusterConsumer {
     void this.#consumer?.close();
   }
 
-  #mood(): void {
-    const { scheduler, dice } = this.around;
-    scheduler.after(dice.between(500, 8000), `${this.name} has a mood`, () => {
-      if (this.around.isEnding) return;
+  #scheduleDisruption(): void {
+    const { scheduler, rng } = this.env;
+    scheduler.after(rng.between(500, 8000), `${this.name} has a mood`, () => {
+      if (this.env.isWindingDown) return;
       this.renew();
-      this.#mood();
+      this.#scheduleDisruption();
     });
   }
 
   #beginSoon(): void {
-    const { scheduler, dice } = this.around;
-    scheduler.after(dice.between(1, 300), `${this.name} begins`, () => {
+    const { scheduler, rng } = this.env;
+    scheduler.after(rng.between(1, 300), `${this.name} begins`, () => {
       const work = this.exists() ? this.#read() : Promise.resolve();
       work
         .catch((error: unknown) => this.#failed(error))
         .finally(() => this.#beginSoon())
-        .catch((error: unknown) => this.around.fail(error));
+        .catch((error: unknown) => this.env.fail(error));
     });
   }
 
   async #read(): Promise<void> {
-    const { dice } = this.around;
+    const { rng } = this.env;
     const consumer = this.#process.client.consumer({
       autoOffsetReset: 'earliest',
-      fetchMaxBytes: dice.pick([300, 100_000]),
-      fetchMinBytes: dice.pick([1, 200]),
-      fetchMaxWaitMs: dice.between(100, 500),
+      fetchMaxBytes: rng.pick([300, 100_000]),
+      fetchMinBytes: rng.pick([1, 200]),
+      fetchMaxWaitMs: rng.between(100, 500),
     });
     this.#consumer = consumer;
     const next = new Map<string, number>();
     try {
-      await consumer.assign(this.around.partitions().map((one) => ({ ...one, position: this.#start(one) })));
+      await consumer.assign(this.env.partitions().map((item) => ({ ...item, position: this.#start(item) })));
       for await (const record of consumer) this.#receive(record, next);
     } finally {
       await consumer.close();
@@ -79,23 +79,23 @@ export class ClusterConsumer {
 
   #start({ topic, partition }: TopicPartition): { readonly offset: number } {
     const reached = this.position(`${topic}-${partition}`);
-    const { dice } = this.around;
-    return { offset: dice.chance(0.5) ? reached : dice.between(0, reached) };
+    const { rng } = this.env;
+    return { offset: rng.chance(0.5) ? reached : rng.between(0, reached) };
   }
 
   #receive({ topic, partition, offset, value }: ConsumerRecord, next: Map<string, number>): void {
-    const { tally, truth } = this.around;
+    const { counters, truth } = this.env;
     const name = `${topic}-${partition}`;
-    tally.count('records read');
-    this.around.judge(() => {
-      truth.told('read', name, offset, value === null ? '' : markIn(value));
+    counters.count('records read');
+    this.env.runCheck(() => {
+      truth.checkReported('read', name, offset, value === null ? '' : tagIn(value));
       const expected = next.get(name);
-      const plan = this.around.plan.topics.find((one) => one.name === topic);
-      const isFree = plan?.isMortal === true || plan?.isRelaxed === true || plan?.isUnclean === true;
-      const mayJump = isFree || truth.hasLost(name);
+      const plan = this.env.plan.topics.find((item) => item.name === topic);
+      const hasWeakGuarantees = plan?.isDeletable === true || plan?.isRelaxed === true || plan?.isUnclean === true;
+      const mayJump = hasWeakGuarantees || truth.hasLost(name);
       // Records that a client deleted do not count as skipped.
-      const isBehindDeleted = expected !== undefined && offset > expected && offset <= truth.deletable(name);
-      if (expected !== undefined && offset !== expected && !mayJump && !isBehindDeleted) {
+      const skipsOnlyDeleted = expected !== undefined && offset > expected && offset <= truth.deletable(name);
+      if (expected !== undefined && offset !== expected && !mayJump && !skipsOnlyDeleted) {
         throw new Violation('read', 'a reader has skipped or repeated records', { partition: name, expected, offset });
       }
     });
@@ -104,9 +104,9 @@ export class ClusterConsumer {
   }
 
   #failed(error: unknown): void {
-    const { trace, tally } = this.around;
-    if (!(error instanceof BarnabasError)) return this.around.fail(error);
+    const { trace, counters } = this.env;
+    if (!(error instanceof BarnabasError)) return this.env.fail(error);
     trace.note(`  ${this.name} failed: ${error.errorName} ${error.message}`);
-    tally.count(`readers failed with ${error.errorName}`);
+    counters.count(`readers failed with ${error.errorName}`);
   }
 }

@@ -4,14 +4,14 @@
  */
 import type { Acks, Producer, RecordMetadata, TopicPartition } from '@barnabas/client';
 import { BarnabasError } from '@barnabas/protocol';
-import { markOf } from '../truth/marks.js';
-import type { Surroundings } from '../surroundings.js';
+import { tagOf } from '../truth/record-tags.js';
+import type { ClusterEnvironment } from '../environment.js';
 import { ClientProcess } from './client-process.js';
 
 interface Style {
   readonly acks: Acks;
   readonly isIdempotent: boolean;
-  readonly thinkMs: number;
+  readonly maxIdleMs: number;
   readonly maxPending: number;
   readonly maxPaddingBytes: number;
 }
@@ -21,7 +21,7 @@ interface Style {
  * records; records were deleted (a replica that was emptied and starts at a later offset has no earlier producer
  * state); or the producer abandoned an earlier batch for the partition, which may or may not be in the log.
  */
-const UNLUCKY = new Set([
+const STATE_LOSS_ERRORS = new Set([
   'UNKNOWN_TOPIC_OR_PARTITION',
   'OUT_OF_ORDER_SEQUENCE_NUMBER',
   'UNKNOWN_PRODUCER_ID',
@@ -33,7 +33,7 @@ export class ClusterProducer {
   readonly #process: ClientProcess;
   readonly #producer: Producer;
   /** The partition that receives every second record, so that it always has a request in flight. */
-  readonly #favourite: number;
+  readonly #hotPartition: number;
   /** By partition. */
   readonly #made = new Map<string, number>();
   /** Partitions in which a record has failed. */
@@ -42,32 +42,32 @@ export class ClusterProducer {
   #isDone = false;
 
   constructor(
-    private readonly around: Surroundings,
+    private readonly env: ClusterEnvironment,
     private readonly session: number,
   ) {
-    const { dice } = around;
-    const acks: Acks = dice.chance(0.85) && !around.plan.isAcksOne ? 'all' : 1;
+    const { rng } = env;
+    const acks: Acks = rng.chance(0.85) && !env.plan.isAcksOne ? 'all' : 1;
     this.#style = {
       acks,
-      isIdempotent: acks === 'all' && dice.chance(0.75),
-      thinkMs: dice.pick([30, 100, 300]),
-      maxPending: dice.between(1, 30),
-      maxPaddingBytes: dice.pick([0, 100, 400]),
+      isIdempotent: acks === 'all' && rng.chance(0.75),
+      maxIdleMs: rng.pick([30, 100, 300]),
+      maxPending: rng.between(1, 30),
+      maxPaddingBytes: rng.pick([0, 100, 400]),
     };
-    this.#favourite = dice.below(1000);
-    this.#process = new ClientProcess(around, this.name);
+    this.#hotPartition = rng.below(1000);
+    this.#process = new ClientProcess(env, this.name);
     this.#producer = this.#process.client.producer({
       acks,
       enableIdempotence: this.#style.isIdempotent,
-      lingerMs: dice.pick([0, 5, 30]),
-      batchSize: dice.pick([1, 500]),
-      maxInFlight: dice.pick([1, 5]),
+      lingerMs: rng.pick([0, 5, 30]),
+      batchSize: rng.pick([1, 500]),
+      maxInFlight: rng.pick([1, 5]),
       allowAutoCreateTopics: false,
       requestTimeoutMs: 1500,
-      deliveryTimeoutMs: dice.between(2000, 20_000),
+      deliveryTimeoutMs: rng.between(2000, 20_000),
       maxBlockMs: 5000,
     });
-    this.#think();
+    this.#scheduleSend();
   }
 
   get name(): string {
@@ -81,9 +81,9 @@ export class ClusterProducer {
 
   /** Sends to each partition until a record is acknowledged. */
   finish(partitions: readonly { readonly topic: string; readonly partition: number }[]): void {
-    Promise.all(partitions.map(({ topic, partition }) => this.#insist(topic, partition))).then(
+    Promise.all(partitions.map(({ topic, partition }) => this.#sendUntilAcknowledged(topic, partition))).then(
       () => (this.#isDone = true),
-      (error: unknown) => this.around.fail(error),
+      (error: unknown) => this.env.fail(error),
     );
   }
 
@@ -91,39 +91,39 @@ export class ClusterProducer {
     return `${this.name} waits for ${this.#pending}`;
   }
 
-  async #insist(topic: string, partition: number): Promise<void> {
+  async #sendUntilAcknowledged(topic: string, partition: number): Promise<void> {
     // A delayed deletion may take effect now, and the topic may be recreated with fewer partitions.
-    const isThere = () => this.around.partitions().some((one) => one.topic === topic && one.partition === partition);
-    while (isThere() && !(await this.#send(topic, partition))) await this.#process.scope.delay(100, 'insists');
+    const exists = () => this.env.partitions().some((item) => item.topic === topic && item.partition === partition);
+    while (exists() && !(await this.#send(topic, partition))) await this.#process.scope.delay(100, 'insists');
   }
 
-  #think(): void {
-    const { scheduler, dice } = this.around;
-    scheduler.after(dice.between(1, this.#style.thinkMs), `${this.name} thinks`, () => {
-      if (this.around.isEnding) return;
+  #scheduleSend(): void {
+    const { scheduler, rng } = this.env;
+    scheduler.after(rng.between(1, this.#style.maxIdleMs), `${this.name} thinks`, () => {
+      if (this.env.isWindingDown) return;
       if (this.#pending < this.#style.maxPending) {
         const { topic, partition } = this.#target();
-        const count = dice.between(1, 3);
-        for (let at = 0; at < count; at++) void this.#send(topic, partition);
+        const count = rng.between(1, 3);
+        for (let index = 0; index < count; index++) void this.#send(topic, partition);
       }
-      this.#think();
+      this.#scheduleSend();
     });
   }
 
   #target(): TopicPartition {
-    const partitions = this.around.partitions();
-    const favourite = partitions[this.#favourite % partitions.length];
-    return favourite !== undefined && this.around.dice.chance(0.5) ? favourite : this.around.dice.pick(partitions);
+    const partitions = this.env.partitions();
+    const hotPartition = partitions[this.#hotPartition % partitions.length];
+    return hotPartition !== undefined && this.env.rng.chance(0.5) ? hotPartition : this.env.rng.pick(partitions);
   }
 
   /** Returns whether the record was acknowledged. Never rejects. */
   async #send(topic: string, partition: number): Promise<boolean> {
-    const { dice, tally } = this.around;
+    const { rng, counters } = this.env;
     const topicPartition = `${topic}-${partition}`;
     const number = this.#made.get(topicPartition) ?? 0;
     this.#made.set(topicPartition, number + 1);
-    const mark = markOf(this.session, this.#style.isIdempotent, topicPartition, number);
-    const value = `${mark} ${'x'.repeat(dice.between(0, this.#style.maxPaddingBytes))}`;
+    const mark = tagOf(this.session, this.#style.isIdempotent, topicPartition, number);
+    const value = `${mark} ${'x'.repeat(rng.between(0, this.#style.maxPaddingBytes))}`;
     this.#pending += 1;
     try {
       this.#acknowledged(mark, await this.#producer.send({ topic, partition, value }));
@@ -133,38 +133,38 @@ export class ClusterProducer {
       return false;
     } finally {
       this.#pending -= 1;
-      tally.count('records settled');
+      counters.count('records settled');
     }
   }
 
   #acknowledged(mark: string, { topic, partition, offset }: RecordMetadata): void {
-    const { trace, tally, truth } = this.around;
+    const { trace, counters, truth } = this.env;
     trace.note(`  ${this.name}: ${mark} at ${offset}`);
-    tally.count(`records acknowledged`);
+    counters.count(`records acknowledged`);
     // Only acks=all guarantees durability, and the offset of a duplicate may be unknown.
     if (this.#style.acks !== 'all' || offset < 0) return;
-    this.around.judge(() => truth.told('acknowledged', `${topic}-${partition}`, offset, mark));
+    this.env.runCheck(() => truth.checkReported('acknowledged', `${topic}-${partition}`, offset, mark));
   }
 
   #failed(mark: string, topic: string, error: unknown): void {
-    const { trace, tally, truth } = this.around;
-    if (!(error instanceof BarnabasError)) return this.around.fail(error);
+    const { trace, counters, truth } = this.env;
+    if (!(error instanceof BarnabasError)) return this.env.fail(error);
     trace.note(`  ${this.name}: ${mark} failed: ${error.errorName} ${error.message}`);
-    tally.count(`records failed with ${error.errorName}`);
-    const plan = this.around.plan.topics.find(({ name }) => name === topic);
+    counters.count(`records failed with ${error.errorName}`);
+    const plan = this.env.plan.topics.find(({ name }) => name === topic);
     const topicPartition = mark.slice(0, mark.lastIndexOf('/'));
     const name = topicPartition.slice(topicPartition.indexOf('/') + 1);
     const mayLose =
       truth.deletable(name) > 0 ||
       truth.hasLost(name) ||
       this.#uncertain.has(topicPartition) ||
-      plan?.isMortal === true ||
+      plan?.isDeletable === true ||
       plan?.isRelaxed === true ||
       plan?.isUnclean === true;
     this.#uncertain.add(topicPartition);
     // A retriable error was retried until the timeout expired.
-    const mayPass = error.retriable && error.action !== 'retry-briefly';
-    if (mayPass || (mayLose && UNLUCKY.has(error.errorName))) return;
-    this.around.fail(error);
+    const isRetriable = error.retriable && error.action !== 'retry-briefly';
+    if (isRetriable || (mayLose && STATE_LOSS_ERRORS.has(error.errorName))) return;
+    this.env.fail(error);
   }
 }

@@ -6,14 +6,14 @@
 import type { ReplicaPartition } from '@barnabas/broker/parts';
 import { present } from '@barnabas/common';
 import { BatchBuilder } from '@barnabas/protocol';
-import type { Dice } from '../../kernel/dice.js';
-import type { Events, Play } from '../../kernel/play.js';
+import type { Rng } from '../../kernel/rng.js';
+import type { Events, ScenarioRun } from '../../kernel/scenario-run.js';
 import { audit } from '../checks/audit.js';
 import { ClientProcess } from '../clients/client-process.js';
 import { Cluster } from '../cluster.js';
 import { planCluster } from '../plan.js';
 import type { ClusterPlan } from '../plan.js';
-import type { ClusterPlant } from '../plants/plant.js';
+import type { ClusterBug } from '../injected-bugs/injected-bug.js';
 
 export interface DirectedScenario {
   /** replica.lag.time.max.ms. By default no follower is removed from the ISR. */
@@ -26,23 +26,23 @@ const TOPIC = 'directed';
 const NEVER_MS = 600_000;
 export const REQUEST_TIMEOUT_MS = 1_000;
 
-export class DirectedRun implements Play {
-  readonly stage: Cluster;
+export class DirectedRun implements ScenarioRun {
+  readonly sim: Cluster;
 
   constructor(
     seed: number,
-    plant: ClusterPlant,
+    bug: ClusterBug,
     private readonly scenario: DirectedScenario,
   ) {
-    this.stage = new Cluster(seed, plant, (dice) => planDirected(dice, scenario));
+    this.sim = new Cluster(seed, bug, (rng) => planDirected(rng, scenario));
   }
 
   check(): void {
-    this.stage.look();
+    this.sim.runChecks();
   }
 
   async act(events: Events): Promise<void> {
-    const director = new Director(this.stage, events);
+    const director = new Director(this.sim, events);
     await director.begin();
     await this.scenario.play(director);
     await director.heal();
@@ -80,12 +80,12 @@ export class Director {
 
   async heal(): Promise<void> {
     const { cluster } = this;
-    cluster.isEnding = true;
+    cluster.isWindingDown = true;
     cluster.network.join();
     await this.events.until(
       'all replicas are in sync',
-      () => cluster.whatIsMissing().length === 0,
-      () => cluster.whatIsMissing().join('; '),
+      () => cluster.unmetConditions().length === 0,
+      () => cluster.unmetConditions().join('; '),
     );
     await this.#complete('every log can be read', audit(cluster));
   }
@@ -125,12 +125,12 @@ export class Director {
   }
 
   unblock(from: number, to: number): void {
-    this.cluster.network.links.mend(`broker-${from}`, `broker-${to}`);
+    this.cluster.network.links.restoreLink(`broker-${from}`, `broker-${to}`);
   }
 
   /** Delays the leader's next ISR change request to the controller. */
   delayIsrChange(leaderId: number, ms: number): void {
-    this.cluster.network.links.holdUp(`broker-${leaderId}`, 'controller-1', 'AlterPartition', ms);
+    this.cluster.network.links.delayNext(`broker-${leaderId}`, 'controller-1', 'AlterPartition', ms);
   }
 
   /** Makes an in-sync replica the leader, as a planned leader change does. */
@@ -172,15 +172,15 @@ export class Director {
   }
 }
 
-function planDirected(dice: Dice, { maxLagMs = NEVER_MS }: DirectedScenario): ClusterPlan {
-  const base = planCluster(dice, []);
+function planDirected(rng: Rng, { maxLagMs = NEVER_MS }: DirectedScenario): ClusterPlan {
+  const base = planCluster(rng, []);
   const voters = { 'controller.quorum.voters': base.controllerConfig['controller.quorum.voters']?.slice(0, 1) ?? [] };
   const topic = { name: TOPIC, partitions: 2, replicationFactor: 3, config: {} };
   return {
     ...base,
     controllers: 1,
     brokers: 3,
-    topics: [{ ...topic, isRelaxed: false, isUnclean: false, isMortal: false }],
+    topics: [{ ...topic, isRelaxed: false, isUnclean: false, isDeletable: false }],
     faults: [],
     maxDrift: 0,
     latency: { maxReadMs: 1, maxWriteMs: 1, maxSyncMs: 2 },

@@ -2,9 +2,9 @@
 import { callContext, deadlineExceeded, cancelledByCaller, unimplementedMethod } from '@barnabas/rpc/transport';
 import type { OutgoingCall, Route } from '@barnabas/rpc/transport';
 import type { Scope } from '../../kernel/scheduler.js';
-import { ClientEnd, ServerEnd } from './ends.js';
+import { ClientEnd, ServerEnd } from './call-endpoints.js';
 import { Pipe } from './pipe.js';
-import type { PipeParts, Parcel } from './pipe.js';
+import type { PipeOptions, Packet } from './pipe.js';
 
 /** A process that accepts calls. */
 export interface Listener {
@@ -23,17 +23,17 @@ export interface Envelope {
   readonly call: object;
 }
 
-export interface CallParts {
+export interface CallOptions {
   readonly client: { readonly name: string; readonly scope: Scope };
   readonly serverName: string;
-  readonly pipe: Omit<PipeParts, 'from' | 'to' | 'what' | 'handOver' | 'onDrained'>;
-  readonly heard: (envelope: Envelope) => unknown;
+  readonly pipe: Omit<PipeOptions, 'from' | 'to' | 'what' | 'deliver' | 'onDrained'>;
+  readonly onReceive: (envelope: Envelope) => unknown;
   /** Called when a packet reaches the server's machine. Returns the connection's process if it is still listening. */
   readonly atServer: () => Listener | 'refusal' | 'silence';
   readonly atClient: () => boolean;
   /** Called when this side learns that the connection is dead. */
   readonly onReset: (side: 'client' | 'server') => void;
-  readonly onOver: () => void;
+  readonly onEnded: () => void;
 }
 
 export class Call {
@@ -46,7 +46,7 @@ export class Call {
 
   constructor(
     private readonly call: OutgoingCall,
-    private readonly parts: CallParts,
+    private readonly parts: CallOptions,
     request: unknown,
   ) {
     const { client, serverName, pipe } = parts;
@@ -56,7 +56,7 @@ export class Call {
       what,
       from: client.name,
       to: serverName,
-      handOver: (parcel, taken) => this.#atServer(parcel, taken),
+      deliver: (packet, onConsumed) => this.#atServer(packet, onConsumed),
       onDrained: () => this.client.drained(),
     });
     this.toClient = new Pipe({
@@ -64,7 +64,7 @@ export class Call {
       what: `${what} answer`,
       from: serverName,
       to: client.name,
-      handOver: (parcel, taken) => this.#atClient(parcel, taken),
+      deliver: (packet, onConsumed) => this.#atClient(packet, onConsumed),
       onDrained: () => this.server?.drained(),
     });
     this.client = this.#makeClient();
@@ -73,8 +73,8 @@ export class Call {
   }
 
   /** Rejects the call because the server's process is dead or never existed. */
-  refuse(): void {
-    this.toClient.breakOff('reset');
+  reject(): void {
+    this.toClient.abort('reset');
   }
 
   #makeClient(): ClientEnd {
@@ -94,8 +94,8 @@ export class Call {
       incoming: this.toClient,
       outType: method.requestType,
       inType: method.responseType,
-      heard: (message) => this.#heard(message, false),
-      onOver: () => {
+      onReceive: (message) => this.#onReceive(message, false),
+      onEnded: () => {
         deadline?.cancel();
         signal?.removeEventListener('abort', onAbort);
         this.#isClientOver = true;
@@ -105,33 +105,33 @@ export class Call {
     return end;
   }
 
-  #heard(message: unknown, isRequest: boolean): unknown {
-    const { client, serverName, heard } = this.parts;
-    const way = isRequest ? { from: client.name, to: serverName } : { from: serverName, to: client.name };
-    return heard({ method: this.call.method.name, ...way, isRequest, message, call: this });
+  #onReceive(message: unknown, isRequest: boolean): unknown {
+    const { client, serverName, onReceive } = this.parts;
+    const direction = isRequest ? { from: client.name, to: serverName } : { from: serverName, to: client.name };
+    return onReceive({ method: this.call.method.name, ...direction, isRequest, message, call: this });
   }
 
-  #atServer(parcel: Parcel, taken: () => void): void {
+  #atServer(packet: Packet, onConsumed: () => void): void {
     const there = this.parts.atServer();
-    if (there === 'silence') return taken();
+    if (there === 'silence') return onConsumed();
     if (there === 'refusal') {
-      this.refuse();
-      return taken();
+      this.reject();
+      return onConsumed();
     }
-    there.scope.whenMoving(() => {
-      if (parcel.kind === 'open') this.#begin(there, parcel.bytes);
-      else if (parcel.kind === 'reset') this.parts.onReset('server');
-      else this.server?.arrive(parcel);
-      taken();
+    there.scope.whenRunning(() => {
+      if (packet.kind === 'open') this.#begin(there, packet.bytes);
+      else if (packet.kind === 'reset') this.parts.onReset('server');
+      else this.server?.arrive(packet);
+      onConsumed();
     });
   }
 
-  #atClient(parcel: Parcel, taken: () => void): void {
-    if (!this.parts.atClient()) return taken();
-    this.parts.client.scope.whenMoving(() => {
-      if (parcel.kind === 'reset') this.parts.onReset('client');
-      else this.client.arrive(parcel);
-      taken();
+  #atClient(packet: Packet, onConsumed: () => void): void {
+    if (!this.parts.atClient()) return onConsumed();
+    this.parts.client.scope.whenRunning(() => {
+      if (packet.kind === 'reset') this.parts.onReset('client');
+      else this.client.arrive(packet);
+      onConsumed();
     });
   }
 
@@ -150,14 +150,14 @@ export class Call {
       incoming: this.toServer,
       outType: responseType,
       inType: requestType,
-      heard: (message) => this.#heard(message, true),
-      onOver: () => {
+      onReceive: (message) => this.#onReceive(message, true),
+      onEnded: () => {
         this.#isServerOver = true;
         this.#over();
       },
     });
     this.server = end;
-    const request = (): unknown => this.#heard(requestType.decode(bytes ?? new Uint8Array()), true);
+    const request = (): unknown => this.#onReceive(requestType.decode(bytes ?? new Uint8Array()), true);
     if (route.kind === 'unary') this.#runUnary(route, end, request);
     else route.stream(end, request, this.#context(end));
   }
@@ -184,6 +184,6 @@ export class Call {
   }
 
   #over(): void {
-    if (this.#isClientOver && this.#isServerOver) this.parts.onOver();
+    if (this.#isClientOver && this.#isServerOver) this.parts.onEnded();
   }
 }

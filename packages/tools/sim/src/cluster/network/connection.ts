@@ -6,12 +6,12 @@
 import type { OutgoingCall } from '@barnabas/rpc/transport';
 import type { Scope } from '../../kernel/scheduler.js';
 import { Call } from './call.js';
-import type { CallParts, Listener } from './call.js';
-import type { ClientEnd } from './ends.js';
+import type { CallOptions, Listener } from './call.js';
+import type { ClientEnd } from './call-endpoints.js';
 import type { Host } from './host.js';
 
 /** How a process ends, as its peers see it. */
-export type Death =
+export type ExitKind =
   /** The machine keeps running, and its operating system notifies the peers. */
   | 'kill'
   /** The machine loses power, and the peers are not notified. */
@@ -28,7 +28,7 @@ export class Connection {
   constructor(
     readonly client: { readonly host: Host; readonly scope: Scope },
     readonly serverHost: Host,
-    private readonly parts: Pick<CallParts, 'pipe' | 'heard'>,
+    private readonly parts: Pick<CallOptions, 'pipe' | 'onReceive'>,
     /** Called when data is sent to a machine without power, so that the connection will never get a response. */
     private readonly onLost: () => void,
   ) {}
@@ -52,14 +52,14 @@ export class Connection {
 
   open(outgoing: OutgoingCall, request: unknown): ClientEnd {
     const { host, scope } = this.client;
-    const parts: CallParts = {
+    const parts: CallOptions = {
       ...this.parts,
       client: { name: host.name, scope },
       serverName: this.serverHost.name,
       atServer: () => this.#atServer(),
       atClient: () => !this.#broken.has('client') && !scope.isOver,
       onReset: (side) => this.breakSide(side),
-      onOver: () => this.#calls.delete(call),
+      onEnded: () => this.#calls.delete(call),
     };
     const call: Call = new Call(outgoing, parts, request);
     this.#calls.add(call);
@@ -73,21 +73,21 @@ export class Connection {
     for (const call of this.#calls) {
       if (side === 'client') {
         call.client.lost();
-        call.toServer.breakOff('reset');
+        call.toServer.abort('reset');
       } else {
         call.server?.lost();
-        call.toClient.breakOff('reset');
+        call.toClient.abort('reset');
       }
     }
   }
 
   /** The process at this side has ended. */
-  died(side: Side, death: Death): void {
+  died(side: Side, death: ExitKind): void {
     if (this.#broken.has(side)) return;
     this.#broken.add(side);
     for (const call of this.#calls) {
       const out = side === 'client' ? call.toServer : call.toClient;
-      if (death === 'kill') out.breakOff('reset');
+      if (death === 'kill') out.abort('reset');
       else out.lose();
     }
   }

@@ -2,7 +2,7 @@
  * The links between hosts, with a separate latency and reachability for each direction. Messages sent over a cut link
  * are held, because TCP would retransmit them.
  */
-import type { Dice } from '../../kernel/dice.js';
+import type { Rng } from '../../kernel/rng.js';
 
 export interface LinkPlan {
   /** The maximum latency when there are no faults. */
@@ -17,32 +17,32 @@ export class Links {
   readonly #cut = new Map<string, { outages: number; readonly waiting: (() => void)[] }>();
   readonly #slow = new Map<string, number>();
   /** By `from>to kind`: the extra delay for the next message of that kind, and a callback for when it applies. */
-  readonly #heldUp = new Map<string, { readonly extraMs: number; readonly onHeldUp: () => void }>();
-  #isCalm = false;
+  readonly #delayed = new Map<string, { readonly extraMs: number; readonly onDelayed: () => void }>();
+  #isReliable = false;
   /** Whether a call that is cancelled still delivers everything that it has sent. Otherwise a random part is lost. */
   deliversAfterCancel = false;
 
   constructor(
-    private readonly dice: Dice,
+    private readonly rng: Rng,
     private readonly plan: LinkPlan,
   ) {}
 
   cut(from: string, to: string): void {
-    const way = `${from}>${to}`;
-    const known = this.#cut.get(way);
-    if (known === undefined) this.#cut.set(way, { outages: 1, waiting: [] });
+    const direction = `${from}>${to}`;
+    const known = this.#cut.get(direction);
+    if (known === undefined) this.#cut.set(direction, { outages: 1, waiting: [] });
     else known.outages += 1;
   }
 
   /** Ends one outage. */
-  mend(from: string, to: string): void {
-    const way = `${from}>${to}`;
-    const known = this.#cut.get(way);
+  restoreLink(from: string, to: string): void {
+    const direction = `${from}>${to}`;
+    const known = this.#cut.get(direction);
     if (known === undefined) return;
     known.outages -= 1;
     if (known.outages > 0) return;
-    this.#cut.delete(way);
-    for (const goOn of known.waiting) goOn();
+    this.#cut.delete(direction);
+    for (const resume of known.waiting) resume();
   }
 
   /** Delays every message by up to `extraMs`. 0 restores normal latency. */
@@ -51,22 +51,22 @@ export class Links {
   }
 
   /** Delays the next message of a kind by `extraMs`. In a stream, later messages wait for it. */
-  holdUp(from: string, to: string, kind: string, extraMs: number, onHeldUp = () => {}): void {
-    this.#heldUp.set(`${from}>${to} ${kind}`, { extraMs, onHeldUp });
+  delayNext(from: string, to: string, kind: string, extraMs: number, onDelayed = () => {}): void {
+    this.#delayed.set(`${from}>${to} ${kind}`, { extraMs, onDelayed });
   }
 
   /** Restores all links to normal. */
   join(): void {
-    this.#heldUp.clear();
-    const waiting = [...this.#cut.values()].flatMap((way) => way.waiting);
+    this.#delayed.clear();
+    const waiting = [...this.#cut.values()].flatMap((direction) => direction.waiting);
     this.#cut.clear();
     this.#slow.clear();
-    for (const goOn of waiting) goOn();
+    for (const resume of waiting) resume();
   }
 
   /** Disables late delivery from now on. */
-  calm(): void {
-    this.#isCalm = true;
+  disableLateDelivery(): void {
+    this.#isReliable = true;
   }
 
   isCut(from: string, to: string): boolean {
@@ -74,23 +74,23 @@ export class Links {
   }
 
   /** Call only for a link that is cut. */
-  whenJoined(from: string, to: string, goOn: () => void): void {
-    this.#cut.get(`${from}>${to}`)?.waiting.push(goOn);
+  whenRestored(from: string, to: string, resume: () => void): void {
+    this.#cut.get(`${from}>${to}`)?.waiting.push(resume);
   }
 
   delayMs(from: string, to: string, kind: string): number {
-    const { dice, plan } = this;
-    const way = `${from}>${to}`;
-    const heldUpMs = this.#heldUp.size === 0 ? 0 : this.#heldUpMs(`${way} ${kind}`);
-    const delayMs = dice.between(0, plan.maxLatencyMs) + dice.between(0, this.#slow.get(way) ?? 0) + heldUpMs;
-    return !this.#isCalm && dice.chance(plan.lateness) ? delayMs + dice.between(1, plan.maxLateMs) : delayMs;
+    const { rng, plan } = this;
+    const direction = `${from}>${to}`;
+    const heldUpMs = this.#delayed.size === 0 ? 0 : this.#heldUpMs(`${direction} ${kind}`);
+    const delayMs = rng.between(0, plan.maxLatencyMs) + rng.between(0, this.#slow.get(direction) ?? 0) + heldUpMs;
+    return !this.#isReliable && rng.chance(plan.lateness) ? delayMs + rng.between(1, plan.maxLateMs) : delayMs;
   }
 
   #heldUpMs(message: string): number {
-    const heldUp = this.#heldUp.get(message);
-    if (heldUp === undefined) return 0;
-    this.#heldUp.delete(message);
-    heldUp.onHeldUp();
-    return heldUp.extraMs;
+    const delayed = this.#delayed.get(message);
+    if (delayed === undefined) return 0;
+    this.#delayed.delete(message);
+    delayed.onDelayed();
+    return delayed.extraMs;
   }
 }

@@ -10,10 +10,10 @@ import type { ServiceRegistration } from '@barnabas/rpc';
 import { cancelledByCaller, routesOf } from '@barnabas/rpc/transport';
 import type { OutgoingCall, StreamEnd, Transport, TransportFinder } from '@barnabas/rpc/transport';
 import type { Scope } from '../../kernel/scheduler.js';
-import type { Stage } from '../../kernel/stage.js';
+import type { Simulation } from '../../kernel/simulation.js';
 import type { Envelope } from './call.js';
 import { Connection } from './connection.js';
-import type { Death, Side } from './connection.js';
+import type { ExitKind, Side } from './connection.js';
 import { Host } from './host.js';
 import { Links } from './links.js';
 import type { LinkPlan } from './links.js';
@@ -30,11 +30,11 @@ export class Network {
   #connections: Connection[] = [];
 
   constructor(
-    private readonly stage: Stage,
+    private readonly sim: Simulation,
     private readonly plan: NetworkPlan,
-    private readonly heard: (envelope: Envelope) => unknown,
+    private readonly onReceive: (envelope: Envelope) => unknown,
   ) {
-    this.links = new Links(stage.dice, plan);
+    this.links = new Links(sim.rng, plan);
   }
 
   host(name: string): Host {
@@ -44,7 +44,7 @@ export class Network {
   }
 
   listen(host: Host, scope: Scope, services: readonly ServiceRegistration[], logger: Logger): void {
-    const routes = routesOf(services, { interceptors: [], logger, onFault: (fault) => this.stage.fail(fault) });
+    const routes = routesOf(services, { interceptors: [], logger, onFault: (fault) => this.sim.fail(fault) });
     host.listener = { scope, routes: new Map(routes.map((route) => [route.name, route])) };
     host.isOff = false;
   }
@@ -55,14 +55,14 @@ export class Network {
   }
 
   /** Called when a process has died. */
-  died(host: Host, scope: Scope, death: Death): void {
+  died(host: Host, scope: Scope, death: ExitKind): void {
     if (host.listener?.scope === scope) host.listener = undefined;
     host.isOff = death === 'power';
     for (const connection of this.#connections) {
       if (connection.client.scope === scope) this.#died(connection, 'client', death);
       if (connection.serverScope === scope) this.#died(connection, 'server', death);
     }
-    this.#forget();
+    this.#pruneConnections();
   }
 
   cut(from: string, to: string): void {
@@ -80,20 +80,20 @@ export class Network {
   /** Resets a random connection, although both processes and the network are healthy. */
   reset(): void {
     const usable = this.#connections.filter(({ isUsable }) => isUsable);
-    if (usable.length > 0) this.#reset(this.stage.dice.pick(usable));
+    if (usable.length > 0) this.#reset(this.sim.rng.pick(usable));
   }
 
   /** Like `reset`, for connections from `client` to `server`. */
   resetBetween(client: string, server: string): void {
-    const isMeant = ({ client: { host }, serverHost }: Connection) =>
+    const matches = ({ client: { host }, serverHost }: Connection) =>
       host.name === client && serverHost.name === server;
-    for (const connection of this.#connections.filter(isMeant)) this.#reset(connection);
+    for (const connection of this.#connections.filter(matches)) this.#reset(connection);
   }
 
   #reset(connection: Connection): void {
     connection.breakSide('client');
     connection.breakSide('server');
-    this.#forget();
+    this.#pruneConnections();
   }
 
   #transport(host: Host, scope: Scope, address: string): Transport {
@@ -116,12 +116,12 @@ export class Network {
 
   #connection(host: Host, scope: Scope, serverHost: Host): Connection {
     const known = this.#connections.find(
-      (one) => one.client.scope === scope && one.serverHost === serverHost && one.isUsable,
+      (connection) => connection.client.scope === scope && connection.serverHost === serverHost && connection.isUsable,
     );
     if (known !== undefined) return known;
-    const { stage, links, heard, plan } = this;
-    const pipe = { scheduler: stage.scheduler, dice: stage.dice, links, fullAtBytes: plan.fullAtBytes };
-    const connection: Connection = new Connection({ host, scope }, serverHost, { pipe, heard }, () =>
+    const { sim, links, onReceive, plan } = this;
+    const pipe = { scheduler: sim.scheduler, rng: sim.rng, links, fullAtBytes: plan.fullAtBytes };
+    const connection: Connection = new Connection({ host, scope }, serverHost, { pipe, onReceive }, () =>
       this.#watch(connection, 'client'),
     );
     this.#connections.push(connection);
@@ -129,7 +129,7 @@ export class Network {
     return connection;
   }
 
-  #died(connection: Connection, side: Side, death: Death): void {
+  #died(connection: Connection, side: Side, death: ExitKind): void {
     connection.died(side, death);
     if (death === 'power') this.#watch(connection, side === 'client' ? 'server' : 'client');
   }
@@ -142,13 +142,13 @@ export class Network {
   /** After the keepalive timeout, this side detects that its peer is unreachable, if that is still the case. */
   #watch(connection: Connection, side: Side): void {
     if (connection.isBroken(side) || !this.#isSilent(connection, side)) return;
-    const { scheduler, dice } = this.stage;
-    const [least, most] = this.plan.keepaliveMs;
+    const { scheduler, rng } = this.sim;
+    const [min, max] = this.plan.keepaliveMs;
     const name = side === 'client' ? connection.client.host.name : connection.serverHost.name;
-    scheduler.after(dice.between(least, most), `${name} keepalive`, () => {
+    scheduler.after(rng.between(min, max), `${name} keepalive`, () => {
       if (!this.#isSilent(connection, side)) return;
       connection.breakSide(side);
-      this.#forget();
+      this.#pruneConnections();
     });
   }
 
@@ -161,7 +161,7 @@ export class Network {
     return isOff || connection.isBroken(other) || this.links.isCut(there, here) || this.links.isCut(here, there);
   }
 
-  #forget(): void {
+  #pruneConnections(): void {
     this.#connections = this.#connections.filter(({ isOver }) => !isOver);
   }
 }

@@ -5,11 +5,11 @@
  * Invariant: a packet is delivered only after the previous one has been consumed.
  */
 import type { BarnabasError } from '@barnabas/protocol';
-import type { Dice } from '../../kernel/dice.js';
+import type { Rng } from '../../kernel/rng.js';
 import type { Scheduler } from '../../kernel/scheduler.js';
 import type { Links } from './links.js';
 
-export type Parcel =
+export type Packet =
   /** Starts a call. Includes the request unless requests are streamed. */
   | { readonly kind: 'open'; readonly bytes: Uint8Array | undefined }
   | { readonly kind: 'message'; readonly bytes: Uint8Array }
@@ -22,9 +22,9 @@ export type Parcel =
   /** The connection is dead, with all its calls. */
   | { readonly kind: 'reset' };
 
-export interface PipeParts {
+export interface PipeOptions {
   readonly scheduler: Scheduler;
-  readonly dice: Dice;
+  readonly rng: Rng;
   readonly links: Links;
   readonly from: string;
   readonly to: string;
@@ -33,30 +33,30 @@ export interface PipeParts {
   /** In-flight bytes at which backpressure begins. */
   readonly fullAtBytes: number;
   /** Delivers a packet, and calls `taken` once it has been consumed. */
-  readonly handOver: (parcel: Parcel, taken: () => void) => void;
+  readonly deliver: (packet: Packet, onConsumed: () => void) => void;
   /** Called when a writer under backpressure may resume. */
   readonly onDrained: () => void;
 }
 
-interface Travelling {
-  readonly parcel: Parcel;
+interface InFlightPacket {
+  readonly packet: Packet;
   readonly arrivesAtMs: number;
 }
 
-const sizeOf = (parcel: Parcel): number => ('bytes' in parcel ? (parcel.bytes?.byteLength ?? 0) : 0);
+const sizeOf = (packet: Packet): number => ('bytes' in packet ? (packet.bytes?.byteLength ?? 0) : 0);
 
 export class Pipe {
-  readonly #travelling: Travelling[] = [];
+  readonly #inFlight: InFlightPacket[] = [];
   readonly #label: string;
   #bytes = 0;
   #lastArrivalMs = 0;
-  #isMoving = false;
+  #isDeliveryScheduled = false;
   #isPaused = false;
   #isClosed = false;
   #hasLost = false;
-  #owesDrain = false;
+  #needsDrain = false;
 
-  constructor(private readonly parts: PipeParts) {
+  constructor(private readonly parts: PipeOptions) {
     this.#label = `${parts.from} > ${parts.to} ${parts.what}`;
   }
 
@@ -65,19 +65,19 @@ export class Pipe {
   }
 
   /** Returns false if the pipe is full, in which case onDrained follows. */
-  push(parcel: Parcel): boolean {
+  push(packet: Packet): boolean {
     if (this.#isClosed || this.#hasLost) return true;
     const { scheduler, links, from, to, what, fullAtBytes } = this.parts;
     this.#lastArrivalMs = Math.max(this.#lastArrivalMs, scheduler.elapsedMs + links.delayMs(from, to, what));
-    this.#travelling.push({ parcel, arrivesAtMs: this.#lastArrivalMs });
-    this.#bytes += sizeOf(parcel);
-    this.#move();
-    this.#owesDrain ||= this.#bytes >= fullAtBytes;
-    return !this.#owesDrain;
+    this.#inFlight.push({ packet, arrivesAtMs: this.#lastArrivalMs });
+    this.#bytes += sizeOf(packet);
+    this.#scheduleDelivery();
+    this.#needsDrain ||= this.#bytes >= fullAtBytes;
+    return !this.#needsDrain;
   }
 
   /** Drops the in-flight packets from a random point on, and then notifies the reader of the cause. */
-  breakOff(kind: 'gone' | 'reset'): void {
+  abort(kind: 'gone' | 'reset'): void {
     if (this.#hasLost || this.#isClosed) return;
     if (kind === 'reset' || !this.parts.links.deliversAfterCancel) this.lose();
     this.#hasLost = false;
@@ -86,11 +86,11 @@ export class Pipe {
     this.#hasLost = true;
   }
 
-  /** Drops packets like breakOff(), without notifying the reader. */
+  /** Drops packets like abort(), without notifying the reader. */
   lose(): void {
     if (this.#hasLost || this.#isClosed) return;
-    const kept = this.parts.dice.below(this.#travelling.length + 1);
-    for (const { parcel } of this.#travelling.splice(kept)) this.#bytes -= sizeOf(parcel);
+    const kept = this.parts.rng.below(this.#inFlight.length + 1);
+    for (const { packet } of this.#inFlight.splice(kept)) this.#bytes -= sizeOf(packet);
     this.#hasLost = true;
   }
 
@@ -100,49 +100,49 @@ export class Pipe {
 
   resume(): void {
     this.#isPaused = false;
-    this.#move();
+    this.#scheduleDelivery();
   }
 
   /** Called when the reader stops reading. */
   close(): void {
     this.#isClosed = true;
-    this.#travelling.length = 0;
+    this.#inFlight.length = 0;
     this.#bytes = 0;
   }
 
-  #move(): void {
-    const [head] = this.#travelling;
-    if (head === undefined || this.#isMoving || this.#isPaused || this.#isClosed) return;
+  #scheduleDelivery(): void {
+    const [head] = this.#inFlight;
+    if (head === undefined || this.#isDeliveryScheduled || this.#isPaused || this.#isClosed) return;
     const { scheduler, links, from, to } = this.parts;
-    this.#isMoving = true;
+    this.#isDeliveryScheduled = true;
     if (links.isCut(from, to)) {
-      links.whenJoined(from, to, () => {
-        this.#isMoving = false;
-        this.#move();
+      links.whenRestored(from, to, () => {
+        this.#isDeliveryScheduled = false;
+        this.#scheduleDelivery();
       });
     } else scheduler.after(Math.max(0, head.arrivesAtMs - scheduler.elapsedMs), this.#label, () => this.#arrive());
   }
 
   #arrive(): void {
-    const { links, from, to, handOver } = this.parts;
+    const { links, from, to, deliver } = this.parts;
     const isHeldUp = this.#isPaused || links.isCut(from, to);
-    const head = isHeldUp ? undefined : this.#travelling.shift();
+    const head = isHeldUp ? undefined : this.#inFlight.shift();
     if (head === undefined) {
-      this.#isMoving = false;
-      this.#move();
+      this.#isDeliveryScheduled = false;
+      this.#scheduleDelivery();
       return;
     }
-    this.#bytes -= sizeOf(head.parcel);
-    handOver(head.parcel, () => {
-      this.#isMoving = false;
-      this.#payDrain();
-      this.#move();
+    this.#bytes -= sizeOf(head.packet);
+    deliver(head.packet, () => {
+      this.#isDeliveryScheduled = false;
+      this.#emitDrainIfReady();
+      this.#scheduleDelivery();
     });
   }
 
-  #payDrain(): void {
-    if (!this.#owesDrain || this.#bytes > this.parts.fullAtBytes / 2) return;
-    this.#owesDrain = false;
+  #emitDrainIfReady(): void {
+    if (!this.#needsDrain || this.#bytes > this.parts.fullAtBytes / 2) return;
+    this.#needsDrain = false;
     this.parts.onDrained();
   }
 }

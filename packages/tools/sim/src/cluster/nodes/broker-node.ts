@@ -11,17 +11,17 @@ import type { MetadataImage, MetadataSource } from '@barnabas/metadata';
 import type { Role } from '@barnabas/rpc';
 import type { StoreFactory } from '@barnabas/store';
 import { checkingReadErrors } from '../checks/read-errors.js';
-import type { Surroundings } from '../surroundings.js';
+import type { ClusterEnvironment } from '../environment.js';
 import { RoleNode } from './role-node.js';
-import type { LifeParts } from './role-node.js';
+import type { ProcessDependencies } from './role-node.js';
 
 export class BrokerNode extends RoleNode {
   #node: ReplicaNode | undefined;
   #source: MetadataSource | undefined;
   #logs: LogManager | undefined;
 
-  constructor(id: number, around: Surroundings) {
-    super('broker', id, around);
+  constructor(id: number, env: ClusterEnvironment) {
+    super('broker', id, env);
   }
 
   /** Defined once its logs are open. */
@@ -37,16 +37,16 @@ export class BrokerNode extends RoleNode {
     return this.#source?.image;
   }
 
-  protected make({ environment, connector, files }: LifeParts): Role {
-    const { plan, plant } = this.around;
-    const factory = plant.files?.(files, this.around) ?? files;
+  protected make({ environment, connector, files }: ProcessDependencies): Role {
+    const { plan, bug } = this.env;
+    const factory = bug.files?.(files, this.env) ?? files;
     return createBroker({
       config: { ...plan.brokerConfig, 'node.id': this.id, 'broker.rack': `rack-${this.id % 2}` },
       environment,
       connector,
-      ...(plant.objects && { objects: plant.objects }),
+      ...(bug.objects && { objects: bug.objects }),
       openLogs: (options) => this.#openLogs(options, factory),
-      coordinator: (options) => plant.coordinator?.(options, this.around) ?? options,
+      coordinator: (options) => bug.coordinator?.(options, this.env) ?? options,
       observer: {
         onMetadata: (source) => (this.#source = source),
         onNode: (node) => (this.#node = node),
@@ -61,7 +61,7 @@ export class BrokerNode extends RoleNode {
   }
 
   async #openLogs(options: LogManagerOptions, factory: StoreFactory): Promise<LogManager> {
-    const { plan, plant, truth } = this.around;
+    const { plan, bug, truth } = this.env;
     const { idleCloseMs } = plan;
     // In some clusters, logs alternate between the journal and their own syncs.
     const minJournaledWrites = 1 + (idleCloseMs % 3);
@@ -70,7 +70,7 @@ export class BrokerNode extends RoleNode {
     // The checks expect a record at every offset.
     const own = { factory: stores, limits, skipsUnknownOffsets: false };
     const logs = truth.watching(this.id, await openLogManager({ ...options, ...own }));
-    this.#logs = checkingReadErrors(plant.logs?.(logs, this.around) ?? logs, this.around);
+    this.#logs = checkingReadErrors(bug.logs?.(logs, this.env) ?? logs, this.env);
     return this.#logs;
   }
 }

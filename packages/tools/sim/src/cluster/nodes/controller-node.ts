@@ -4,15 +4,15 @@ import type { ControllerRuntime } from '@barnabas/controller';
 import type { MetadataImage } from '@barnabas/metadata';
 import type { RaftStatus } from '@barnabas/raft';
 import type { Role } from '@barnabas/rpc';
-import type { Surroundings } from '../surroundings.js';
+import type { ClusterEnvironment } from '../environment.js';
 import { RoleNode } from './role-node.js';
-import type { LifeParts } from './role-node.js';
+import type { ProcessDependencies } from './role-node.js';
 
 export class ControllerNode extends RoleNode {
   #runtime: ControllerRuntime | undefined;
 
-  constructor(id: number, around: Surroundings) {
-    super('controller', id, around);
+  constructor(id: number, env: ClusterEnvironment) {
+    super('controller', id, env);
   }
 
   /** Its image of the committed metadata log. */
@@ -32,16 +32,16 @@ export class ControllerNode extends RoleNode {
     return this.#runtime?.isActive === true;
   }
 
-  protected make({ environment, connector, files }: LifeParts): Role {
-    const { plan, plant } = this.around;
+  protected make({ environment, connector, files }: ProcessDependencies): Role {
+    const { plan, bug } = this.env;
     return createController({
-      config: { ...plan.controllerConfig, ...plant.controllerConfig, 'node.id': this.id },
+      config: { ...plan.controllerConfig, ...bug.controllerConfig, 'node.id': this.id },
       environment,
       connector,
       store: files,
       observer: (runtime) => {
         this.#runtime = runtime;
-        plant.controller?.(runtime);
+        bug.controller?.(runtime);
       },
     });
   }

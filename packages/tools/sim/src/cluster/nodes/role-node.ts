@@ -10,19 +10,19 @@ import { isTransient } from '../../disk/disk-errors.js';
 import { MountedFactory } from '../../disk/mounted-factory.js';
 import { SimulatedDisk } from '../../disk/simulated-disk.js';
 import { Scope } from '../../kernel/scheduler.js';
-import type { Surroundings } from '../surroundings.js';
+import type { ClusterEnvironment } from '../environment.js';
 import type { Host } from '../network/host.js';
 import { MachineClock } from './machine-clock.js';
 import { simulatedLogger } from './simulated-logger.js';
 
 /** The dependencies of one process of a role. */
-export interface LifeParts {
+export interface ProcessDependencies {
   readonly environment: Environment;
   readonly connector: Connector;
   readonly files: MountedFactory;
 }
 
-export interface Life {
+export interface NodeProcess {
   readonly scope: Scope;
   readonly role: Role;
   isServing: boolean;
@@ -30,10 +30,16 @@ export interface Life {
 }
 
 /** Error texts of a role that exits because of its environment, not because of a bug. */
-const EXCUSES = ['simulated disk', 'simulated connection', 'the store at', 'was stopped', 'registration.timeout'];
+const EXPECTED_EXIT_ERRORS = [
+  'simulated disk',
+  'simulated connection',
+  'the store at',
+  'was stopped',
+  'registration.timeout',
+];
 
 /** A full disk or a lack of file descriptors takes a broker's partitions offline, but the broker must keep running. */
-function mustGoOn(kind: string, { isServing }: Life, text: string): boolean {
+function mustKeepRunning(kind: string, { isServing }: NodeProcess, text: string): boolean {
   return kind === 'broker' && isServing && isTransient(text);
 }
 
@@ -43,20 +49,20 @@ export abstract class RoleNode {
   readonly clock: MachineClock;
   /** The machine is gone, or does not exist yet, so it cannot be started. */
   isAbsent = false;
-  #life: Life | undefined;
-  #lives = 0;
+  #process: NodeProcess | undefined;
+  #incarnationCount = 0;
 
   constructor(
     readonly kind: 'controller' | 'broker',
     readonly id: number,
-    protected readonly around: Surroundings,
+    protected readonly env: ClusterEnvironment,
   ) {
-    this.disk = new SimulatedDisk(around.scheduler, around.dice, around.plan.latency);
+    this.disk = new SimulatedDisk(env.scheduler, env.rng, env.plan.latency);
     // Eviction loses acknowledged records that were never synced, which the checks excuse only after a power loss.
-    this.disk.evictsPages = around.plan.topics.every(({ isRelaxed }) => !isRelaxed);
-    this.host = around.network.host(this.name);
-    const { maxDrift } = around.plan;
-    this.clock = new MachineClock(around.scheduler, 1 + maxDrift * (2 * around.dice.float() - 1));
+    this.disk.evictsPages = env.plan.topics.every(({ isRelaxed }) => !isRelaxed);
+    this.host = env.network.host(this.name);
+    const { maxDrift } = env.plan;
+    this.clock = new MachineClock(env.scheduler, 1 + maxDrift * (2 * env.rng.float() - 1));
   }
 
   get name(): string {
@@ -64,112 +70,113 @@ export abstract class RoleNode {
   }
 
   get isDown(): boolean {
-    return this.#life === undefined;
+    return this.#process === undefined;
   }
 
-  get life(): Life | undefined {
-    return this.#life;
+  get process(): NodeProcess | undefined {
+    return this.#process;
   }
 
   get isServing(): boolean {
-    return this.#life?.isServing === true && !this.#life.isStopping;
+    return this.#process?.isServing === true && !this.#process.isStopping;
   }
 
   start(): void {
-    if (this.#life !== undefined || this.isAbsent) return;
-    const { network } = this.around;
-    this.#lives += 1;
-    const scope = new Scope(this.around.scheduler, `${this.name}#${this.#lives}`);
+    if (this.#process !== undefined || this.isAbsent) return;
+    const { network } = this.env;
+    this.#incarnationCount += 1;
+    const scope = new Scope(this.env.scheduler, `${this.name}#${this.#incarnationCount}`);
     const role = this.make(this.#parts(scope));
-    const life: Life = { scope, role, isServing: false, isStopping: false };
-    this.#life = life;
+    const process: NodeProcess = { scope, role, isServing: false, isStopping: false };
+    this.#process = process;
     const port = this.kind === 'controller' ? 7800 : 7700;
-    network.listen(this.host, scope, role.services, simulatedLogger(this.around, this.name));
-    role.failed.catch((error: unknown) => this.#ended(life, error));
+    network.listen(this.host, scope, role.services, simulatedLogger(this.env, this.name));
+    role.failed.catch((error: unknown) => this.#ended(process, error));
     role.start({ host: this.name, port }).then(
       () => {
-        life.isServing = true;
-        this.around.trace.note(`  ${this.name} serves`);
+        process.isServing = true;
+        this.env.trace.note(`  ${this.name} serves`);
       },
-      (error: unknown) => this.#ended(life, error),
+      (error: unknown) => this.#ended(process, error),
     );
   }
 
   /** Suspends the process, as SIGSTOP does. */
   freeze(ms: number): void {
-    this.#life?.scope.standStill(ms);
+    this.#process?.scope.suspend(ms);
   }
 
   /** Shuts down gracefully, and kills the process if that takes too long. */
   stop(graceMs: number): void {
-    const life = this.#life;
-    if (life === undefined || life.isStopping) return;
-    life.isStopping = true;
+    const process = this.#process;
+    if (process === undefined || process.isStopping) return;
+    process.isStopping = true;
     const end = (): void => {
-      if (this.#life === life) this.kill();
+      if (this.#process === process) this.kill();
     };
-    life.role.stop(graceMs).then(end, (error: unknown) => this.around.fail(error));
-    this.around.scheduler.after(graceMs * 2 + 5_000, `${this.name} is stopped by force`, end);
+    process.role.stop(graceMs).then(end, (error: unknown) => this.env.fail(error));
+    this.env.scheduler.after(graceMs * 2 + 5_000, `${this.name} is stopped by force`, end);
   }
 
   kill(): void {
-    if (this.#life === undefined) return;
-    this.#die(this.#life, 'kill');
-    this.disk.loseProcess().catch((error: unknown) => this.around.fail(error));
+    if (this.#process === undefined) return;
+    this.#die(this.#process, 'kill');
+    this.disk.loseProcess().catch((error: unknown) => this.env.fail(error));
   }
 
   losePower(holes: boolean): void {
-    if (this.#life !== undefined) this.#die(this.#life, 'power');
+    if (this.#process !== undefined) this.#die(this.#process, 'power');
     else {
       this.host.isOff = true;
-      this.around.wentDown(this.name, true);
+      this.env.wentDown(this.name, true);
     }
     this.disk.losePower(holes);
   }
 
-  protected abstract make(parts: LifeParts): Role;
+  protected abstract make(parts: ProcessDependencies): Role;
   /** Called when the process has ended. */
   protected abstract forget(): void;
 
-  #parts(scope: Scope): LifeParts {
-    const { around, host } = this;
-    const logger = simulatedLogger(around, this.name);
+  #parts(scope: Scope): ProcessDependencies {
+    const { env, host } = this;
+    const logger = simulatedLogger(env, this.name);
     const { clock } = this;
     const timers = clock.timers(scope);
     return {
       environment: {
         clock,
-        timers: around.plant.timers?.(timers, clock) ?? timers,
-        random: around.dice,
+        timers: env.bug.timers?.(timers, clock) ?? timers,
+        random: env.rng,
         logger,
         metrics: noMetrics,
       },
       connector: createConnector({
         clientId: this.name,
-        local: around.network.from(host, scope),
+        local: env.network.from(host, scope),
         logger,
-        onFault: (fault) => around.fail(fault),
+        onFault: (fault) => env.fail(fault),
       }),
-      files: new MountedFactory(this.disk, scope, around.hasJournals),
+      files: new MountedFactory(this.disk, scope, env.hasJournals),
     };
   }
 
-  #ended(life: Life, error: unknown): void {
-    if (this.#life !== life || life.isStopping) return;
+  #ended(process: NodeProcess, error: unknown): void {
+    if (this.#process !== process || process.isStopping) return;
     const text = error instanceof Error ? error.message : String(error);
-    this.around.trace.note(`  ${this.name} ended: ${text}`);
-    const isExcused = EXCUSES.some((excuse) => text.includes(excuse)) && !mustGoOn(this.kind, life, text);
-    const mayPass = error instanceof BarnabasError && error.retriable && error.action !== 'retry-briefly';
-    if (!isExcused && !mayPass) this.around.fail(error);
-    this.around.tally.count(`${this.kind}s ended by themselves`);
+    this.env.trace.note(`  ${this.name} ended: ${text}`);
+    const isExcused =
+      EXPECTED_EXIT_ERRORS.some((fragment) => text.includes(fragment)) && !mustKeepRunning(this.kind, process, text);
+    const isRetriable = error instanceof BarnabasError && error.retriable && error.action !== 'retry-briefly';
+    if (!isExcused && !isRetriable) this.env.fail(error);
+    this.env.counters.count(`${this.kind}s ended by themselves`);
     this.kill();
   }
 
-  #die(life: Life, death: 'kill' | 'power'): void {
-    life.scope.end();
-    this.around.network.died(this.host, life.scope, death);
-    this.#life = undefined;
+  #die(process: NodeProcess, death: 'kill' | 'power'): void {
+    process.scope.end();
+    this.env.network.died(this.host, process.scope, death);
+    this.#process = undefined;
     this.forget();
-    this.around.wentDown(this.name, death === 'power');
+    this.env.wentDown(this.name, death === 'power');
   }
 }

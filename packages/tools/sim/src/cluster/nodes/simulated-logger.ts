@@ -2,17 +2,17 @@
 import type { Logger } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { StoreError } from '@barnabas/store';
-import type { Stage } from '../../kernel/stage.js';
+import type { Simulation } from '../../kernel/simulation.js';
 
 type Facts = Readonly<Record<string, unknown>>;
 
-export function simulatedLogger(stage: Stage, name: string): Logger {
+export function simulatedLogger(sim: Simulation, name: string): Logger {
   const note = (level: string) => (message: string, facts?: Facts) => {
     const error = facts?.error;
     const reason = error instanceof Error ? ` (${error.message})` : '';
-    stage.trace.note(`  ${name} ${level}: ${message}${reason}`);
-    if (level === 'error') stage.tally.count(`error: ${message}`);
-    if (error instanceof Error && !(error instanceof BarnabasError || error instanceof StoreError)) stage.fail(error);
+    sim.trace.note(`  ${name} ${level}: ${message}${reason}`);
+    if (level === 'error') sim.counters.count(`error: ${message}`);
+    if (error instanceof Error && !(error instanceof BarnabasError || error instanceof StoreError)) sim.fail(error);
   };
   const logger: Logger = {
     debug: () => {},

@@ -6,10 +6,10 @@
 import { firstNotBefore } from '@barnabas/common';
 import { isInternalTopic } from '@barnabas/metadata';
 import { Violation } from '../../kernel/violation.js';
-import { Marks } from './marks.js';
+import { RecordTagChecks } from './record-tags.js';
 import type { ReplicaLog, ShadowBatch } from './replica-log.js';
 
-export interface TruthParts {
+export interface TruthOptions {
   /** The offset below which committed records may have been deleted. */
   readonly deletable: () => number;
   readonly onLoss: () => void;
@@ -24,7 +24,7 @@ interface Leader {
   readonly log: ReplicaLog;
 }
 
-interface Parting {
+interface Divergence {
   /** The batch's index among the committed batches. */
   readonly index: number;
   readonly expected: ShadowBatch | undefined;
@@ -33,7 +33,7 @@ interface Parting {
 
 export class PartitionTruth {
   readonly #batches: ShadowBatch[] = [];
-  readonly #marks = new Marks();
+  readonly #marks = new RecordTagChecks();
   #endOffset = 0;
   #highestEndOffset = 0;
   /** Whether any elected leader's log is accepted as the truth, because unclean elections are allowed. */
@@ -47,7 +47,7 @@ export class PartitionTruth {
     readonly topic: string,
     readonly topicId: string,
     readonly partition: number,
-    private readonly parts: TruthParts,
+    private readonly parts: TruthOptions,
   ) {}
 
   get name(): string {
@@ -68,14 +68,14 @@ export class PartitionTruth {
   }
 
   /** The mark of a committed record; undefined if none is at the offset. */
-  markAt(offset: number): string | undefined {
+  tagAt(offset: number): string | undefined {
     const batch = this.#batchAt(offset);
     return batch?.values[offset - batch.baseOffset];
   }
 
   /** Whether the record is committed at this offset, or was until a permitted loss. */
   hasHeld(offset: number, mark: string): boolean {
-    if (this.markAt(offset) === mark) return true;
+    if (this.tagAt(offset) === mark) return true;
     for (const { baseOffset, values } of this.#lost.values()) if (values[offset - baseOffset] === mark) return true;
     return false;
   }
@@ -94,8 +94,8 @@ export class PartitionTruth {
     const later = this.#leader;
     const isPast = later !== undefined && later.epoch > epoch;
     // Batches that a former leader commits after a permitted loss are lost too.
-    if (isPast && this.mayHaveLost && this.#partingOf(log, 0, this.#endOffset) !== undefined) {
-      for (const batch of added) this.#lost.set(batch.print, batch);
+    if (isPast && this.mayHaveLost && this.#findDivergence(log, 0, this.#endOffset) !== undefined) {
+      for (const batch of added) this.#lost.set(batch.fingerprint, batch);
       return;
     }
     if (added[0]?.baseOffset !== this.#endOffset || added.at(-1)?.endOffset !== highWatermark) {
@@ -118,42 +118,42 @@ export class PartitionTruth {
   }
 
   /** Returns the first committed batch from that offset on that is missing from the log. */
-  firstLacking(log: ReplicaLog, from: number): ShadowBatch | undefined {
-    return this.#partingOf(log, from, this.#endOffset)?.expected;
+  firstMissing(log: ReplicaLog, from: number): ShadowBatch | undefined {
+    return this.#findDivergence(log, from, this.#endOffset)?.expected;
   }
 
   /** Checks that the log has the committed batches between the two offsets, which are below its high watermark. */
   compareFollower(brokerId: number, log: ReplicaLog, from: number, to: number): void {
-    const parting = this.#partingOf(log, from, to);
-    if (parting === undefined) return;
-    const { index, found } = parting;
+    const divergence = this.#findDivergence(log, from, to);
+    if (divergence === undefined) return;
+    const { index, found } = divergence;
     // The follower still has a lost batch, because it has not learned of the loss yet.
-    if (found !== undefined && this.#lost.has(found.print)) return;
+    if (found !== undefined && this.#lost.has(found.fingerprint)) return;
     if (this.mayHaveLost) this.#forgetFrom(index);
-    else throw this.#lacking('committed-prefix', brokerId, log, parting);
+    else throw this.#lacking('committed-prefix', brokerId, log, divergence);
   }
 
   #compareLeader({ id, log }: Leader, from: number, to: number): void {
-    const parting = this.#partingOf(log, from, to);
-    if (parting === undefined) return;
-    const lacking = this.#batches.slice(parting.index);
-    const isTaken = this.parts.isExcused(id) && lacking.every((batch) => log.wasTaken(batch));
-    if (!isTaken && !this.mayHaveLost) throw this.#lacking('leader-completeness', id, log, parting);
-    this.#forgetFrom(parting.index);
-    for (const batch of lacking) this.#lost.set(batch.print, batch);
+    const divergence = this.#findDivergence(log, from, to);
+    if (divergence === undefined) return;
+    const lacking = this.#batches.slice(divergence.index);
+    const isPermittedLoss = this.parts.isExcused(id) && lacking.every((batch) => log.wasLostInPowerFailure(batch));
+    if (!isPermittedLoss && !this.mayHaveLost) throw this.#lacking('leader-completeness', id, log, divergence);
+    this.#forgetFrom(divergence.index);
+    for (const batch of lacking) this.#lost.set(batch.fingerprint, batch);
   }
 
   /**
    * Finds the first committed batch between the two offsets that is missing from the log, and what the log has instead.
    */
-  #partingOf(log: ReplicaLog, from: number, to: number): Parting | undefined {
+  #findDivergence(log: ReplicaLog, from: number, to: number): Divergence | undefined {
     // A replica that was emptied and refetched starts at its leader's log start offset at that time.
     const first = this.#indexAt(Math.max(from, Math.min(log.startOffset, this.parts.deletable())));
     const expected = this.#batches.slice(first).filter(({ endOffset }) => endOffset <= to);
     const [head] = expected;
     if (head === undefined) return undefined;
     const found = log.between(head.baseOffset, to);
-    const at = expected.findIndex((batch, index) => batch.print !== found[index]?.print);
+    const at = expected.findIndex((batch, index) => batch.fingerprint !== found[index]?.fingerprint);
     return at < 0 ? undefined : { index: first + at, expected: expected[at], found: found[at] };
   }
 
@@ -175,10 +175,10 @@ export class PartitionTruth {
     return firstNotBefore(this.#batches, ({ endOffset }) => endOffset <= offset);
   }
 
-  #lacking(check: string, brokerId: number, log: ReplicaLog, { expected, found }: Parting): Violation {
+  #lacking(check: string, brokerId: number, log: ReplicaLog, { expected, found }: Divergence): Violation {
     return this.#violation(check, 'a replica lacks what was committed', brokerId, {
-      expected: expected?.print,
-      found: found?.print,
+      expected: expected?.fingerprint,
+      found: found?.fingerprint,
       logEndOffset: log.endOffset,
     });
   }

@@ -12,7 +12,7 @@ export interface ShadowBatch {
   readonly endOffset: number;
   readonly leaderEpoch: number;
   /** A fingerprint, equal for byte-identical batches or, in a compacted log, for batches at the same position. */
-  readonly print: string;
+  readonly fingerprint: string;
   /** The value of each record, in order. */
   readonly values: readonly string[];
   /** As it was appended: base offset and leader epoch may be missing. */
@@ -23,8 +23,8 @@ export class ReplicaLog {
   #batches: ShadowBatch[] = [];
   #startOffset = 0;
   #hasLostPower = false;
-  #cuts = 0;
-  #isRotten = false;
+  #truncations = 0;
+  #isCorrupt = false;
   /** Whether records may be removed from batches, which keep their offsets. Set before any are added. */
   isCompacted = false;
   /** It was restored from an older copy, and the controller does not know that yet. */
@@ -34,7 +34,7 @@ export class ReplicaLog {
   /** Fingerprints of all batches ever held. */
   readonly #everHeld = new Set<string>();
   /** Fingerprints of the batches lost in a power failure and not rewritten since. */
-  readonly #taken = new Set<string>();
+  readonly #lostInPowerFailure = new Set<string>();
 
   get endOffset(): number {
     return this.#batches.at(-1)?.endOffset ?? this.#startOffset;
@@ -45,27 +45,27 @@ export class ReplicaLog {
   }
 
   /** Whether stored bytes were corrupted, and the log has not been emptied and refetched since. */
-  get isRotten(): boolean {
-    return this.#isRotten;
+  get isCorrupt(): boolean {
+    return this.#isCorrupt;
   }
 
-  rots(): void {
-    this.#isRotten = true;
+  markCorrupt(): void {
+    this.#isCorrupt = true;
   }
 
   /** Takes over the content of another shadow, as when a disk is copied or restored. */
   restore(from: ReplicaLog): this {
     this.#batches = [...from.#batches];
     this.#startOffset = from.#startOffset;
-    this.#isRotten = from.#isRotten;
+    this.#isCorrupt = from.#isCorrupt;
     this.beginning = from.beginning;
-    this.#cuts += 1;
+    this.#truncations += 1;
     return this;
   }
 
   /** The number of truncations. */
-  get cuts(): number {
-    return this.#cuts;
+  get truncations(): number {
+    return this.#truncations;
   }
 
   /** Records batches whose offsets this replica assigned as leader. */
@@ -78,28 +78,28 @@ export class ReplicaLog {
   }
 
   /** `source` is the log that the batches came from, if known. */
-  followedBatches(batches: Buffer, source: ReplicaLog | undefined, judge: (batch: ShadowBatch) => void): void {
+  followedBatches(batches: Buffer, source: ReplicaLog | undefined, checkBatch: (batch: ShadowBatch) => void): void {
     for (const { header, bytes } of splitBatches(batches)) {
       const batch = this.#shadowOf(header, bytes, header.baseOffset, header.partitionLeaderEpoch);
       // Compaction can replace several batches with one empty batch, which represents them all.
       const isFiller = this.isCompacted && header.recordCount === 0;
-      for (const each of (isFiller ? source?.piecesOf(batch) : undefined) ?? [batch]) {
+      for (const each of (isFiller ? source?.batchesCovering(batch) : undefined) ?? [batch]) {
         this.#add(each);
-        judge(each);
+        checkBatch(each);
       }
     }
   }
 
   /** Returns the batches of the same epoch that exactly cover these offsets, or undefined if there are none. */
-  piecesOf({ baseOffset, endOffset, leaderEpoch }: ShadowBatch): readonly ShadowBatch[] | undefined {
+  batchesCovering({ baseOffset, endOffset, leaderEpoch }: ShadowBatch): readonly ShadowBatch[] | undefined {
     const pieces = this.between(baseOffset, endOffset);
     const fills = pieces[0]?.baseOffset === baseOffset && pieces.at(-1)?.endOffset === endOffset;
     return fills && pieces.every((piece) => piece.leaderEpoch === leaderEpoch) ? pieces : undefined;
   }
 
   /** Whether the log has ever held the batch. */
-  hasEverHeld({ print }: ShadowBatch): boolean {
-    return this.#everHeld.has(print);
+  hasEverHeld({ fingerprint }: ShadowBatch): boolean {
+    return this.#everHeld.has(fingerprint);
   }
 
   /** Records a power loss, which accounts for anything missing when the log is next opened. */
@@ -111,31 +111,31 @@ export class ReplicaLog {
   openedAt(endOffset: number): void {
     if (this.#hasLostPower) {
       const from = this.#batches.findIndex((batch) => batch.endOffset > endOffset);
-      if (from >= 0) for (const { print } of this.#batches.slice(from)) this.#taken.add(print);
+      if (from >= 0) for (const { fingerprint } of this.#batches.slice(from)) this.#lostInPowerFailure.add(fingerprint);
     }
     this.#hasLostPower = false;
     this.beginning = undefined;
     // An empty log has no damaged bytes any more.
-    if (endOffset === 0) this.#isRotten = false;
+    if (endOffset === 0) this.#isCorrupt = false;
     this.cutTo(endOffset);
   }
 
   /** Whether the batch was lost in a power failure and has not been rewritten. */
-  wasTaken({ print }: ShadowBatch): boolean {
-    return this.#taken.has(print);
+  wasLostInPowerFailure({ fingerprint }: ShadowBatch): boolean {
+    return this.#lostInPowerFailure.has(fingerprint);
   }
 
   /** Removes all batches that extend past the offset. */
   cutTo(offset: number): void {
-    if (this.endOffset > offset) this.#cuts += 1;
+    if (this.endOffset > offset) this.#truncations += 1;
     while ((this.#batches.at(-1)?.endOffset ?? 0) > offset) this.#batches.pop();
     this.#startOffset = Math.min(this.#startOffset, offset);
   }
 
   beginAt(offset: number): void {
     this.beginning = undefined;
-    this.#cuts += 1;
-    this.#isRotten = false;
+    this.#truncations += 1;
+    this.#isCorrupt = false;
     this.#batches = [];
     this.#startOffset = offset;
   }
@@ -156,22 +156,22 @@ export class ReplicaLog {
     const endOffset = baseOffset + header.lastOffsetDelta + 1;
     const place = `${baseOffset}-${endOffset}@${leaderEpoch}`;
     // The CRC covers everything but base offset and leader epoch.
-    const print = this.isCompacted ? place : `${place}:${header.crc}:${header.sizeInBytes}`;
+    const fingerprint = this.isCompacted ? place : `${place}:${header.crc}:${header.sizeInBytes}`;
     // A transaction marker has no record mark.
-    const values = decodeRecords(bytes).map(({ value }) => (value === null || header.isControl ? '' : markIn(value)));
-    return { baseOffset, endOffset, leaderEpoch, print, values, bytes };
+    const values = decodeRecords(bytes).map(({ value }) => (value === null || header.isControl ? '' : tagIn(value)));
+    return { baseOffset, endOffset, leaderEpoch, fingerprint, values, bytes };
   }
 
   #add(batch: ShadowBatch): void {
     if (this.#batches.length === 0) this.#startOffset = batch.baseOffset;
     this.#batches.push(batch);
-    this.#everHeld.add(batch.print);
-    this.#taken.delete(batch.print);
+    this.#everHeld.add(batch.fingerprint);
+    this.#lostInPowerFailure.delete(batch.fingerprint);
   }
 }
 
 /** A record's value without its padding. */
-export function markIn(value: Uint8Array): string {
+export function tagIn(value: Uint8Array): string {
   const text = Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('latin1');
   const at = text.indexOf(' ');
   return at < 0 ? text : text.slice(0, at);

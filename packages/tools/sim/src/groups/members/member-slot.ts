@@ -5,17 +5,17 @@
 import { unreachable } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { ClientProcess } from '../../cluster/clients/client-process.js';
-import type { MemberPlan, Trick } from '../plan.js';
+import type { MemberPlan, MemberAction } from '../plan.js';
 import type { GroupsWorld } from '../world.js';
-import { ConsumingLife } from './consuming-life.js';
-import { FetchingLife } from './fetching-life.js';
-import type { Resumption } from './fetching-life.js';
-import type { LifeParts, MemberLife, Wish } from './life.js';
-import { SubscribingLife } from './subscribing-life.js';
+import { ConsumerMember } from './consumer-member.js';
+import { FetchSessionMember } from './fetch-session-member.js';
+import type { Resumption } from './fetch-session-member.js';
+import type { MemberOptions, GroupMember, TopicSubscription } from './group-member.js';
+import { SubscribeStreamMember } from './subscribe-stream-member.js';
 
 interface Process {
   readonly process: ClientProcess;
-  readonly life: MemberLife;
+  readonly member: GroupMember;
 }
 
 const LEAVE_TIMEOUT_MS = 5000;
@@ -23,8 +23,8 @@ const LEAVE_TIMEOUT_MS = 5000;
 export class MemberSlot {
   /** The current process, and zombie processes that should have exited. */
   #current: Process | undefined;
-  readonly #ghosts: Process[] = [];
-  #lives = 0;
+  readonly #zombies: Process[] = [];
+  #incarnationCount = 0;
   #attempts = 0;
   #isHealed = false;
   #isLeaving = false;
@@ -36,8 +36,8 @@ export class MemberSlot {
     private readonly groupId: string,
     private readonly plan: MemberPlan,
   ) {
-    this.#beginSoon(world.dice.between(1, 3000));
-    this.#trickLater();
+    this.#beginSoon(world.rng.between(1, 3000));
+    this.#scheduleAction();
   }
 
   get isAlive(): boolean {
@@ -48,9 +48,9 @@ export class MemberSlot {
   heal(): void {
     this.#isHealed = true;
     this.isAway = false;
-    for (const ghost of this.#ghosts.splice(0)) this.#kill(ghost);
+    for (const zombie of this.#zombies.splice(0)) this.#kill(zombie);
     if (this.#current === undefined) this.#begin();
-    else if (!this.#isLeaving) this.#current.life.subscribe(this.#wish());
+    else if (!this.#isLeaving) this.#current.member.subscribe(this.#topicSubscription());
   }
 
   /** Leaves, and comes back when `isAway` ends. */
@@ -63,21 +63,26 @@ export class MemberSlot {
       this.#isLeaving = false;
       this.#current = undefined;
       this.#kill(current);
-      this.#beginSoon(this.world.dice.between(10, 3000));
+      this.#beginSoon(this.world.rng.between(10, 3000));
     };
-    current.life.leave(LEAVE_TIMEOUT_MS).then(end, (error: unknown) => {
+    current.member.leave(LEAVE_TIMEOUT_MS).then(end, (error: unknown) => {
       if (!(error instanceof BarnabasError)) this.world.fail(error);
       end();
     });
     this.world.scheduler.after(2 * LEAVE_TIMEOUT_MS, `${this.plan.name} is stopped by force`, end);
   }
 
-  #wish(): Wish {
-    const { dice, plan } = this.world;
+  #topicSubscription(): TopicSubscription {
+    const { rng, plan } = this.world;
     const all = plan.topics.map(({ name }) => name);
     if (this.#isHealed) return all;
-    if (!this.world.groups.tricks.includes('resubscribe') || dice.chance(0.5)) return all;
-    return dice.pick<Wish>([[dice.pick(all)], { pattern: '.*' }, { pattern: '(strict|other)' }, { pattern: 's.*' }]);
+    if (!this.world.groups.actions.includes('resubscribe') || rng.chance(0.5)) return all;
+    return rng.pick<TopicSubscription>([
+      [rng.pick(all)],
+      { pattern: '.*' },
+      { pattern: '(strict|other)' },
+      { pattern: 's.*' },
+    ]);
   }
 
   #beginSoon(ms: number): void {
@@ -92,134 +97,134 @@ export class MemberSlot {
 
   #make(resume?: Resumption): Process {
     const { world, groupId, plan } = this;
-    this.#lives += 1;
-    const process = new ClientProcess(world, `${plan.name}#${this.#lives}`);
-    const onOver = (why: string): void => {
-      world.trace.note(`  ${process.name} is over: ${why}`);
-      world.tally.count(`memberships over: ${why}`);
-      world.scheduler.after(0, `${process.name} ends`, () => this.#over(made));
+    this.#incarnationCount += 1;
+    const process = new ClientProcess(world, `${plan.name}#${this.#incarnationCount}`);
+    const onEnded = (reason: string): void => {
+      world.trace.note(`  ${process.name} is over: ${reason}`);
+      world.counters.count(`memberships over: ${reason}`);
+      world.scheduler.after(0, `${process.name} ends`, () => this.#onEnded(made));
     };
-    const parts = { world, groupId, plan, process, wish: this.#wish(), onOver };
-    const made: Process = { process, life: lifeOf(parts, resume) };
+    const parts = { world, groupId, plan, process, topicSubscription: this.#topicSubscription(), onEnded };
+    const made: Process = { process, member: createMember(parts, resume) };
     return made;
   }
 
-  #over(one: Process): void {
-    this.#kill(one);
-    if (this.#current !== one) return;
+  #onEnded(item: Process): void {
+    this.#kill(item);
+    if (this.#current !== item) return;
     this.#current = undefined;
     this.#isLeaving = false;
-    this.#beginSoon(this.world.dice.between(10, 1000));
+    this.#beginSoon(this.world.rng.between(10, 1000));
   }
 
-  #kill({ process, life }: Process): void {
+  #kill({ process, member }: Process): void {
     process.kill();
-    life.died();
+    member.died();
   }
 
   // --- tricks ---
 
-  #trickLater(): void {
-    const { dice, groups, scheduler } = this.world;
-    if (groups.tricks.length === 0) return;
-    scheduler.after(dice.between(1, 2 * groups.trickEveryMs), `${this.plan.name} has an idea`, () => {
+  #scheduleAction(): void {
+    const { rng, groups, scheduler } = this.world;
+    if (groups.actions.length === 0) return;
+    scheduler.after(rng.between(1, 2 * groups.actionIntervalMs), `${this.plan.name} has an idea`, () => {
       if (this.#isHealed) return;
       const current = this.#current;
-      if (current !== undefined && !this.#isLeaving) this.#play(dice.pick(groups.tricks), current);
-      this.#trickLater();
+      if (current !== undefined && !this.#isLeaving) this.#perform(rng.pick(groups.actions), current);
+      this.#scheduleAction();
     });
   }
 
-  #play(trick: Trick, current: Process): void {
-    const { dice, trace, tally, plan } = this.world;
+  #perform(action: MemberAction, current: Process): void {
+    const { rng, trace, counters, plan } = this.world;
     const sessionMs = plan.brokerConfig['group.consumer.session.timeout.ms'];
-    trace.note(`  ${trick} of ${current.process.name}`);
-    tally.count(trick);
-    switch (trick) {
+    trace.note(`  ${action} of ${current.process.name}`);
+    counters.count(action);
+    switch (action) {
       case 'leave':
         return this.leave();
       case 'crash':
         this.#current = undefined;
         this.#kill(current);
-        return this.#beginSoon(dice.between(10, 2 * sessionMs));
+        return this.#beginSoon(rng.between(10, 2 * sessionMs));
       case 'stall':
-        return current.process.scope.standStill(dice.between(sessionMs / 4, 2 * sessionMs));
+        return current.process.scope.suspend(rng.between(sessionMs / 4, 2 * sessionMs));
       case 'busy':
-        return current.life.busy(dice.between(100, 2 * this.plan.maxPollMs));
+        return current.member.busy(rng.between(100, 2 * this.plan.maxPollMs));
       case 'resubscribe':
-        return current.life.subscribe(this.#wish());
+        return current.member.subscribe(this.#topicSubscription());
       case 'rewind':
-        return current.life.rewind();
+        return current.member.rewind();
       case 'enforce':
-        return current.life.enforceRebalance();
+        return current.member.enforceRebalance();
       case 'resume':
         return this.#resume(current);
       case 'twin':
-        return this.#twin(current);
+        return this.#startDuplicate(current);
       case 'cutOff':
-        return this.#cutOff(current.process.name, dice.between(sessionMs / 2, 3 * sessionMs));
+        return this.#cutOff(current.process.name, rng.between(sessionMs / 2, 3 * sessionMs));
       case 'lie':
       case 'siesta':
         return;
       default:
-        unreachable(trick);
+        unreachable(action);
     }
   }
 
   /** Moves the client to another node. The previous node has not noticed, and keeps sending heartbeats for it. */
   #resume(current: Process): void {
-    if (!(current.life instanceof FetchingLife)) return;
+    if (!(current.member instanceof FetchSessionMember)) return;
     this.#attempts += 1;
-    const resumption = current.life.forsake(this.world.dice.between(1, 2));
+    const resumption = current.member.abandon(this.world.rng.between(1, 2));
     if (resumption === undefined) return;
-    this.#becomeGhost(current);
+    this.#becomeZombie(current);
     this.#begin(resumption);
   }
 
   /** Starts a second copy of the program, as an operator would who believes that it is dead. */
-  #twin(current: Process): void {
+  #startDuplicate(current: Process): void {
     if (this.plan.instanceId === '') return;
-    this.#becomeGhost(current);
+    this.#becomeZombie(current);
     this.#begin();
   }
 
-  #becomeGhost(current: Process): void {
-    const { dice, scheduler } = this.world;
+  #becomeZombie(current: Process): void {
+    const { rng, scheduler } = this.world;
     this.#current = undefined;
-    this.#ghosts.push(current);
-    scheduler.after(dice.between(500, 8000), `${current.process.name} is stopped at last`, () => {
-      const at = this.#ghosts.indexOf(current);
+    this.#zombies.push(current);
+    scheduler.after(rng.between(500, 8000), `${current.process.name} is stopped at last`, () => {
+      const at = this.#zombies.indexOf(current);
       if (at < 0) return;
-      this.#ghosts.splice(at, 1);
+      this.#zombies.splice(at, 1);
       this.#kill(current);
     });
   }
 
   /** Cuts the member off from all brokers, or only from the coordinator. */
   #cutOff(name: string, ms: number): void {
-    const { dice, brokers, network, scheduler } = this.world;
+    const { rng, brokers, network, scheduler } = this.world;
     const coordinators = this.world.coordinators();
-    const some = dice.chance(0.5) ? brokers : brokers.filter(({ id }) => coordinators.includes(id));
+    const some = rng.chance(0.5) ? brokers : brokers.filter(({ id }) => coordinators.includes(id));
     for (const broker of some) {
       network.cut(name, broker.name);
       network.cut(broker.name, name);
     }
     scheduler.after(ms, `${name} is connected again`, () => {
       for (const broker of some) {
-        network.links.mend(name, broker.name);
-        network.links.mend(broker.name, name);
+        network.links.restoreLink(name, broker.name);
+        network.links.restoreLink(broker.name, name);
       }
     });
   }
 }
 
-function lifeOf(parts: LifeParts, resume: Resumption | undefined): MemberLife {
+function createMember(parts: MemberOptions, resume: Resumption | undefined): GroupMember {
   switch (parts.plan.kind) {
     case 'membership':
-      return new FetchingLife(parts, resume);
+      return new FetchSessionMember(parts, resume);
     case 'consumer':
-      return new ConsumingLife(parts);
+      return new ConsumerMember(parts);
     case 'subscriber':
-      return new SubscribingLife(parts);
+      return new SubscribeStreamMember(parts);
   }
 }

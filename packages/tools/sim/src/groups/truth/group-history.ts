@@ -8,7 +8,7 @@
 import { decodeBatches, emptyGroup, replayInto } from '@barnabas/broker/parts';
 import type { GroupImage, GroupRecord } from '@barnabas/broker/parts';
 
-interface Moment {
+interface GroupState {
   /** The batch that produced this state. */
   readonly at: number;
   readonly image: GroupImage;
@@ -19,7 +19,7 @@ export type RecordListener = (record: GroupRecord, before: GroupImage, after: Gr
 
 export class GroupHistory {
   readonly #groups = new Map<string, GroupImage>();
-  readonly #moments = new Map<string, Moment[]>();
+  readonly #states = new Map<string, GroupState[]>();
   #now = 0;
 
   constructor(private readonly onRecord: RecordListener) {}
@@ -35,16 +35,16 @@ export class GroupHistory {
 
   /** Returns the state at `at` and all later states. */
   since(groupId: string, at: number): readonly GroupImage[] {
-    const moments = this.#moments.get(groupId) ?? [];
-    let first = moments.length;
-    while (first > 0 && (moments[first - 1]?.at ?? 0) > at) first -= 1;
-    const images = moments.slice(Math.max(0, first - 1)).map(({ image }) => image);
+    const states = this.#states.get(groupId) ?? [];
+    let first = states.length;
+    while (first > 0 && (states[first - 1]?.at ?? 0) > at) first -= 1;
+    const images = states.slice(Math.max(0, first - 1)).map(({ image }) => image);
     return first === 0 ? [emptyGroup(groupId), ...images] : images;
   }
 
   /** Yields the partitions that the member has owned, latest first. A recreated topic has a different id. */
   *ownedBy(groupId: string, memberId: string): Iterable<string> {
-    for (const { image } of [...(this.#moments.get(groupId) ?? [])].reverse()) {
+    for (const { image } of [...(this.#states.get(groupId) ?? [])].reverse()) {
       const member = image.members.get(memberId);
       yield* member?.assigned.keys() ?? [];
       yield* member?.pendingRevocation.keys() ?? [];
@@ -62,9 +62,9 @@ export class GroupHistory {
       touched.add(groupId);
     }
     for (const groupId of touched) {
-      const moments = this.#moments.get(groupId) ?? [];
-      this.#moments.set(groupId, moments);
-      moments.push({ at: this.#now, image: this.image(groupId) });
+      const states = this.#states.get(groupId) ?? [];
+      this.#states.set(groupId, states);
+      states.push({ at: this.#now, image: this.image(groupId) });
     }
   }
 }

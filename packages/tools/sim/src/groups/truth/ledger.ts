@@ -13,10 +13,10 @@
 import type { GroupImage } from '@barnabas/broker/parts';
 import { partitionKey } from '@barnabas/broker/parts';
 import { Violation } from '../../kernel/violation.js';
-import type { Truth } from '../../cluster/truth/truth.js';
-import { markIn } from '../../cluster/truth/replica-log.js';
+import type { GroundTruth } from '../../cluster/truth/ground-truth.js';
+import { tagIn } from '../../cluster/truth/replica-log.js';
 
-export interface Place {
+export interface PartitionId {
   readonly topic: string;
   readonly topicId: string;
   readonly partition: number;
@@ -29,37 +29,37 @@ export interface Worker {
   readonly memberId: string;
   readonly incarnation: number;
   /** Whether its application may still process the partition. A release need not be reported immediately. */
-  worksOn(name: string): boolean;
+  isProcessing(name: string): boolean;
   /**
    * A thin client learns late which partitions its node has been assigned or has released. The node does not wait for
    * the client, so by then a partition may belong to another member.
    */
-  readonly isFarFromItsMember?: boolean;
+  readonly isThinClient?: boolean;
 }
 
-interface Stretch extends Place {
+interface ActiveAssignment extends PartitionId {
   /** The expected next offset. If undefined, any of `starts` is valid. */
   next: number | undefined;
   /** The valid start offsets. If undefined, any is valid, because the partition already has another owner. */
   readonly starts: ReadonlySet<number> | undefined;
 }
 
-export interface LedgerParts {
-  readonly truth: Truth;
+export interface LedgerOptions {
+  readonly truth: GroundTruth;
   readonly image: (groupId: string) => GroupImage;
   readonly count: (what: string) => void;
 }
 
 export class Ledger {
-  readonly #work = new Map<Worker, Map<string, Stretch>>();
+  readonly #work = new Map<Worker, Map<string, ActiveAssignment>>();
   /** Delivered offsets by group, then by topic id and partition. */
   readonly #delivered = new Map<string, Map<string, Set<number>>>();
 
-  constructor(private readonly parts: LedgerParts) {}
+  constructor(private readonly parts: LedgerOptions) {}
 
   /** Records that a member has joined, or has rejoined after losing all partitions. */
   begun(worker: Worker): void {
-    const left = [...this.#of(worker).keys()].filter((name) => worker.worksOn(name));
+    const left = [...this.#of(worker).keys()].filter((name) => worker.isProcessing(name));
     if (left.length === 0) return;
     throw new Violation('begun', 'a member has joined again and still works on what it had', {
       ...describe(worker),
@@ -68,15 +68,15 @@ export class Ledger {
   }
 
   /** Records an assignment to the worker. `starts` gives the offsets at which it will resume, if known. */
-  assigned(worker: Worker, places: readonly Place[]): void {
+  assigned(worker: Worker, places: readonly PartitionId[]): void {
     const work = this.#of(worker);
     for (const place of places) {
       const name = nameOf(place);
-      if (work.has(name) && worker.worksOn(name)) {
+      if (work.has(name) && worker.isProcessing(name)) {
         throw new Violation('told-twice', 'a member was given what it has', { ...describe(worker), partition: name });
       }
       this.parts.count('partitions assigned');
-      if (worker.isFarFromItsMember !== true && this.#counts(worker)) this.#checkAlone(worker, place);
+      if (worker.isThinClient !== true && this.#isCurrentMember(worker)) this.#checkSoleOwner(worker, place);
       work.set(name, { ...place, next: undefined, starts: this.#starts(worker, place) });
     }
   }
@@ -95,7 +95,7 @@ export class Ledger {
     return this.#of(worker).has(name);
   }
 
-  place(worker: Worker, name: string): Place | undefined {
+  place(worker: Worker, name: string): PartitionId | undefined {
     return this.#of(worker).get(name);
   }
 
@@ -105,19 +105,19 @@ export class Ledger {
 
   /** Records a seek by the application. */
   sought(worker: Worker, name: string, offset: number): void {
-    const stretch = this.#of(worker).get(name);
-    if (stretch !== undefined) stretch.next = offset;
+    const assignment = this.#of(worker).get(name);
+    if (assignment !== undefined) assignment.next = offset;
   }
 
   received(worker: Worker, name: string, offset: number, value: Uint8Array | null): void {
-    const stretch = this.#of(worker).get(name);
+    const assignment = this.#of(worker).get(name);
     // Already released because its grace period ended.
-    if (stretch === undefined) return;
+    if (assignment === undefined) return;
     const { truth, count } = this.parts;
-    truth.told('read', name, offset, value === null ? '' : markIn(value));
-    this.#checkOrder(worker, stretch, offset);
-    stretch.next = offset + 1;
-    const known = this.delivered(worker.groupId, partitionKey(stretch.topicId, stretch.partition));
+    truth.checkReported('read', name, offset, value === null ? '' : tagIn(value));
+    this.#checkOrder(worker, assignment, offset);
+    assignment.next = offset + 1;
+    const known = this.delivered(worker.groupId, partitionKey(assignment.topicId, assignment.partition));
     count(known.has(offset) ? 'records delivered again' : 'records delivered');
     known.add(offset);
   }
@@ -130,7 +130,7 @@ export class Ledger {
     return known;
   }
 
-  #checkOrder(worker: Worker, { next, starts, ...place }: Stretch, offset: number): void {
+  #checkOrder(worker: Worker, { next, starts, ...place }: ActiveAssignment, offset: number): void {
     if (next === offset || (next === undefined && (starts === undefined || starts.has(offset)))) return;
     const check = next === undefined ? 'start' : 'read';
     const what =
@@ -148,26 +148,26 @@ export class Ledger {
    * The committed offset, where the worker must begin to read. Undefined if the worker does not own the partition any
    * more: another member may commit meanwhile.
    */
-  #starts(worker: Worker, place: Place): ReadonlySet<number> | undefined {
+  #starts(worker: Worker, place: PartitionId): ReadonlySet<number> | undefined {
     const image = this.parts.image(worker.groupId);
     const key = partitionKey(place.topicId, place.partition);
-    if (!this.#counts(worker) || image.owners.get(key) !== worker.memberId) return undefined;
+    if (!this.#isCurrentMember(worker) || image.owners.get(key) !== worker.memberId) return undefined;
     const committed = image.offsets.get(key)?.offset ?? 0;
     return new Set([committed]);
   }
 
-  #checkAlone(worker: Worker, place: Place): void {
+  #checkSoleOwner(worker: Worker, place: PartitionId): void {
     const name = nameOf(place);
     for (const [other, work] of this.#work) {
       const theirs = work.get(name);
       if (
         other === worker ||
-        other.isFarFromItsMember === true ||
+        other.isThinClient === true ||
         other.groupId !== worker.groupId ||
         theirs?.topicId !== place.topicId
       )
         continue;
-      if (!other.worksOn(name) || !this.#counts(other)) continue;
+      if (!other.isProcessing(name) || !this.#isCurrentMember(other)) continue;
       throw new Violation('one-owner', 'a partition was given to a member while another works on it', {
         partition: name,
         ...describe(worker),
@@ -179,12 +179,12 @@ export class Ledger {
   }
 
   /** Whether this incarnation is a current member of the group. */
-  #counts({ groupId, memberId, incarnation }: Worker): boolean {
+  #isCurrentMember({ groupId, memberId, incarnation }: Worker): boolean {
     return this.parts.image(groupId).members.get(memberId)?.incarnation === incarnation;
   }
 
-  #of(worker: Worker): Map<string, Stretch> {
-    const known = this.#work.get(worker) ?? new Map<string, Stretch>();
+  #of(worker: Worker): Map<string, ActiveAssignment> {
+    const known = this.#work.get(worker) ?? new Map<string, ActiveAssignment>();
     this.#work.set(worker, known);
     return known;
   }

@@ -37,30 +37,30 @@ export class RecordChecks {
   }
 
   #checkOffset(key: string, before: GroupImage, after: GroupImage): void {
-    const [was, is] = [before.offsets.get(key), after.offsets.get(key)];
-    if (was === undefined || is === undefined) return;
-    const isSame = is.rewinds === was.rewinds && is.offset >= was.offset;
-    if (isSame || (is.rewinds > was.rewinds && this.rewinds.allows(after.id, key, is))) return;
+    const [previous, current] = [before.offsets.get(key), after.offsets.get(key)];
+    if (previous === undefined || current === undefined) return;
+    const isSame = current.rewinds === previous.rewinds && current.offset >= previous.offset;
+    if (isSame || (current.rewinds > previous.rewinds && this.rewinds.allows(after.id, key, current))) return;
     throw new Violation('offsets-back', 'a committed offset fell, and no client had asked for that', {
       group: after.id,
       partition: key,
-      was: `${was.rewinds}:${was.offset}`,
-      is: `${is.rewinds}:${is.offset}`,
+      was: `${previous.rewinds}:${previous.offset}`,
+      is: `${current.rewinds}:${current.offset}`,
     });
   }
 
   #checkEpochs(record: GroupRecord, before: GroupImage, after: GroupImage): void {
     const isDeleted = record.type === 'group' && record.value === undefined;
-    if (!isDeleted && after.epoch < before.epoch) throw fell('the epoch of a group', before.epoch, after);
+    if (!isDeleted && after.epoch < before.epoch) throw epochDecreased('the epoch of a group', before.epoch, after);
     const isForgotten = record.type === 'target' && record.value === undefined;
     if (!isForgotten && after.targetEpoch < before.targetEpoch)
-      throw fell('the epoch of a target', before.targetEpoch, after);
+      throw epochDecreased('the epoch of a target', before.targetEpoch, after);
     if (record.type !== 'currentAssignment' || record.value === undefined) return;
     const { memberId } = record.key;
-    const [was, is] = [before.members.get(memberId), after.members.get(memberId)];
-    const isSameLife = was?.incarnation === is?.incarnation && (is?.epoch ?? 0) > 0;
-    if (isSameLife && (was?.epoch ?? 0) > (is?.epoch ?? 0)) {
-      throw fell(`the epoch of member ${memberId}`, was?.epoch ?? 0, after);
+    const [previous, current] = [before.members.get(memberId), after.members.get(memberId)];
+    const isSameIncarnation = previous?.incarnation === current?.incarnation && (current?.epoch ?? 0) > 0;
+    if (isSameIncarnation && (previous?.epoch ?? 0) > (current?.epoch ?? 0)) {
+      throw epochDecreased(`the epoch of member ${memberId}`, previous?.epoch ?? 0, after);
     }
   }
 
@@ -72,9 +72,9 @@ export class RecordChecks {
     if (members.some(({ serverAssignor }) => serverAssignor === 'range')) return;
     const loads = members.map(({ id }) => now.get(id)?.size ?? 0);
     const spread = Math.max(...loads) - Math.min(...loads);
-    const areAlike = members.every((one) => isAlike(one, members[0]));
+    const areAlike = members.every((member) => isAlike(member, members[0]));
     if (!areAlike || members.length === 0) return;
-    if (spread > 1) throw unfit('balanced', 'a target is not balanced within one', group, now);
+    if (spread > 1) throw targetViolation('balanced', 'a target is not balanced within one', group, now);
     this.#checkMoves(group, before, now);
   }
 
@@ -88,22 +88,27 @@ export class RecordChecks {
       const stillThere = [...had].filter((key) => wanted.has(key));
       const kept = stillThere.filter((key) => has.has(key)).length;
       if (kept < Math.min(stillThere.length, fair)) {
-        throw unfit('sticky', `member ${id} kept ${kept} of ${stillThere.length}, with ${fair} for each`, group, now);
+        throw targetViolation(
+          'sticky',
+          `member ${id} kept ${kept} of ${stillThere.length}, with ${fair} for each`,
+          group,
+          now,
+        );
       }
     }
   }
 }
 
-function isAlike(one: MemberImage, other: MemberImage | undefined): boolean {
-  const { topicNames, topicPattern } = other ?? { topicNames: [], topicPattern: '' };
-  return one.topicPattern === topicPattern && one.topicNames.join() === topicNames.join();
+function isAlike(a: MemberImage, b: MemberImage | undefined): boolean {
+  const { topicNames, topicPattern } = b ?? { topicNames: [], topicPattern: '' };
+  return a.topicPattern === topicPattern && a.topicNames.join() === topicNames.join();
 }
 
-function fell(what: string, was: number, { id, epoch, targetEpoch }: GroupImage): Violation {
+function epochDecreased(what: string, was: number, { id, epoch, targetEpoch }: GroupImage): Violation {
   return new Violation('epochs', `${what} fell`, { group: id, was, epoch, targetEpoch });
 }
 
-function unfit(check: string, what: string, { id, epoch }: GroupImage, targets: Targets): Violation {
+function targetViolation(check: string, what: string, { id, epoch }: GroupImage, targets: Targets): Violation {
   const loads = [...targets].map(([member, keys]) => `${member}: ${[...keys].join(' ')}`).join('; ');
   return new Violation(check, what, { group: id, epoch, loads });
 }

@@ -5,11 +5,11 @@ export interface Commit {
 }
 
 export class Rewinds {
-  readonly #asked = new Set<string>();
+  readonly #requested = new Set<string>();
   readonly #reset = new Set<string>();
 
-  asked(groupId: string, key: string, { rewinds, offset }: Commit): void {
-    this.#asked.add(`${groupId}/${key}/${rewinds}/${offset}`);
+  requested(groupId: string, key: string, { rewinds, offset }: Commit): void {
+    this.#requested.add(`${groupId}/${key}/${rewinds}/${offset}`);
   }
 
   /** A commit without a member id: it has no count of rewinds. */
@@ -18,6 +18,8 @@ export class Rewinds {
   }
 
   allows(groupId: string, key: string, { rewinds, offset }: Commit): boolean {
-    return this.#asked.has(`${groupId}/${key}/${rewinds}/${offset}`) || this.#reset.has(`${groupId}/${key}/${offset}`);
+    return (
+      this.#requested.has(`${groupId}/${key}/${rewinds}/${offset}`) || this.#reset.has(`${groupId}/${key}/${offset}`)
+    );
   }
 }

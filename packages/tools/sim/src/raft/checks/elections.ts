@@ -20,7 +20,7 @@ export class ElectionChecks {
   readonly #votes = new Map<string, string>();
   readonly #terms = new Map<string, number>();
   /** The nodes that granted a pre-vote, by `candidate in term`. */
-  readonly #wouldVote = new Map<string, Set<string>>();
+  readonly #preVotes = new Map<string, Set<string>>();
 
   /** `majorityOf`: the majority of the voters in the node's configuration at this moment. */
   constructor(private readonly majorityOf: (nodeId: number) => number) {}
@@ -37,39 +37,39 @@ export class ElectionChecks {
     if (message.type === 'preVote') return;
     if (message.type === 'announce' || message.type === 'announceResponse') return;
     if (message.type === 'preVoteResponse') {
-      if (message.granted) this.#wouldVoteFor(message);
+      if (message.granted) this.#recordPreVote(message);
       return;
     }
     const { term } = message;
-    const from = speakerOf(message);
+    const from = senderOf(message);
     const before = this.#terms.get(from) ?? 0;
     if (term < before) throw new Violation('terms', 'a node has gone back to an earlier term', { from, term, before });
     this.#terms.set(from, term);
     if (message.type === 'vote') {
-      this.#stands(message);
+      this.#checkCandidacy(message);
       this.#voted(from, term, from);
     }
-    if (message.type === 'voteResponse' && message.granted) this.#voted(from, term, hearerOf(message));
+    if (message.type === 'voteResponse' && message.granted) this.#voted(from, term, recipientOf(message));
   }
 
-  #wouldVoteFor(message: PreVoteResponse): void {
+  #recordPreVote(message: PreVoteResponse): void {
     const { term } = message;
-    const [from, to] = [speakerOf(message), hearerOf(message)];
+    const [from, to] = [senderOf(message), recipientOf(message)];
     const own = this.#terms.get(from) ?? 0;
     if (term <= own)
       throw new Violation('pre-vote', 'a node would vote in a term that it is past', { from, term, own });
     const key = `${to} in ${term}`;
-    const known = this.#wouldVote.get(key);
-    if (known === undefined) this.#wouldVote.set(key, new Set([to, from]));
+    const known = this.#preVotes.get(key);
+    if (known === undefined) this.#preVotes.set(key, new Set([to, from]));
     else known.add(from);
   }
 
-  #stands(message: Vote): void {
+  #checkCandidacy(message: Vote): void {
     // After a leadership transfer, the node needs no pre-votes.
     if (message.force) return;
     const { term } = message;
-    const from = speakerOf(message);
-    const asked = this.#wouldVote.get(`${from} in ${term}`)?.size ?? 1;
+    const from = senderOf(message);
+    const asked = this.#preVotes.get(`${from} in ${term}`)?.size ?? 1;
     const majority = this.majorityOf(message.from);
     if (asked < majority) {
       throw new Violation('pre-vote', 'a node stands that no majority would elect', { from, term, asked, majority });
@@ -84,5 +84,5 @@ export class ElectionChecks {
 }
 
 /** A node that has lost its disk counts as a different node. */
-const speakerOf = ({ from, fromDirectory }: Addressed): string => `${from}@${fromDirectory}`;
-const hearerOf = ({ to, toDirectory }: Addressed): string => `${to}@${toDirectory}`;
+const senderOf = ({ from, fromDirectory }: Addressed): string => `${from}@${fromDirectory}`;
+const recipientOf = ({ to, toDirectory }: Addressed): string => `${to}@${toDirectory}`;

@@ -22,7 +22,7 @@ export class LogChecks {
   /** The terms whose leaders were checked on election. */
   readonly #seenTerms = new Set<number>();
   /** The highest index reported to a client. */
-  #told = 0;
+  #highestReported = 0;
 
   /** The number of entries that any state machine has applied. */
   get length(): number {
@@ -30,8 +30,8 @@ export class LogChecks {
   }
 
   /** The minimum index that a read issued now must see. */
-  get told(): number {
-    return this.#told;
+  get highestReported(): number {
+    return this.#highestReported;
   }
 
   applied(nodeId: number, index: number, line: string): void {
@@ -77,23 +77,28 @@ export class LogChecks {
   }
 
   acknowledged(commands: readonly string[], { firstIndex, lastIndex, term }: Committed): void {
-    commands.forEach((command, at) => {
-      const index = firstIndex + at;
+    commands.forEach((command, i) => {
+      const index = firstIndex + i;
       const line = this.#entries[index];
       if (line !== `${term} ${command}` || lastIndex !== firstIndex + commands.length - 1) {
         throw new Violation('acknowledged', 'a command does not stand where it was said to', { command, index, line });
       }
     });
     this.committed(term, lastIndex);
-    this.#told = Math.max(this.#told, lastIndex);
+    this.#highestReported = Math.max(this.#highestReported, lastIndex);
   }
 
-  /** Checks a read that returned a prefix of this length. `least` is the value of `told` when the read was issued. */
-  read(nodeId: number, index: number, least: number, applied: number): void {
-    if (index < least || applied < index) {
-      throw new Violation('read-barrier', 'a read has missed what was there before', { nodeId, index, least, applied });
+  /** Checks a read that returned a prefix of this length. `minIndex` is `highestReported` when the read was issued. */
+  read(nodeId: number, index: number, minIndex: number, applied: number): void {
+    if (index < minIndex || applied < index) {
+      throw new Violation('read-barrier', 'a read has missed what was there before', {
+        nodeId,
+        index,
+        minIndex,
+        applied,
+      });
     }
-    this.#told = Math.max(this.#told, index);
+    this.#highestReported = Math.max(this.#highestReported, index);
   }
 
   sent({ prevTerm, entries }: Append): void {

@@ -8,7 +8,7 @@
  *   key-history     a key's history has all records of that key, in order, and no others
  */
 import { Violation } from '../../kernel/violation.js';
-import type { Place } from '../ledger.js';
+import type { RecordLocation } from '../ledger.js';
 
 export interface Attempt {
   readonly mark: string;
@@ -23,14 +23,14 @@ export interface HistoryEntry {
   readonly mark: string;
 }
 
-interface Standing {
+interface StoredAttempt {
   readonly offset: number;
   readonly attempt: Attempt;
 }
 
 export class Attempts {
   readonly #all = new Map<string, Attempt>();
-  readonly #refused = new Set<Attempt>();
+  readonly #rejected = new Set<Attempt>();
   /** Offsets acknowledged to clients, by partition and key. */
   readonly #acknowledged = new Map<string, Set<number>>();
 
@@ -43,8 +43,8 @@ export class Attempts {
     if (offset >= 0) this.#acknowledgedOf(attempt).add(offset);
   }
 
-  refused(attempt: Attempt, actualOffset: number): void {
-    this.#refused.add(attempt);
+  rejected(attempt: Attempt, actualOffset: number): void {
+    this.#rejected.add(attempt);
     const expected = attempt.expectedEndOffset ?? attempt.expectedLastOffset;
     if (actualOffset === expected)
       throw new Violation('conflict', 'an append was refused though its condition held', { ...attempt, actualOffset });
@@ -70,46 +70,46 @@ export class Attempts {
   }
 
   /** `found` holds all records in the logs, from start to end. */
-  judge(found: ReadonlyMap<string, readonly Place[]>): void {
-    for (const standing of this.#byPartition(found).values()) {
+  verify(found: ReadonlyMap<string, readonly RecordLocation[]>): void {
+    for (const stored of this.#byPartition(found).values()) {
       const last = new Map<string, number>();
-      for (const { offset, attempt } of standing) {
-        this.#judgeOne(offset, attempt, last.get(attempt.key) ?? -1);
+      for (const { offset, attempt } of stored) {
+        this.#verifyOne(offset, attempt, last.get(attempt.key) ?? -1);
         last.set(attempt.key, offset);
       }
     }
   }
 
   /** Yields each key's expected final history. */
-  *histories(found: ReadonlyMap<string, readonly Place[]>) {
-    for (const [partition, standing] of this.#byPartition(found)) {
-      for (const key of new Set(standing.map(({ attempt }) => attempt.key))) {
-        const offsets = standing.filter(({ attempt }) => attempt.key === key).map(({ offset }) => offset);
+  *histories(found: ReadonlyMap<string, readonly RecordLocation[]>) {
+    for (const [partition, stored] of this.#byPartition(found)) {
+      for (const key of new Set(stored.map(({ attempt }) => attempt.key))) {
+        const offsets = stored.filter(({ attempt }) => attempt.key === key).map(({ offset }) => offset);
         yield { partition, key, offsets: new Set(offsets) };
       }
     }
   }
 
-  #judgeOne(offset: number, attempt: Attempt, lastOffset: number): void {
+  #verifyOne(offset: number, attempt: Attempt, lastOffset: number): void {
     const { expectedEndOffset, expectedLastOffset } = attempt;
     const facts = { ...attempt, offset, lastOffset };
-    if (this.#refused.has(attempt)) throw new Violation('conflict', 'an append that was refused is there', facts);
+    if (this.#rejected.has(attempt)) throw new Violation('conflict', 'an append that was refused is there', facts);
     if (expectedEndOffset !== undefined && expectedEndOffset !== offset)
       throw new Violation('end-condition', 'a record was appended though the log ended elsewhere', facts);
     if (expectedLastOffset !== undefined && expectedLastOffset !== lastOffset)
       throw new Violation('key-condition', 'a record was appended though its key had another last record', facts);
   }
 
-  #byPartition(found: ReadonlyMap<string, readonly Place[]>): ReadonlyMap<string, readonly Standing[]> {
-    const partitions = new Map<string, Standing[]>();
+  #byPartition(found: ReadonlyMap<string, readonly RecordLocation[]>): ReadonlyMap<string, readonly StoredAttempt[]> {
+    const partitions = new Map<string, StoredAttempt[]>();
     for (const [mark, places] of found) {
       const attempt = this.#all.get(mark);
       if (attempt === undefined) continue;
-      const standing = partitions.get(attempt.partition) ?? [];
-      partitions.set(attempt.partition, standing);
-      for (const { offset } of places) standing.push({ offset, attempt });
+      const stored = partitions.get(attempt.partition) ?? [];
+      partitions.set(attempt.partition, stored);
+      for (const { offset } of places) stored.push({ offset, attempt });
     }
-    for (const standing of partitions.values()) standing.sort((one, other) => one.offset - other.offset);
+    for (const stored of partitions.values()) stored.sort((a, b) => a.offset - b.offset);
     return partitions;
   }
 

@@ -1,0 +1,114 @@
+/** Injected bugs in the log's use of its disk, implemented by a misbehaving disk. */
+import type { KeyValueStore, StoreFactory } from '@barnabas/store';
+import { isDiskError } from '../../disk/disk-errors.js';
+import { completionsLost, entriesFirst, unsynced, unsyncedFiles } from '../../disk/faulty-stores.js';
+import { MountedFactory } from '../../disk/mounted-factory.js';
+import { withOverrides } from '../../kernel/overrides.js';
+import type { BrokerBug } from './injected-bug.js';
+
+/** Each store is wrapped as it is opened. */
+function wrapEachStore(
+  files: StoreFactory,
+  wrap: (store: KeyValueStore, location: string) => KeyValueStore,
+): StoreFactory {
+  return withOverrides(files, {
+    open: async (location, options) => wrap(await files.open(location, options), location),
+  });
+}
+
+const isCheckpoints = (location: string): boolean => location.endsWith('/checkpoints');
+
+export const acknowledgeBeforeSync: BrokerBug = {
+  name: 'acknowledge-before-sync',
+  description: 'batches are acknowledged once they are written, before they are synced',
+  caughtBy: ['durable', 'watermark', 'answers', 'one-record-an-offset'],
+  needs: ['powerLoss'],
+  files: (files) => {
+    const stores = wrapEachStore(files, (store, location) =>
+      isCheckpoints(location) ? store : unsynced(store, () => true),
+    );
+    // A journal would preserve the data that the stores lose.
+    return withOverrides(stores, { journalFiles: () => undefined });
+  },
+};
+
+export const acknowledgeBeforeSyncOfFile: BrokerBug = {
+  name: 'acknowledge-before-sync-of-file',
+  description: 'batches in files are acknowledged once they are written, before they are synced',
+  caughtBy: ['durable', 'watermark', 'answers', 'one-record-an-offset'],
+  needs: ['powerLoss'],
+  files: unsyncedFiles,
+};
+
+export const endFileBeforeEntries: BrokerBug = {
+  name: 'end-file-before-entries',
+  description: 'a file of batches gets its end before what leads to them is on disk',
+  caughtBy: ['durable', 'watermark', 'answers', 'one-record-an-offset', 'dense', 'audit', 'fault'],
+  needs: ['powerLoss'],
+  files: (files) => wrapEachStore(files, (store, location) => (isCheckpoints(location) ? store : entriesFirst(store))),
+};
+
+export const retryFailedSyncs: BrokerBug = {
+  name: 'retry-failed-syncs',
+  description: 'a failed sync is repeated, and the second one is trusted',
+  // A log with a hole cannot be reopened, which the progress check detects.
+  caughtBy: ['durable', 'watermark', 'answers', 'one-record-an-offset', 'dense', 'progress'],
+  needs: ['failedSync', 'powerLoss'],
+  files: (files, { rng, disk }) => {
+    if (!(files instanceof MountedFactory)) throw new Error('this bug needs the simulated disk itself');
+    const stores = wrapEachStore(files.withoutLatch(), (store, location) => {
+      if (isCheckpoints(location)) return store;
+      const retry = (error: unknown): Promise<void> => {
+        if (!isDiskError('sync', error)) throw error;
+        return store.sync();
+      };
+      return withOverrides(store, {
+        write: (operations, options) => {
+          // The few failed syncs of a run are rarely followed by a power loss before the database is reopened.
+          if (options.sync !== false && rng.chance(0.2)) disk.failNextSync();
+          return store.write(operations, options).catch(retry);
+        },
+        sync: () => store.sync().catch(retry),
+      });
+    });
+    // The journal and value files would take most of the syncs, and they do not retry them.
+    return withOverrides(stores, { journalFiles: () => undefined, valueFiles: () => undefined });
+  },
+};
+
+export const forgetLogStart: BrokerBug = {
+  name: 'forget-log-start',
+  description: 'the checkpoint of the log start is not synced before a deletion of records is answered',
+  caughtBy: ['log-start'],
+  needs: ['powerLoss'],
+  files: (files) =>
+    wrapEachStore(files, (store, location) => (isCheckpoints(location) ? unsynced(store, () => true) : store)),
+};
+
+export const keepTornTail: BrokerBug = {
+  name: 'keep-torn-tail',
+  description: 'recovery finds where the log must be cut, and does not cut it',
+  caughtBy: ['progress', 'dense', 'durable', 'one-record-an-offset', 'audit', 'fault'],
+  needs: ['powerLoss', 'relaxedTopic'],
+  files: (files) =>
+    wrapEachStore(files, (store) => {
+      // Recovery ends with a sync.
+      let recovered = false;
+      return withOverrides(store, {
+        write: async (operations, options) => {
+          if (recovered || !operations.every(({ type }) => type === 'del')) await store.write(operations, options);
+        },
+        sync: () => {
+          recovered = true;
+          return store.sync();
+        },
+      });
+    }),
+};
+
+export const loseAWrite: BrokerBug = {
+  name: 'lose-a-write',
+  description: 'now and then the completion of a write is never noticed',
+  caughtBy: ['progress'],
+  files: (files, { rng }) => wrapEachStore(files, (store) => completionsLost(store, rng, 400)),
+};

@@ -1,0 +1,13 @@
+/** All injected bugs of the broker scenario. */
+import * as onDisk from './disk-bugs.js';
+import * as inJournal from './journal-bugs.js';
+import * as inLog from './log-bugs.js';
+import type { BrokerBug } from './injected-bug.js';
+
+export const NO_BUG: BrokerBug = { name: 'none', description: 'nothing is planted', caughtBy: [] };
+
+export const BROKER_BUGS: readonly BrokerBug[] = [
+  ...Object.values(onDisk),
+  ...Object.values(inJournal),
+  ...Object.values(inLog),
+];

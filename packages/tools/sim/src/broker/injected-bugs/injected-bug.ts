@@ -1,0 +1,42 @@
+/**
+ * An injected bug wraps real components so that they misbehave as they would with a real bug. Only the simulator can
+ * enable one. Each exists to prove that a checker can fail.
+ */
+import type { ReplicaPartition } from '@barnabas/broker/parts';
+import type { LogManager, PartitionLog, TopicPartition } from '@barnabas/log';
+import type { StoreFactory } from '@barnabas/store';
+import { withOverrides } from '../../kernel/overrides.js';
+import type { Need } from '../plan.js';
+import type { BrokerEnvironment } from '../environment.js';
+
+export interface BrokerBug {
+  readonly name: string;
+  /** A one-sentence description of the bug. */
+  readonly description: string;
+  /** At least one of these checks must detect the bug. */
+  readonly caughtBy: readonly string[];
+  /** The conditions that a run needs in order to trigger the bug. */
+  readonly needs?: readonly Need[];
+  /** The broker's disk. */
+  files?(files: StoreFactory, env: BrokerEnvironment): StoreFactory;
+  /** The broker's logs. */
+  logs?(logs: LogManager, env: BrokerEnvironment): LogManager;
+  /** Called for each partition of the replica manager after every event. */
+  partition?(partition: ReplicaPartition, env: BrokerEnvironment): void;
+}
+
+/** Wraps each log when it is opened. */
+export function wrapEachLog(
+  logs: LogManager,
+  wrap: (log: PartitionLog, at: TopicPartition) => PartitionLog,
+): LogManager {
+  const wrapped = new WeakMap<PartitionLog, PartitionLog>();
+  return withOverrides(logs, {
+    openLog: async (partition, config, options) => {
+      const log = await logs.openLog(partition, config, options);
+      const known = wrapped.get(log) ?? wrap(log, partition);
+      wrapped.set(log, known);
+      return known;
+    },
+  });
+}

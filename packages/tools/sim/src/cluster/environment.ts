@@ -1,0 +1,17 @@
+/** The environment shared by a simulated cluster's nodes, clients and operator: time, network, metadata and checks. */
+import type { MetadataImage } from '@barnabas/metadata';
+import type { Network } from './network/network.js';
+import type { ClusterBug, BugContext } from './injected-bugs/injected-bug.js';
+import type { GroundTruth } from './truth/ground-truth.js';
+
+export interface ClusterEnvironment extends BugContext {
+  readonly network: Network;
+  readonly truth: GroundTruth;
+  readonly bug: ClusterBug;
+  /** The newest metadata that any node has. */
+  readonly image: MetadataImage | undefined;
+  /** The current partitions of the run's topics. */
+  partitions(): readonly { readonly topic: string; readonly partition: number }[];
+  /** A process has ended. */
+  wentDown(name: string, hasLostPower: boolean): void;
+}

@@ -1,0 +1,96 @@
+/** Injected bugs that appear only with full or corrupt disks, clock steps, or record deletion by clients. */
+import type { Timer } from '@barnabas/common';
+import type { internal } from '@barnabas/protocol';
+import { StoreError } from '@barnabas/store';
+import { withOverrides } from '../../kernel/overrides.js';
+import { DATA_LOSS_CHECKS, wrapEachLog } from './log-bugs.js';
+import type { ClusterBug } from './injected-bug.js';
+
+export const ignoreFullDisks: ClusterBug = {
+  name: 'ignore-full-disks',
+  description: 'a write that did not fit on the disk counts as done',
+  caughtBy: [...DATA_LOSS_CHECKS, 'durable', 'fault'],
+  needs: ['fullDisk', 'kill'],
+  files: (files) =>
+    withOverrides(files, {
+      open: async (location, options) => {
+        const store = await files.open(location, options);
+        return withOverrides(store, {
+          write: (operations, how) =>
+            store.write(operations, how).catch((error: unknown) => {
+              if (!(error instanceof StoreError && error.kind === 'no-space')) throw error;
+            }),
+        });
+      },
+    }),
+};
+
+export const forgetOfflineReports: ClusterBug = {
+  name: 'forget-offline-reports',
+  description: 'the controller is told of replicas that have rotted, and goes on counting on them',
+  caughtBy: ['progress'],
+  needs: ['rot'],
+  onReceive: ({ method, isRequest, message }) => {
+    if (method !== 'ReportOfflineReplicas' || !isRequest) return message;
+    return { ...(message as internal.ReportOfflineReplicasRequest), replicas: [] };
+  },
+};
+
+export const deleteTooMuch: ClusterBug = {
+  name: 'delete-too-much',
+  description: 'a deletion of records takes the record at which it was to end, too',
+  caughtBy: ['log-start'],
+  needs: ['deletedRecords'],
+  logs: (logs) =>
+    wrapEachLog(logs, (log) =>
+      withOverrides(log, {
+        deleteRecordsBefore: (offset) => log.deleteRecordsBefore(Math.min(offset + 1, log.highWatermark)),
+      }),
+    ),
+};
+
+export const followersKeepDeletedRecords: ClusterBug = {
+  name: 'followers-keep-deleted-records',
+  description: 'followers do not follow the log start of their leader',
+  caughtBy: ['progress'],
+  needs: ['deletedRecords'],
+  logs: (logs) =>
+    wrapEachLog(logs, (log) => {
+      let follows = false;
+      return withOverrides(log, {
+        appendAsLeader: (batches, options) => {
+          follows = false;
+          return log.appendAsLeader(batches, options);
+        },
+        appendAsFollower: (batches, options) => {
+          follows = true;
+          return log.appendAsFollower(batches, options);
+        },
+        deleteRecordsBefore: async (offset) => {
+          if (!follows) await log.deleteRecordsBefore(offset);
+        },
+      });
+    }),
+};
+
+export const timersByTheWallClock: ClusterBug = {
+  name: 'timers-by-the-wall-clock',
+  description: 'timers wait for a time of day, and the clock may be set back',
+  caughtBy: ['progress'],
+  needs: ['clockStep'],
+  timers: (timers, clock) => ({
+    after: (delayMs, callback) => {
+      const dueAt = clock.now() + delayMs;
+      let timer: Timer;
+      const wait = (ms: number): void => {
+        timer = timers.after(ms, () => {
+          const leftMs = dueAt - clock.now();
+          if (leftMs > 1) wait(leftMs);
+          else callback();
+        });
+      };
+      wait(delayMs);
+      return { cancel: () => timer.cancel() };
+    },
+  }),
+};

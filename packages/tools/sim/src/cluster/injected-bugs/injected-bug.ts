@@ -1,0 +1,52 @@
+/**
+ * An injected bug runs the real roles in an environment that makes them misbehave as they would with a real bug. Only
+ * the simulator can enable one. Each exists to prove that a checker can fail.
+ */
+import type { GroupCoordinatorOptions, ReplicaNode, ReplicaPartition } from '@barnabas/broker/parts';
+import type { Clock, Timers } from '@barnabas/common';
+import type { ControllerConfig, ControllerRuntime } from '@barnabas/controller';
+import type { LogManager } from '@barnabas/log';
+import type { MetadataImage } from '@barnabas/metadata';
+import type { ObjectStore, StoreFactory } from '@barnabas/store';
+import type { Simulation } from '../../kernel/simulation.js';
+import type { Envelope } from '../network/call.js';
+import type { ClusterPlan, Need } from '../plan.js';
+
+/** The environment available to an injected bug. */
+export interface BugContext extends Simulation {
+  readonly plan: ClusterPlan;
+  /** The metadata that a controller has committed, by the name of its machine. */
+  imageAt(name: string): MetadataImage | undefined;
+  /** A broker's replica node, by the name of its machine. */
+  nodeOf(name: string): ReplicaNode | undefined;
+}
+
+export interface ClusterBug {
+  readonly name: string;
+  /** A one-sentence description of the bug. */
+  readonly description: string;
+  /** At least one of these checks must detect the bug. */
+  readonly caughtBy: readonly string[];
+  /** The conditions that a run needs in order to trigger the bug. */
+  readonly needs?: readonly Need[];
+  /** Overrides for the controller configuration. */
+  readonly controllerConfig?: Partial<ControllerConfig>;
+  /** The remote storage shared by all brokers. By default there is none. */
+  readonly objects?: ObjectStore;
+  /** A controller, before it starts. */
+  controller?(runtime: ControllerRuntime): void;
+  /** A broker's disk. */
+  files?(files: StoreFactory, context: BugContext): StoreFactory;
+  /** A broker's logs. */
+  logs?(logs: LogManager, context: BugContext): LogManager;
+  /** A replica, after every event. */
+  replica?(replica: ReplicaPartition, context: BugContext): void;
+  /** The timers of a node. */
+  timers?(timers: Timers, clock: Clock): Timers;
+  /** The options of a broker's group coordinator. */
+  coordinator?(options: GroupCoordinatorOptions, context: BugContext): GroupCoordinatorOptions;
+  /** A message as it arrives. */
+  onReceive?(envelope: Envelope, context: BugContext): unknown;
+}
+
+export const NO_CLUSTER_BUG: ClusterBug = { name: 'none', description: 'nothing is planted', caughtBy: [] };

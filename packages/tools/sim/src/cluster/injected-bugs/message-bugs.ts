@@ -1,0 +1,42 @@
+/** Injected bugs in the handling of messages between nodes, implemented by altering a message on arrival. */
+import type { internal } from '@barnabas/protocol';
+import { DATA_LOSS_CHECKS } from './log-bugs.js';
+import type { ClusterBug } from './injected-bug.js';
+
+export const neverTruncate: ClusterBug = {
+  name: 'never-truncate',
+  description: 'a follower takes a log that parts from its own for one that agrees',
+  caughtBy: [...DATA_LOSS_CHECKS, 'fault'],
+  needs: ['leaderWithoutFollowers', 'isolation', 'kill'],
+  onReceive: ({ method, isRequest, message }) => {
+    if (method !== 'Replicate' || isRequest) return message;
+    const { parts } = message as internal.ReplicateResponse;
+    return { parts: parts.map(agreeing) };
+  },
+};
+
+export const loseAMetadataRecord: ClusterBug = {
+  name: 'lose-a-metadata-record',
+  description: 'now and then a follower of the metadata log misses a record',
+  caughtBy: ['images', 'fault'],
+  onReceive: ({ method, isRequest, message }, { rng }) => {
+    if (method !== 'FollowMetadata' || isRequest) return message;
+    const response = message as internal.FollowMetadataResponse;
+    const { part } = response;
+    if (part?.$case !== 'records' || rng.below(20) > 0) return message;
+    return { ...response, part: { ...part, records: { ...part.records, records: part.records.records.slice(1) } } };
+  },
+};
+
+export const electAnybody: ClusterBug = {
+  name: 'elect-anybody',
+  description: 'the controller elects replicas that are neither in the ISR nor eligible',
+  caughtBy: ['election'],
+  needs: ['kill', 'isolation', 'leaderWithoutFollowers'],
+  controllerConfig: { 'unclean.leader.election.enable': true },
+};
+
+function agreeing({ part }: internal.LeaderPart): internal.LeaderPart {
+  if (part?.$case !== 'position' || part.position.answer?.$case !== 'diverging') return { part };
+  return { part: { ...part, position: { ...part.position, answer: { $case: 'agreed', agreed: {} } } } };
+}

@@ -1,0 +1,33 @@
+/** Injected bugs of self-healing: each replaces one of its rules. */
+import type { HealingRules } from '@barnabas/controller/core';
+import type { ClusterBug } from '../cluster/injected-bugs/injected-bug.js';
+
+function healingBug(name: string, description: string, check: string, faulty: Partial<HealingRules>): ClusterBug {
+  return { name, description, caughtBy: [check], controller: ({ healer }) => void Object.assign(healer.rules, faulty) };
+}
+
+export const HEALING_BUGS: readonly ClusterBug[] = [
+  healingBug('heal-at-once', 'a broker counts as gone as soon as it is down', 'healing-delay', {
+    goneAfterMs: () => 0,
+  }),
+  healingBug('heal-during-restarts', 'moves start between two restarts', 'healing-restart', { settleMs: () => 0 }),
+  healingBug('heal-mass-failures', 'any number of brokers may be gone', 'healing-mass', { isMassFailure: () => false }),
+  healingBug('heal-manual-placements', 'partitions that were placed by hand move too', 'healing-manual', {
+    mayMove: () => true,
+  }),
+  healingBug('heal-all-at-once', 'any number of partitions move at a time', 'healing-limit', { maxMoves: () => 100 }),
+  healingBug('heal-unthrottled', 'moves are not throttled', 'healing-throttle', {
+    bytesPerSecond: () => Number.MAX_SAFE_INTEGER,
+  }),
+  healingBug('heal-ignoring-racks', 'moves ignore racks', 'healing-racks', { domains: () => [] }),
+  healingBug('heal-back-and-forth', 'a replica may return to a broker at once', 'healing-return', {
+    returnAfterMs: () => 0,
+  }),
+  healingBug('heal-by-dropping-first', 'the old replica is removed before the new one is in sync', 'healing-isr', {
+    start: (elections, at, replicas) =>
+      replicas.some((id) => at.partition.isr.includes(id))
+        ? elections.change(at, { assignment: { replicas, addingReplicas: [], removingReplicas: [] } })
+        : undefined,
+  }),
+  healingBug('never-heal', 'no broker ever counts as gone', 'progress', { goneAfterMs: () => Number.MAX_SAFE_INTEGER }),
+];

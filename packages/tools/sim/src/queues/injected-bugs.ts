@@ -1,0 +1,145 @@
+/** Injected bugs in queues, at least one for each check in record-locks.ts, ledger.ts and committed-state.ts. */
+import type { ShareGroup, ShareShard } from '@barnabas/broker/parts';
+import { v1 } from '@barnabas/protocol';
+import type { ClusterBug, BugContext } from '../cluster/injected-bugs/injected-bug.js';
+import { withOverrides } from '../kernel/overrides.js';
+
+export interface QueueBug extends ClusterBug {
+  /** Called once for each coordinator shard, after it is loaded. */
+  shard?(shard: ShareShard, context: BugContext): void;
+}
+
+export const NO_QUEUE_BUG: QueueBug = { name: 'none', description: 'nothing is planted', caughtBy: [] };
+
+type Acknowledge = ShareShard['acknowledge'];
+
+function changeAcknowledge(shard: ShareShard, change: (real: Acknowledge) => Acknowledge): void {
+  const { acknowledge } = shard;
+  shard.acknowledge = change((...request) => acknowledge.apply(shard, request));
+}
+
+/** Alters the coordinator's view of a group when it reads and dispatches records. */
+function changeGroup(shard: ShareShard, change: (group: ShareGroup) => ShareGroup): void {
+  const { group } = shard;
+  shard.group = (groupId) => {
+    const found = group.call(shard, groupId);
+    return found === undefined ? undefined : change(found);
+  };
+}
+
+const forgetAccepts: QueueBug = {
+  name: 'forget-accepts',
+  description: 'now and then a coordinator says that a record is accepted, and does not write it down',
+  caughtBy: ['accepted', 'again'],
+  shard: (shard, { rng }) =>
+    changeAcknowledge(shard, (real) => (...request) => {
+      const decision = real(...request);
+      const forgets = request[2].type === v1.AcknowledgeType.ACCEPT && rng.chance(0.1);
+      return forgets ? { ...decision, records: [] } : decision;
+    }),
+};
+
+const acceptNeighbours: QueueBug = {
+  name: 'accept-neighbours',
+  description: 'who accepts a record accepts the next one, too',
+  caughtBy: ['lost', 'dead-letters'],
+  shard: (shard) =>
+    changeAcknowledge(shard, (real) => (groupId, memberId, request, now) => {
+      if (request.type !== v1.AcknowledgeType.ACCEPT) return real(groupId, memberId, request, now);
+      const offsets = [...new Set(request.offsets.flatMap((offset) => [offset, offset + 1]))];
+      const decision = real(groupId, memberId, { ...request, offsets }, now);
+      return { ...decision, response: decision.response.filter((offset) => request.offsets.includes(offset)) };
+    }),
+};
+
+const dropRejected: QueueBug = {
+  name: 'drop-rejected',
+  description: 'a record that is rejected is done with, and no dead letter is written',
+  caughtBy: ['dead-letters'],
+  shard: (shard) =>
+    changeAcknowledge(shard, (real) => (groupId, memberId, request, now) => {
+      const { ACCEPT, REJECT } = v1.AcknowledgeType;
+      return real(groupId, memberId, { ...request, type: request.type === REJECT ? ACCEPT : request.type }, now);
+    }),
+};
+
+const ignoreKeys: QueueBug = {
+  name: 'ignore-keys',
+  description: 'records with one key do not wait for each other',
+  caughtBy: ['order'],
+  shard: (shard) =>
+    changeGroup(shard, (group) =>
+      withOverrides(group, { settings: { ...group.settings, ordersByKey: false } } as Partial<ShareGroup>),
+    ),
+};
+
+const shortLocks: QueueBug = {
+  name: 'short-locks',
+  description: 'a lock ends half a second too early',
+  caughtBy: ['exclusive', 'order'],
+  shard: (shard) => {
+    const { expire, dueAt } = shard;
+    const later = <T extends { readonly monotonicMs: number }>(now: T): T => ({
+      ...now,
+      monotonicMs: now.monotonicMs + 500,
+    });
+    shard.expire = (now) => expire.call(shard, later(now));
+    shard.dueAt = (now, prepareMs) => Math.min(dueAt.call(shard, now, prepareMs), now.monotonicMs + 100);
+  },
+};
+
+const uncountedTimeouts: QueueBug = {
+  name: 'uncounted-time-outs',
+  description: 'a delivery whose lock has ended does not count',
+  caughtBy: ['counts'],
+  shard: (shard) => {
+    const { expire } = shard;
+    shard.expire = (now) => {
+      for (const group of shard.groups()) {
+        for (const partition of group.partitions()) {
+          for (const entry of partition.endedLocks(now.monotonicMs)) if (!entry.isOnItsWay) entry.deliveries -= 1;
+        }
+      }
+      return expire.call(shard, now);
+    };
+  },
+};
+
+const earlyDeliveries: QueueBug = {
+  name: 'early-deliveries',
+  description: 'records that wait for their time are delivered when they are read',
+  caughtBy: ['early'],
+  shard: (shard) => {
+    const { dispatch } = shard;
+    const known = new WeakSet();
+    shard.dispatch = (groupId, now) => {
+      for (const partition of shard.group(groupId)?.partitions() ?? []) {
+        if (known.has(partition)) continue;
+        known.add(partition);
+        const { offer } = partition;
+        partition.offer = (records, nextOffset, nowMs) => offer.call(partition, records, nextOffset, nowMs + 60_000);
+      }
+      return dispatch.call(shard, groupId, now);
+    };
+  },
+};
+
+const rashDeliveries: QueueBug = {
+  name: 'rash-deliveries',
+  description: 'a record leaves before it is committed that the one before it with the same key is done with',
+  caughtBy: ['order'],
+  shard: (shard) => {
+    const { dispatch } = shard;
+    shard.dispatch = (groupId, now) => {
+      for (const partition of shard.group(groupId)?.partitions() ?? []) {
+        partition.isUnsettled = ({ deliveries }) => deliveries > 1;
+      }
+      return dispatch.call(shard, groupId, now);
+    };
+  },
+};
+
+export const QUEUE_BUGS: readonly QueueBug[] = [
+  ...[forgetAccepts, acceptNeighbours, dropRejected, ignoreKeys],
+  ...[shortLocks, uncountedTimeouts, earlyDeliveries, rashDeliveries],
+];

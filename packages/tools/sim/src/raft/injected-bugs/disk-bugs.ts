@@ -1,0 +1,20 @@
+/** Injected bugs in the disk and in the code that writes to it. */
+import { completionsLost, unsynced } from '../../disk/faulty-stores.js';
+import { LOST_STATE_CHECKS } from './injected-bug.js';
+import type { QuorumBug } from './injected-bug.js';
+
+export const acknowledgeBeforeFsync: QuorumBug = {
+  name: 'acknowledge-before-fsync',
+  description: 'votes are given and entries confirmed before they are synced',
+  caughtBy: [...LOST_STATE_CHECKS, 'read-barrier', 'linearizable'],
+  needs: ['powerLoss'],
+  // The disk has been formatted by the time that a node leads.
+  store: (store, { counters }) => unsynced(store, () => counters.of('leaderships') > 0),
+};
+
+export const loseAGroup: QuorumBug = {
+  name: 'lose-a-group',
+  description: 'now and then the completion of a write is never noticed',
+  caughtBy: ['progress'],
+  store: (store, { rng }) => completionsLost(store, rng, 100),
+};

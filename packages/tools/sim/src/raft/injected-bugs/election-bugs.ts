@@ -1,0 +1,53 @@
+/** Injected bugs in elections. */
+import { Rules } from '@barnabas/raft/core';
+import type { Elector, PreVote } from '@barnabas/raft/core';
+import type { QuorumBug } from './injected-bug.js';
+
+export const voteTwice: QuorumBug = {
+  name: 'vote-twice',
+  description: 'a node grants every vote that it is asked for, however often in a term',
+  caughtBy: ['votes'],
+  needs: ['isolation'],
+  onSend: (message) => (message.type === 'voteResponse' ? { ...message, granted: true } : message),
+};
+
+export const ignorePreVoteTerm: QuorumBug = {
+  name: 'ignore-pre-vote-term',
+  description: 'a pre-vote is given whatever the term that it was asked for',
+  caughtBy: ['pre-vote'],
+  needs: ['isolation', 'freeze'],
+  rules: () => new TermlessPreVote(),
+};
+
+class TermlessPreVote extends Rules {
+  override grantsPreVote({ log }: Elector, { lastIndex, lastTerm }: PreVote): boolean {
+    return log.isUpToDate(lastIndex, lastTerm);
+  }
+}
+
+export const countRefusedVotes: QuorumBug = {
+  name: 'count-refused-votes',
+  description: 'a candidate counts a vote that was refused',
+  caughtBy: ['one-leader', 'leader-completeness', 'state-machine', 'fault'],
+  needs: ['isolation'],
+  onReceive: (message) => (message.type === 'voteResponse' ? { ...message, granted: true } : message),
+};
+
+export const electTheIgnorant: QuorumBug = {
+  name: 'elect-the-ignorant',
+  description: 'a vote is given however little the candidate holds',
+  caughtBy: ['leader-completeness', 'state-machine', 'fault'],
+  needs: ['isolation', 'powerLoss'],
+  onReceive: (message) => {
+    const asks = message.type === 'vote' || message.type === 'preVote';
+    return asks ? { ...message, lastIndex: 1e9, lastTerm: message.term } : message;
+  },
+};
+
+export const answerInThePast: QuorumBug = {
+  name: 'answer-in-the-past',
+  description: 'now and then a node answers with a term that is over',
+  caughtBy: ['terms'],
+  onSend: (message, { rng }) =>
+    message.type === 'heartbeatResponse' && rng.below(50) === 0 ? { ...message, term: message.term - 1 } : message,
+};

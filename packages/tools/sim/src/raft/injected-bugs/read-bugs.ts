@@ -1,0 +1,14 @@
+/** Injected bugs in reads. */
+import { withOverrides } from '../../kernel/overrides.js';
+import type { QuorumBug } from './injected-bug.js';
+
+export const readWithoutProof: QuorumBug = {
+  name: 'read-without-proof',
+  description: 'a node answers reads without asking whether it still leads',
+  caughtBy: ['read-barrier', 'linearizable'],
+  needs: ['isolation', 'freeze'],
+  node: (node) =>
+    withOverrides(node, {
+      readBarrier: () => Promise.resolve(node.status.appliedIndex),
+    }),
+};

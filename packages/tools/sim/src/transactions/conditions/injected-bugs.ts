@@ -1,0 +1,67 @@
+/** Injected bugs in conditional appends and in the key index. Each violates a rule in attempts.ts. */
+import type { AppendCondition } from '@barnabas/log';
+import { refusal } from '@barnabas/protocol';
+import { wrapEachLog } from '../../cluster/injected-bugs/log-bugs.js';
+import type { ClusterBug } from '../../cluster/injected-bugs/injected-bug.js';
+import { withOverrides } from '../../kernel/overrides.js';
+
+/** Makes leaders check an altered version of each condition. */
+const withAlteredCondition = (
+  what: (condition: AppendCondition) => AppendCondition,
+): NonNullable<ClusterBug['logs']> => {
+  return (logs) =>
+    wrapEachLog(logs, (log) =>
+      withOverrides(log, {
+        appendAsLeader: (batches, { condition, ...options }) =>
+          log.appendAsLeader(batches, condition === undefined ? options : { ...options, condition: what(condition) }),
+      }),
+    );
+};
+
+const ignoreEnds: ClusterBug = {
+  name: 'ignore-expected-ends',
+  description: 'a leader appends whatever end offset the client expected',
+  caughtBy: ['end-condition'],
+  logs: withAlteredCondition(({ keys }) => ({ keys })),
+};
+
+const ignoreKeys: ClusterBug = {
+  name: 'ignore-expected-keys',
+  description: 'a leader appends whatever last offset of a key the client expected',
+  caughtBy: ['key-condition'],
+  logs: withAlteredCondition(({ endOffset }) => ({ endOffset, keys: [] })),
+};
+
+const judgeRetries: ClusterBug = {
+  name: 'judge-retries',
+  description: 'a batch that comes again is refused, since its condition does not hold any more behind itself',
+  caughtBy: ['conflict'],
+  needs: ['reset', 'slowLink', 'leaderWithoutFollowers', 'kill'],
+  logs: (logs) =>
+    wrapEachLog(logs, (log) =>
+      withOverrides(log, {
+        appendAsLeader: (batches, options) => {
+          const result = log.appendAsLeader(batches, options);
+          if (!result.duplicate || options.condition === undefined) return result;
+          throw refusal('APPEND_CONFLICT', 'planted', { actualOffset: log.logEndOffset });
+        },
+      }),
+    ),
+};
+
+const forgetEntries: ClusterBug = {
+  name: 'forget-key-entries',
+  description: 'the index of keys lacks some records',
+  caughtBy: ['key-history'],
+  logs: (logs) =>
+    wrapEachLog(logs, (log) =>
+      withOverrides(log, {
+        readKey: async (request) => {
+          const found = await log.readKey(request);
+          return { ...found, records: found.records.filter(({ offset }) => offset % 7 !== 5) };
+        },
+      }),
+    ),
+};
+
+export const CONDITION_BUGS: readonly ClusterBug[] = [ignoreEnds, ignoreKeys, judgeRetries, forgetEntries];
