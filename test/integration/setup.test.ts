@@ -106,6 +106,24 @@ test('a changed source with an old time, an empty output and a deleted output ar
   expect(installations()).toBe(1);
 });
 
+test('removes the build output and links of moved packages, and links them in their new folders', () => {
+  barnabas();
+  const scope = path.join(clone, 'node_modules', '@barnabas');
+  fs.mkdirSync(scope);
+  for (const name of ['cli', 'merged']) {
+    write(`packages/${name}/dist/index.js`, '');
+    fs.symlinkSync(`../../packages/${name}`, path.join(scope, name));
+  }
+  write('packages/unfinished/dist/index.js', '');
+  write('packages/unfinished/notes.md', '');
+  write('packages/tools/cli/package.json', JSON.stringify({ name: '@barnabas/cli' }));
+  expect(barnabas().out).toBe('one');
+  expect(fs.readdirSync(path.join(clone, 'packages')).sort()).toEqual(['tools', 'unfinished']);
+  expect(fs.readdirSync(scope)).toEqual(['cli']);
+  expect(fs.realpathSync(path.join(scope, 'cli'))).toBe(fs.realpathSync(path.join(clone, 'packages/tools/cli')));
+  expect(installations()).toBe(1);
+});
+
 test('a built copy runs without write access and without development dependencies', () => {
   barnabas();
   const copy = path.join(work, 'copy');
