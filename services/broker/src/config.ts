@@ -4,7 +4,6 @@
  * broker's `log.retention.ms` and the topic's `retention.ms` share one definition.
  */
 import {
-  addresses,
   advertisedListeners,
   boolean,
   defineConfig,
@@ -14,13 +13,13 @@ import {
   list,
   listeners,
   long,
-  quorumVoters,
   string,
 } from '@barnabas/common/config';
 import type { ConfigEntry, ConfigOf } from '@barnabas/common/config';
 import {
+  clientApiKeys,
+  clientApiRules,
   cordonKeys,
-  delegationTokenKeys,
   groupLimitKeys,
   loggingKeys,
   replicationThrottleKeys,
@@ -52,6 +51,13 @@ function between<Min extends string, Key extends string, Max extends string>(min
 
 export const brokerConfig = defineConfig(
   {
+    ...clientApiKeys({
+      'request.timeout.ms': 'How long the broker waits for a response from the controller before it retries.',
+      'barnabas.queued.max.stream.bytes':
+        'Maximum bytes from one produce stream waiting to be written to disk. Beyond that, the broker pauses the stream.',
+      'barnabas.fetch.stream.buffer.bytes':
+        'Bytes that the broker buffers for one Subscribe stream whose client is not reading. Each leader may add one more message.',
+    }),
     ...topicDefaultKeys,
     ...replicationThrottleKeys,
     ...loggingKeys,
@@ -80,14 +86,6 @@ export const brokerConfig = defineConfig(
       default: null,
       doc: 'The addresses that the broker advertises to clients and other nodes. Default: the bound addresses.',
     }),
-    'controller.quorum.voters': key(quorumVoters(), {
-      default: null,
-      doc: 'A static list of voting controllers. Later membership changes are discovered from them.',
-    }),
-    'controller.quorum.bootstrap.servers': key(addresses(), {
-      default: null,
-      doc: 'Controllers to contact to discover a dynamic quorum (KIP-853). Either this or controller.quorum.voters is required.',
-    }),
 
     // Communication with the controller.
     'broker.heartbeat.interval.ms': key(integer({ min: 1 }), {
@@ -106,33 +104,11 @@ export const brokerConfig = defineConfig(
       default: 10 * MINUTE_MS,
       doc: 'Maximum time after startup that the broker reports NOT_SERVING while its replicas catch up.',
     }),
-    'request.timeout.ms': key(integer({ min: 1 }), {
-      default: 30_000,
-      doc: 'How long the broker waits for a response from the controller before it retries.',
-    }),
-    ...delegationTokenKeys,
 
     // Limits per request and client.
-    'socket.request.max.bytes': key(integer({ min: 1 }), {
-      default: 100 * MiB,
-      doc: 'Maximum bytes of batches and records in one produce request.',
-    }),
     'queued.max.request.bytes': key(long({ min: 1 }), {
       default: 64 * MiB,
       doc: 'Limit on bytes from all clients waiting to be written to disk. One client may hold twice the remaining capacity; beyond that, the broker pauses its produce streams.',
-    }),
-    'barnabas.queued.max.stream.bytes': key(long({ min: 1 }), {
-      default: 16 * MiB,
-      doc: 'Maximum bytes from one produce stream waiting to be written to disk. Beyond that, the broker pauses the stream.',
-    }),
-    'fetch.max.bytes': key(integer({ min: KiB }), {
-      default: 8 * MiB,
-      doc: 'Maximum bytes of batches in one fetch stream message, regardless of what the client requests.',
-    }),
-
-    'barnabas.fetch.stream.buffer.bytes': key(integer({ min: 65_536 }), {
-      default: 4 * MiB,
-      doc: 'Bytes that the broker buffers for one Subscribe stream whose client is not reading. Each leader may add one more message.',
     }),
 
     // Replication.
@@ -445,17 +421,7 @@ export const brokerConfig = defineConfig(
     }),
   },
   [
-    {
-      key: 'controller.quorum.voters',
-      holds: (config) =>
-        config['controller.quorum.bootstrap.servers'] !== null || config['controller.quorum.voters'] !== null,
-      allowed: 'set, unless controller.quorum.bootstrap.servers is set',
-    },
-    {
-      key: 'socket.request.max.bytes',
-      holds: (config) => config['socket.request.max.bytes'] >= config['message.max.bytes'],
-      allowed: 'at least message.max.bytes',
-    },
+    ...clientApiRules,
     {
       key: 'group.consumer.heartbeat.interval.ms',
       holds: (config) => config['group.consumer.heartbeat.interval.ms'] < config['group.consumer.session.timeout.ms'],

@@ -4,7 +4,6 @@
  */
 import {
   address,
-  addresses,
   defineConfig,
   enumeration,
   integer,
@@ -14,17 +13,24 @@ import {
   long,
   namedAddress,
   port,
-  quorumVoters,
   string,
 } from '@barnabas/common/config';
 import type { ConfigOf } from '@barnabas/common/config';
-import { delegationTokenKeys } from '@barnabas/metadata';
+import { clientApiKeys, clientApiRules } from '@barnabas/metadata';
 import { COMPRESSION_TYPES } from '@barnabas/protocol';
 
 const MiB = 1024 * 1024;
 
 export const gatewayConfig = defineConfig(
   {
+    ...clientApiKeys({
+      'request.timeout.ms': 'How long the gateway waits for a leader’s response before it treats the request as lost.',
+      'barnabas.queued.max.stream.bytes':
+        'Maximum bytes in flight on one produce stream. Beyond that, the gateway pauses the stream.',
+      'barnabas.fetch.stream.buffer.bytes':
+        'Bytes that the gateway buffers for one fetch, consume or Subscribe stream whose client is not reading. Each leader may add one more message.',
+    }),
+
     // Addresses.
     'gateway.listeners': key(listeners(), {
       default: [{ name: 'CLIENT', host: '', port: 7600 }],
@@ -73,14 +79,6 @@ export const gatewayConfig = defineConfig(
       default: [],
       doc: 'Additional host names under which the console, HTTP API and schema registry are served, such as the name of a reverse proxy. IP addresses, localhost, http.host and the non-wildcard names in its certificate are always allowed.',
     }),
-    'controller.quorum.voters': key(quorumVoters(), {
-      default: null,
-      doc: 'A static list of voting controllers. Later membership changes are discovered from them.',
-    }),
-    'controller.quorum.bootstrap.servers': key(addresses(), {
-      default: null,
-      doc: 'Controllers to contact to discover a dynamic quorum (KIP-853). Either this or controller.quorum.voters is required.',
-    }),
 
     // Batching, for clients that send individual records.
     'linger.ms': key(integer({ min: 0 }), {
@@ -101,11 +99,6 @@ export const gatewayConfig = defineConfig(
     }),
 
     // Timeouts and retries.
-    'request.timeout.ms': key(integer({ min: 1 }), {
-      default: 30_000,
-      doc: 'How long the gateway waits for a leader’s response before it treats the request as lost.',
-    }),
-    ...delegationTokenKeys,
     'delivery.timeout.ms': key(integer({ min: 1 }), {
       default: 120_000,
       doc: 'How long the gateway keeps retrying a record from a thin client. The client’s own timeout_ms limits the wait for the response.',
@@ -116,10 +109,6 @@ export const gatewayConfig = defineConfig(
       default: 1_048_588,
       doc: 'Maximum size of a batch that the gateway builds for a topic that does not set max.message.bytes. Should match the brokers’ limit.',
     }),
-    'socket.request.max.bytes': key(integer({ min: 1 }), {
-      default: 100 * MiB,
-      doc: 'Maximum bytes of batches and records in one produce request.',
-    }),
     'barnabas.request.max.records': key(integer({ min: 1 }), {
       default: 100_000,
       doc: 'Maximum number of records in one produce request from a thin client.',
@@ -127,14 +116,6 @@ export const gatewayConfig = defineConfig(
     'queued.max.request.bytes': key(long({ min: 1 }), {
       default: 128 * MiB,
       doc: 'Limit on bytes received from all clients and not yet written. One client may hold twice the remaining capacity; beyond that, the gateway pauses its produce streams.',
-    }),
-    'barnabas.queued.max.stream.bytes': key(long({ min: 1 }), {
-      default: 16 * MiB,
-      doc: 'Maximum bytes in flight on one produce stream. Beyond that, the gateway pauses the stream.',
-    }),
-    'barnabas.fetch.stream.buffer.bytes': key(integer({ min: 65_536 }), {
-      default: 4 * MiB,
-      doc: 'Bytes that the gateway buffers for one fetch, consume or Subscribe stream whose client is not reading. Each leader may add one more message.',
     }),
     'barnabas.fetch.buffer.bytes': key(long({ min: MiB }), {
       default: 256 * MiB,
@@ -144,18 +125,9 @@ export const gatewayConfig = defineConfig(
       default: 10_000,
       doc: 'Maximum number of partitions on one fetch stream.',
     }),
-    'fetch.max.bytes': key(integer({ min: 1024 }), {
-      default: 8 * MiB,
-      doc: 'Maximum bytes of batches in one fetch stream message, regardless of what the client requests.',
-    }),
   },
   [
-    {
-      key: 'controller.quorum.voters',
-      holds: (config) =>
-        config['controller.quorum.bootstrap.servers'] !== null || config['controller.quorum.voters'] !== null,
-      allowed: 'set, unless controller.quorum.bootstrap.servers is set',
-    },
+    ...clientApiRules,
     {
       key: 'group.share.heartbeat.interval.ms',
       holds: (config) => config['group.share.heartbeat.interval.ms'] < config['group.share.session.timeout.ms'],
@@ -165,11 +137,6 @@ export const gatewayConfig = defineConfig(
       key: 'delivery.timeout.ms',
       holds: (config) => config['delivery.timeout.ms'] >= config['linger.ms'] + config['request.timeout.ms'],
       allowed: 'at least linger.ms + request.timeout.ms',
-    },
-    {
-      key: 'socket.request.max.bytes',
-      holds: (config) => config['socket.request.max.bytes'] >= config['message.max.bytes'],
-      allowed: 'at least message.max.bytes',
     },
   ],
 );

@@ -1,4 +1,5 @@
 export * from './changes.js';
+export * from './client-api-config.js';
 export * from './config-values.js';
 export * from './controller-state.js';
 export * from './delta.js';

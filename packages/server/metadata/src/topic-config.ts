@@ -236,18 +236,6 @@ export const replicationThrottleKeys = {
   }),
 } as const satisfies ConfigKeys;
 
-/** These keys apply to every node that serves clients, because any of them can issue tokens. */
-export const delegationTokenKeys = {
-  'delegation.token.max.lifetime.ms': key(long({ min: 1 }), {
-    default: WEEK_MS,
-    doc: 'Maximum lifetime of a delegation token, after which it cannot be renewed.',
-  }),
-  'delegation.token.expiry.time.ms': key(long({ min: 1 }), {
-    default: 24 * HOUR_MS,
-    doc: 'How long a delegation token is valid before it must be renewed.',
-  }),
-} as const satisfies ConfigKeys;
-
 /** The dynamic log level. */
 export const loggingKeys = {
   'log.level': key(enumeration(['debug', 'info', 'warn', 'error']), {
