@@ -63,7 +63,7 @@ export class GatewayMetrics {
     );
   }
 
-  /** See ProduceMetrics in log-service. */
+  /** See ProduceMetrics in @barnabas/api. */
   recordEntryResponse(topic: string, error: ErrorName | undefined, bytes: number): void {
     if (error === undefined) {
       this.#produced.add(1, { topic });

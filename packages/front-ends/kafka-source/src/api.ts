@@ -1,5 +1,5 @@
 /**
- * Defines one version of a request to an Apache Kafka broker, with its response. packages/front-ends/kafka provides the encoding,
+ * Defines one version of a request to an Apache Kafka broker, with its response. @barnabas/kafka provides the encoding,
  * so a definition here only specifies which fields it writes and reads.
  */
 import { factsOf, isFlexible, readResponse, writeRequest } from '@barnabas/kafka/messages';

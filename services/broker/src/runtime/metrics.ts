@@ -180,7 +180,7 @@ export class BrokerMetrics {
     this.#produceRequests.add(1, { topic });
   }
 
-  /** See ProduceMetrics in log-service. A nonexistent topic named by a client does not get its own series. */
+  /** See ProduceMetrics in @barnabas/api. A nonexistent topic named by a client does not get its own series. */
   recordEntryResponse(topic: string, error: ErrorName | undefined, bytes: number): void {
     if (error === undefined) return;
     const isUnknown = error === 'UNKNOWN_TOPIC_OR_PARTITION' || error === 'INVALID_TOPIC_EXCEPTION';
@@ -207,7 +207,7 @@ export class BrokerMetrics {
     this.#requestSeconds.observe(ms / 1000, { request });
   }
 
-  /** See ProduceMetrics in log-service. */
+  /** See ProduceMetrics in @barnabas/api. */
   recordEntryTime(localMs: number, remoteMs: number): void {
     this.#localSeconds.observe(localMs / 1000, { request: 'Produce' });
     this.#remoteSeconds.observe(remoteMs / 1000, { request: 'Produce' });

@@ -1,5 +1,5 @@
 /**
- * Validates tenant settings and enforces their topic and partition limits. packages/server/metadata/src/tenants.ts describes
+ * Validates tenant settings and enforces their topic and partition limits. metadata/src/tenants.ts describes
  * the effects of the settings.
  *
  * Errors: INVALID_CONFIG (the prefix overlaps another tenant's, or a user belongs to another tenant), POLICY_VIOLATION

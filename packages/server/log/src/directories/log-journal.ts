@@ -1,4 +1,4 @@
-/** Connects a log directory to its journal (packages/core/store/src/journal): sizes, the pool of databases, and log lines. */
+/** Connects a log directory to its journal (store/src/journal): sizes, the pool of databases, and log lines. */
 import { assert } from '@barnabas/common';
 import { findJournal, logStoreFactory, withJournal } from '@barnabas/store';
 import type { FoundJournal, JournaledStores, JournalEnvironment, JournalReport, StoreFactory } from '@barnabas/store';

@@ -1,4 +1,4 @@
-/** Changes what recovery reads from the journal, for injected bugs. The format is that of packages/core/store/src/journal. */
+/** Changes what recovery reads from the journal, for injected bugs. The format is that of store/src/journal. */
 import { crc32c } from '@barnabas/protocol';
 import type { StoreFactory } from '@barnabas/store';
 import { withOverrides } from '../kernel/overrides.js';

@@ -1,6 +1,6 @@
 /**
  * The core of a group member: heartbeats and assignment (Member), per-partition progress (PartitionProgress), and
- * commits (MemberCommits). Shared by the consumer and by nodes that act on behalf of clients (packages/server/api/src/subscribe).
+ * commits (MemberCommits). Shared by the consumer and by nodes that act on behalf of clients (@barnabas/api).
  */
 export { MemberCommits } from './member-commits.js';
 export type {
