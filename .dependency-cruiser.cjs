@@ -225,7 +225,7 @@ const edges = {
 const table = {
   ...logParts,
   ...edges,
-  // These three put the others together.
+  // These three packages assemble the others.
   'packages/server/node': [
     ...Object.keys(nodeEdges),
     'packages/server/node/src/access',
@@ -331,7 +331,7 @@ module.exports = {
     {
       name: 'no-cycles',
       severity: 'error',
-      // The streams and tables of a fluent interface make each other.
+      // The stream and table classes of the fluent API create each other.
       from: { pathNot: ['\\/gen\\/', '^packages\\/libraries\\/streams\\/src\\/dsl\\/'] },
       to: { circular: true, viaOnly: { pathNot: '\\/gen\\/' } },
     },
@@ -367,7 +367,7 @@ module.exports = {
     },
     {
       name: 'coordinators-know-no-replicas',
-      comment: 'a coordinator decides on records; that a log is under them is the runtime’s business',
+      comment: 'a coordinator core works on records, and only its runtime may access the log',
       severity: 'error',
       from: { path: '^services\\/broker\\/src\\/[^\\/]+\\/core\\/' },
       to: { path: ['^packages\\/server\\/log\\/', '^services\\/broker\\/src\\/core\\/'] },

@@ -1,6 +1,6 @@
 version: v2
 # TypeScript for packages/core/protocol; other languages generate from proto/ with their own tools.
-# ts-proto over protobufjs' own generator: required fields, discriminated unions, checked 64-bit numbers.
+# ts-proto is used instead of protobufjs' generator for required fields, discriminated unions and checked 64-bit numbers.
 # ts-proto 1.x, because the runtime of 2.x is slower with `bytes`.
 plugins:
   - local: node_modules/.bin/protoc-gen-ts_proto

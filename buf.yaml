@@ -12,7 +12,7 @@ lint:
     # Error number 0 is Kafka's NONE, and the numbers are Kafka's.
     ENUM_ZERO_VALUE_SUFFIX:
       - proto/barnabas/v1/error.proto
-    # The meaning of each error stands in one place, packages/core/protocol/src/error-table.ts.
+    # Each error is documented only in packages/core/protocol/src/error-table.ts.
     COMMENT_ENUM_VALUE:
       - proto/barnabas/v1/error.proto
     # KEDA's names.
@@ -30,5 +30,5 @@ breaking:
   use:
     - WIRE_JSON
   ignore:
-    # Services of one release talk only to their neighbours; docs/adr/0004 has the rule for these.
+    # Internal services only need to interoperate with adjacent releases. See docs/adr/0004.
     - proto/barnabas/internal

@@ -1,5 +1,5 @@
 // Decides which sources need compiling. The record of the last build holds each input's content hash under its relative
-// path, so a clone that is copied or moved is still built. Size and modification time only save reading a file.
+// path, so a clone that is copied or moved stays up to date. Size and modification time are only a shortcut for hashing.
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';

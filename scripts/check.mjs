@@ -1,5 +1,5 @@
-// Everything that is checked without running the program. `npm run check` runs all of it;
-// `npm run check -- NAME ...` runs some. Every check runs even when one fails.
+// The static checks. `npm run check` runs all of them, and `npm run check -- NAME ...` runs the named ones.
+// A failed check does not stop the others.
 import { spawnSync } from 'node:child_process';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -11,7 +11,7 @@ const bin = (name) => path.join(root, 'node_modules', '.bin', name);
 const checks = {
   types: ['the tests compile against the packages', process.execPath, compiler, '-b'],
   lint: [
-    'typed lint, and cores that stay pure',
+    'type-aware lint rules, including the purity of cores',
     bin('oxlint'),
     '--type-aware',
     '--report-unused-disable-directives-severity=error',
@@ -24,7 +24,7 @@ const checks = {
     'packages',
     'services',
   ],
-  format: ['format', bin('biome'), 'format', '.'],
+  format: ['code formatting', bin('biome'), 'format', '.'],
   proto: ['proto style, every message and field commented', bin('buf'), 'lint'],
   breaking: [
     'no breaking change of the API since the last release',
@@ -33,10 +33,15 @@ const checks = {
     '--against',
     'proto/baseline.binpb',
   ],
-  gen: ['generated code is in step with proto/', process.execPath, 'scripts/gen.mjs', '--check'],
-  docs: ['lists and schemas are in step with the code', process.execPath, 'scripts/docs.mjs', '--check'],
+  gen: ['generated code is up to date with proto/', process.execPath, 'scripts/gen.mjs', '--check'],
+  docs: [
+    'generated lists, schemas and reference pages are up to date',
+    process.execPath,
+    'scripts/docs.mjs',
+    '--check',
+  ],
   links: [
-    'links lead somewhere, the tests that are named exist, and labels of invariants are unique',
+    'links resolve, cited tests exist, and invariant labels are unique',
     process.execPath,
     'scripts/references.mjs',
   ],
@@ -45,15 +50,15 @@ const checks = {
     process.execPath,
     'scripts/commands.mjs',
   ],
-  k8s: ['the chart renders, and k8s/manifests is what it renders', process.execPath, 'scripts/k8s.mjs', '--check'],
+  k8s: ['the chart renders, and k8s/manifests matches its output', process.execPath, 'scripts/k8s.mjs', '--check'],
   manifest: [
-    'the root package depends on what the workspaces depend on',
+    'the root package has the dependencies of all workspaces',
     process.execPath,
     'scripts/manifest.mjs',
     '--check',
   ],
   version: [
-    'packages, libraries, the chart and the image have one version',
+    'packages, libraries, the chart and the image have the same version',
     process.execPath,
     'scripts/version.mjs',
     '--check',
@@ -61,16 +66,16 @@ const checks = {
   lockfile: ['package-lock.json names no registry host', process.execPath, 'scripts/lockfile.mjs'],
 };
 
-const wanted = process.argv.slice(2);
-const unknown = wanted.filter((name) => !(name in checks));
+const selected = process.argv.slice(2);
+const unknown = selected.filter((name) => !(name in checks));
 if (unknown.length > 0) {
-  console.error(`no such check: ${unknown.join(', ')}. There are: ${Object.keys(checks).join(', ')}`);
+  console.error(`Unknown check: ${unknown.join(', ')}. Available checks: ${Object.keys(checks).join(', ')}`);
   process.exit(2);
 }
 
 const failed = [];
-for (const name of wanted.length > 0 ? wanted : Object.keys(checks)) {
-  const [what, command, ...args] = checks[name];
+for (const name of selected.length > 0 ? selected : Object.keys(checks)) {
+  const [description, command, ...args] = checks[name];
   const started = Date.now();
   const result = spawnSync(command, args, {
     cwd: root,
@@ -80,9 +85,9 @@ for (const name of wanted.length > 0 ? wanted : Object.keys(checks)) {
     shell: process.platform === 'win32' && command !== process.execPath,
   });
   const seconds = ((Date.now() - started) / 1000).toFixed(1);
-  const good = result.status === 0;
-  console.log(`${good ? 'ok    ' : 'FAILED'} ${name.padEnd(9)} ${what} (${seconds} s)`);
-  if (!good) {
+  const passed = result.status === 0;
+  console.log(`${passed ? 'ok    ' : 'FAILED'} ${name.padEnd(9)} ${description} (${seconds} s)`);
+  if (!passed) {
     failed.push(name);
     console.log(`${result.stdout ?? ''}${result.stderr ?? ''}${result.error?.message ?? ''}`);
   }

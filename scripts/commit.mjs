@@ -12,7 +12,7 @@ function commitOf(root) {
   const isRepository = fs.existsSync(path.join(root, '.git'));
   const head = isRepository ? spawnSync('git', ['rev-parse', 'HEAD'], { cwd: root, encoding: 'utf8' }).stdout : '';
   // An image is built without the repository, so its Dockerfile passes SOURCE_COMMIT.
-  return [head?.trim(), ARCHIVED, process.env.SOURCE_COMMIT].find((one) => /^[0-9a-f]{7,64}$/.test(one ?? ''));
+  return [head?.trim(), ARCHIVED, process.env.SOURCE_COMMIT].find((item) => /^[0-9a-f]{7,64}$/.test(item ?? ''));
 }
 
 /** Keeps the recorded commit if the current one is unknown, as in a copy without the repository. */

@@ -1,7 +1,7 @@
-// Generates packages/core/protocol/src/gen from proto/, packages/core/rpc/src/gen: descriptors of the same
-// files, for reflection, and the Go module of clients/go where Go is installed. `--check` compares instead and fails where the committed code is not what
-// proto/ gives. `--release` moves proto/baseline.binpb, against
-// which `npm run check -- breaking` compares: part of a release, never of a feature (docs/adr/0004).
+// Generates code from proto/: the messages in packages/core/protocol/src/gen, the descriptors for reflection in
+// packages/core/rpc/src/gen and, if Go is installed, clients/go. `--check` fails if the committed code is out of date.
+// `--release` updates proto/baseline.binpb, the baseline of `npm run check -- breaking`. Use it only for a release,
+// never for a feature (docs/adr/0004).
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
@@ -22,7 +22,7 @@ function generate(into) {
   buf('generate', '--template', template, root, '--exclude-path', path.join(root, OTLP));
   for (const name of files(into)) {
     const file = path.join(into, name);
-    fs.writeFileSync(file, withCheapNumbers(fs.readFileSync(file, 'utf8')));
+    fs.writeFileSync(file, withFastLongToNumber(fs.readFileSync(file, 'utf8')));
   }
   fs.mkdirSync(path.join(into, 'opentelemetry'));
   fs.writeFileSync(path.join(into, 'opentelemetry', 'fields.ts'), otlpFields());
@@ -31,8 +31,8 @@ function generate(into) {
 const OTLP = 'proto/opentelemetry';
 
 /**
- * OpenTelemetry's messages as a table of their fields, not as code: gateways check them and pass their bytes on, and their
- * times in nanoseconds are more than a number holds.
+ * Generates a table of the fields of OpenTelemetry's messages instead of codecs. Gateways only validate the messages and
+ * forward their bytes, and nanosecond timestamps do not fit in a number.
  */
 function otlpFields() {
   const scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-otlp-'));
@@ -66,10 +66,10 @@ function otlpFields() {
 }
 
 /**
- * What ts-proto generates makes a Long of either bound for every 64-bit field that is decoded: two for each
- * record's offset, two for its time. The same bounds hold for the number.
+ * The code that ts-proto generates allocates two Long bounds for each 64-bit field that it decodes, such as every
+ * record's offset and timestamp. This version applies the same bounds to the number instead.
  */
-function withCheapNumbers(code) {
+function withFastLongToNumber(code) {
   return code.replace(
     /function longToNumber\(long: Long\): number \{[\s\S]*?\n\}\n/,
     `function longToNumber(long: Long): number {
@@ -86,7 +86,7 @@ function withCheapNumbers(code) {
   );
 }
 
-// What a port serves beside our own services: their descriptors come with it.
+// Listeners also serve health checks and reflection, so those descriptors are included.
 const descriptorSources = [
   ['proto'],
   ['node_modules/grpc-health-check/proto'],
@@ -96,7 +96,7 @@ const descriptorSources = [
 function generateDescriptors(into) {
   const scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-descriptors-'));
   try {
-    // FileDescriptorSets, one after another, are one FileDescriptorSet.
+    // Concatenated FileDescriptorSets are a valid FileDescriptorSet.
     const sets = descriptorSources.map(([source, ...rest], index) => {
       const file = path.join(scratch, `${index}.binpb`);
       buf('build', source, ...rest, '--as-file-descriptor-set', '--exclude-source-info', '-o', file);
@@ -124,7 +124,7 @@ const GO_PLUGINS = [
   'google.golang.org/grpc/cmd/protoc-gen-go-grpc@v1.6.0',
 ];
 
-/** The Go module, which `go get` and `replace` need as files. False where there is no Go to build the plugins with. */
+/** Generates the Go code, which `go get` and `replace` need as committed files. Returns false if Go is not installed. */
 function generateGo(into) {
   if (spawnSync('go', ['version']).status !== 0) {
     console.error('skipped: Go is not installed, so clients/go was not regenerated');
@@ -156,7 +156,7 @@ function files(directory, prefix = '') {
   });
 }
 
-/** Names of the files that are not the same in both. */
+/** Returns the names of the files that differ between the two directories. */
 function differences(fresh, committed) {
   return [...new Set([...files(fresh), ...files(committed)])].filter((name) => {
     const [a, b] = [path.join(fresh, name), path.join(committed, name)];

@@ -31,13 +31,14 @@ function installedPackages(root) {
 export function missingPackage(root, { withTools }) {
   const locked = lockedPackages(root);
   const installed = installedPackages(root);
-  const has = (place) =>
-    installed[place]?.version === locked[place]?.version && fs.existsSync(path.join(root, place, 'package.json'));
+  const has = (location) =>
+    installed[location]?.version === locked[location]?.version &&
+    fs.existsSync(path.join(root, location, 'package.json'));
   const fitsPlatform = ({ os, cpu } = {}) => os?.includes(process.platform) && (cpu?.includes(process.arch) ?? true);
-  for (const [place, entry] of Object.entries(locked)) {
-    if (!place.includes('node_modules/') || entry.link || entry.optional) continue;
+  for (const [location, entry] of Object.entries(locked)) {
+    if (!location.includes('node_modules/') || entry.link || entry.optional) continue;
     if ((entry.dev || entry.devOptional) && !withTools) continue;
-    if (!has(place)) return place;
+    if (!has(location)) return location;
     if (entry.dev) continue;
     // Native code comes in one optional package per platform and C library. npm installs the one that fits.
     const natives = Object.keys(entry.optionalDependencies ?? {})

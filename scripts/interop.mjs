@@ -1,5 +1,5 @@
-// `npm run suite -- interop`: the clients of examples/clients in every language that is installed, also in those that
-// take minutes to build the first time. other runs of these tests leave those out until they are built.
+// `npm run suite -- interop`: tests examples/clients in every installed language, including those whose first build
+// takes minutes. Other runs of these tests skip those languages until they have been built.
 import { spawnSync } from 'node:child_process';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';

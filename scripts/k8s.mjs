@@ -1,10 +1,10 @@
-// Renders k8s/manifests from k8s/chart, so that there is one source. `--check` lints the chart,
-// compares the manifests, renders the variants of test/integration/k8s/variants.mjs, and validates all against Kubernetes' own schemas.
+// Renders k8s/manifests from k8s/chart. `--check` lints the chart, compares the manifests, renders the variants of
+// test/integration/k8s/variants.mjs, and validates all of them against the Kubernetes schemas.
 //
-// Alert rules are tried by promtool (test/integration/monitoring).
+// Alert rules are tested with promtool (test/integration/monitoring).
 //
 // Helm is taken from the path or from conda-forge, or built from its Go module; the schemas come in a Python package.
-// Where neither Helm nor Go (or no Python) is there, that part is left out, and says so.
+// A step whose tools (Helm or Go, and Python) are missing is skipped with a message.
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
@@ -17,20 +17,20 @@ const HELM = 'helm.sh/helm/v3/cmd/helm@v3.22.0';
 const HELM_PACKAGE = 'kubernetes-helm=3.19.0';
 const VALIDATOR = 'kubernetes-validate==1.37.0';
 const KUBERNETES = '1.31';
-/** Whose schemas the manifests must fit. */
+/** The Kubernetes releases whose schemas the manifests are validated against. */
 const VERSIONS = ['1.29', KUBERNETES, '1.34'];
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
 const cache = path.join(root, '.cache', 'k8s');
 const check = process.argv.includes('--check');
 
-const shapes = { 'cluster.yaml': 'cluster', 'development.yaml': 'development' };
+const manifestModes = { 'cluster.yaml': 'cluster', 'development.yaml': 'development' };
 
 function run(command, args, env = {}) {
   return spawnSync(command, args, { cwd: root, encoding: 'utf8', maxBuffer: 1 << 26, env: { ...process.env, ...env } });
 }
 
-const works = (command, ...args) => run(command, args).status === 0;
+const succeeds = (command, ...args) => run(command, args).status === 0;
 
 function fail(message) {
   console.error(message);
@@ -38,28 +38,29 @@ function fail(message) {
 }
 
 function helm() {
-  if (works('helm', 'version')) return 'helm';
+  if (succeeds('helm', 'version')) return 'helm';
   const built = path.join(cache, 'helm');
   if (fs.existsSync(built)) return built;
   // Building Helm takes minutes.
   const prefix = path.join(cache, 'conda');
-  if (works('micromamba', 'create', '-qy', '-p', prefix, '-c', 'conda-forge', HELM_PACKAGE)) {
+  if (succeeds('micromamba', 'create', '-qy', '-p', prefix, '-c', 'conda-forge', HELM_PACKAGE)) {
     fs.copyFileSync(path.join(prefix, 'bin', 'helm'), built);
     return built;
   }
-  if (!works('go', 'version')) return undefined;
+  if (!succeeds('go', 'version')) return undefined;
   const result = run('go', ['install', HELM], { GOBIN: cache });
   if (result.status !== 0) fail(`Cannot build Helm: ${result.stderr}`);
   return built;
 }
 
 function validator() {
-  if (!works('python3', '-m', 'venv', '--help')) return undefined;
+  if (!succeeds('python3', '-m', 'venv', '--help')) return undefined;
   const environment = path.join(cache, 'venv');
   const program = path.join(environment, 'bin', 'kubernetes-validate');
   if (!fs.existsSync(program)) {
-    const made = run('python3', ['-m', 'venv', environment]);
-    const installed = made.status === 0 && run(path.join(environment, 'bin', 'pip'), ['install', '--quiet', VALIDATOR]);
+    const created = run('python3', ['-m', 'venv', environment]);
+    const installed =
+      created.status === 0 && run(path.join(environment, 'bin', 'pip'), ['install', '--quiet', VALIDATOR]);
     if (!installed || installed.status !== 0) return undefined;
   }
   return program;
@@ -89,22 +90,22 @@ for (const value of check ? refused : []) {
 /** Most objects are the same in many variants, and each is validated once. */
 const seen = new Set();
 
-/** Of Kubernetes itself: kinds of operators have no schema there. */
-function keepOwn(name, text) {
-  const own = text
+/** Writes the built-in Kubernetes objects to a file for validation. Custom resources have no schema in the validator. */
+function writeBuiltInObjects(name, text) {
+  const builtIn = text
     .split(/^---$/m)
-    .filter((one) => /^apiVersion: (v1|[a-z.]+\.k8s\.io\/\w+|apps\/v1|policy\/v1|batch\/v1)$/m.test(one))
-    .filter((one) => !/^apiVersion: gateway\.networking\.k8s\.io\//m.test(one))
-    .filter((one) => !seen.has(one));
-  if (own.length === 0) return [];
-  for (const one of own) seen.add(one);
+    .filter((document) => /^apiVersion: (v1|[a-z.]+\.k8s\.io\/\w+|apps\/v1|policy\/v1|batch\/v1)$/m.test(document))
+    .filter((document) => !/^apiVersion: gateway\.networking\.k8s\.io\//m.test(document))
+    .filter((document) => !seen.has(document));
+  if (builtIn.length === 0) return [];
+  for (const document of builtIn) seen.add(document);
   const file = path.join(cache, name);
   fs.mkdirSync(cache, { recursive: true });
-  fs.writeFileSync(file, own.join('---'));
+  fs.writeFileSync(file, builtIn.join('---'));
   return [file];
 }
 
-/** The first pod that another version of the chart changes, with the same image. */
+/** Returns the first component whose pods change if only the chart version changes. */
 function changedByVersion(version) {
   const copy = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-chart-'));
   try {
@@ -133,13 +134,13 @@ for (const [name, { values = [], more = [], holds }] of check ? Object.entries(v
   } catch (error) {
     fail(`The chart check failed for ${name} (test/integration/k8s/variants.mjs): ${error.stack}`);
   }
-  rendered.push(...keepOwn(`variant-${name}.yaml`, result.stdout));
+  rendered.push(...writeBuiltInObjects(`variant-${name}.yaml`, result.stdout));
 }
-const another = check ? changedByVersion('0.999.0') : undefined;
-if (another !== undefined) fail(`Changing only the chart version restarts ${another}`);
+const restarted = check ? changedByVersion('0.999.0') : undefined;
+if (restarted !== undefined) fail(`Changing only the chart version restarts ${restarted}`);
 
 const stale = [];
-for (const [file, mode] of Object.entries(shapes)) {
+for (const [file, mode] of Object.entries(manifestModes)) {
   const result = template('barnabas', '--set', `mode=${mode}`);
   if (result.status !== 0) fail(result.stderr);
   const text = `# Rendered from k8s/chart by node scripts/k8s.mjs (mode=${mode}, namespace barnabas); change it there.\n${result.stdout}`;
@@ -152,7 +153,7 @@ if (stale.length > 0)
     `Out of date with the chart: k8s/manifests/${stale.join(', ')}. Run node scripts/k8s.mjs and commit the result.`,
   );
 
-if (check && works('promtool', '--version')) {
+if (check && succeeds('promtool', '--version')) {
   const result = run('promtool', ['test', 'rules', 'test/integration/monitoring/alerts.test.yaml']);
   if (result.status !== 0) fail(result.stdout + result.stderr);
 } else if (check) {
@@ -164,11 +165,11 @@ if (check) {
   if (validate === undefined) {
     console.log('skipped: Python is not installed, so the manifests were not validated against the Kubernetes schemas');
   } else {
-    const files = [...Object.keys(shapes).map((file) => path.join('k8s', 'manifests', file)), ...rendered];
+    const files = [...Object.keys(manifestModes).map((file) => path.join('k8s', 'manifests', file)), ...rendered];
     for (const example of fs.readdirSync(path.join(root, 'k8s', 'examples'))) {
       const result = template('example', '--values', `k8s/examples/${example}`);
       if (result.status !== 0) fail(`k8s/examples/${example}: ${result.stderr}`);
-      files.push(...keepOwn(example, result.stdout));
+      files.push(...writeBuiltInObjects(example, result.stdout));
     }
     for (const version of VERSIONS) {
       const result = run(validate, ['--strict', '-k', version, ...files]);

@@ -1,6 +1,6 @@
-// Reads the definitions of Kafka's messages out of Apache's kafka-clients jar, and writes the facts of those that brokers
-// serve into packages/front-ends/kafka/src/messages: table.ts for the codecs, types.ts for the compiler. Nothing is written of what the
-// definitions say in words. Without the jar the committed files stay.
+// Reads Kafka's message definitions from Apache's kafka-clients jar, and writes the structure of the broker APIs to
+// packages/front-ends/kafka/src/messages: table.ts for the codecs, and types.ts for the compiler. The descriptions in
+// the definitions are not copied. If the jar is missing, the committed files are left unchanged.
 //
 //   node scripts/kafka-messages.mjs [JAR]
 import { spawnSync } from 'node:child_process';
@@ -51,13 +51,13 @@ const nameOf = (name) => name.charAt(0).toLowerCase() + name.slice(1);
 const MAX_INT64 = '9223372036854775807';
 
 /** Returns undefined if the default is the type's own default. */
-function defaultOf(type, given) {
-  if (given === undefined || given === '' || given === 'null') return given === 'null' ? null : undefined;
-  if (type === 'bool') return String(given) === 'true' ? true : undefined;
-  if (type === 'string') return given;
+function defaultOf(type, value) {
+  if (value === undefined || value === '' || value === 'null') return value === 'null' ? null : undefined;
+  if (type === 'bool') return String(value) === 'true' ? true : undefined;
+  if (type === 'string') return value;
   // The codecs decode the maximum int64 as this value.
-  if (String(given) === MAX_INT64) return Number.MAX_SAFE_INTEGER;
-  return Number(given) === 0 ? undefined : Number(given);
+  if (String(value) === MAX_INT64) return Number.MAX_SAFE_INTEGER;
+  return Number(value) === 0 ? undefined : Number(value);
 }
 
 /** The fields of the supported versions, each with only the properties that differ from the defaults. */
@@ -67,13 +67,13 @@ function fieldsOf(message, versions) {
     fields.flatMap((field) => {
       const [from, to] = rangeOf(field.versions);
       if (from > newest || to < oldest) return [];
-      const own = [Math.max(from, oldest), Math.min(to, newest)];
+      const range = [Math.max(from, oldest), Math.min(to, newest)];
       const isList = field.type.startsWith('[]');
       const item = isList ? field.type.slice(2) : field.type;
       const inner = field.fields ?? structs.get(item);
       const [nullable, nullableTo] = rangeOf(field.nullableVersions);
-      const isNullable = nullable <= own[1] && nullableTo >= own[0];
-      if (isNullable && nullableTo < own[1])
+      const isNullable = nullable <= range[1] && nullableTo >= range[0];
+      if (isNullable && nullableTo < range[1])
         throw new Error(
           `${message.name}.${field.name}: fields that stop being nullable in a later version are not supported`,
         );
@@ -85,10 +85,10 @@ function fieldsOf(message, versions) {
       const facts = {
         from: from > oldest ? from : undefined,
         to: to < newest ? to : undefined,
-        nullable: isNullable ? (nullable <= own[0] ? 0 : nullable) : undefined,
+        nullable: isNullable ? (nullable <= range[0] ? 0 : nullable) : undefined,
         tag: field.tag,
         default: defaultOf(item, isList && field.default !== 'null' ? undefined : field.default),
-        fields: inner && read(inner, own),
+        fields: inner && read(inner, range),
       };
       const type = `${isList ? '[]' : ''}${inner === undefined ? item : 'struct'}`;
       return [[nameOf(field.name), type, facts]];
@@ -98,20 +98,20 @@ function fieldsOf(message, versions) {
 
 /** The table lines for a field and its nested fields. */
 function lineOf([name, type, { fields, ...facts }], indent) {
-  const told = Object.entries(facts).filter(([, value]) => value !== undefined);
+  const defined = Object.entries(facts).filter(([, value]) => value !== undefined);
   const start = [`'${name}'`, `'${type}'`].join(', ');
-  const rest = `{ ${told.map(([key, value]) => `${key}: ${typeof value === 'string' ? `'${value}'` : value}`).join(', ')} }`;
-  if (fields === undefined) return [`${indent}[${start}${told.length === 0 ? '' : `, ${rest}`}],`];
+  const rest = `{ ${defined.map(([key, value]) => `${key}: ${typeof value === 'string' ? `'${value}'` : value}`).join(', ')} }`;
+  if (fields === undefined) return [`${indent}[${start}${defined.length === 0 ? '' : `, ${rest}`}],`];
   const inner = fields.flatMap((field) => lineOf(field, `${indent}  `));
-  return [`${indent}[${start}, ${told.length === 0 ? '{}' : rest}, [`, ...inner, `${indent}]],`];
+  return [`${indent}[${start}, ${defined.length === 0 ? '{}' : rest}, [`, ...inner, `${indent}]],`];
 }
 
 const TYPES = { bool: 'boolean', string: 'string', uuid: 'string', bytes: 'Buffer', records: 'Buffer' };
 
 function typeOf([, type, { nullable, fields }]) {
   const item = type.replace('[]', '');
-  const one = fields === undefined ? (TYPES[item] ?? 'number') : `{${fields.map(declared).join('')}}`;
-  const full = type.startsWith('[]') ? `readonly ${one}[]` : one;
+  const entry = fields === undefined ? (TYPES[item] ?? 'number') : `{${fields.map(declared).join('')}}`;
+  const full = type.startsWith('[]') ? `readonly ${entry}[]` : entry;
   return nullable === undefined && item !== 'records' ? full : `${full} | null`;
 }
 
@@ -125,7 +125,7 @@ function write(jar) {
   }
   const served = [...definitions.values()]
     .filter(({ type, listeners }) => type === 'request' && listeners?.includes('broker'))
-    .sort((one, other) => one.apiKey - other.apiKey)
+    .sort((a, b) => a.apiKey - b.apiKey)
     .map((request) => {
       const [oldest, last] = rangeOf(request.validVersions);
       const versions = [oldest, request.latestVersionUnstable === true ? last - 1 : last];
@@ -161,7 +161,9 @@ function write(jar) {
     '} as const;',
   ]);
   const form = (kind) =>
-    served.map((one) => `export interface ${one.name}${kind} {\n${one[kind.toLowerCase()].map(declared).join('')}}\n`);
+    served.map(
+      (item) => `export interface ${item.name}${kind} {\n${item[kind.toLowerCase()].map(declared).join('')}}\n`,
+    );
   const byKey = (kind) => [
     '/** The message types by API key. */',
     `export interface ${kind}s {`,

@@ -1,5 +1,5 @@
-// `npm run suite -- kerberos`: logs in to a node with tickets of a real Kerberos. Installs what that takes the first time: Debian's
-// packages, as root, and the npm package `kerberos`, which is compiled here, into .cache/kerberos.
+// `npm run suite -- kerberos`: authenticates to a node with tickets from a real KDC. The first run installs the Debian
+// packages (as root), and compiles the npm package `kerberos` in .cache/kerberos.
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -27,7 +27,7 @@ if (missing.length > 0) {
 }
 if (!fs.existsSync(path.join(cache, 'node_modules', 'kerberos', 'build', 'Release', 'kerberos.node'))) {
   fs.mkdirSync(cache, { recursive: true });
-  // Node's own headers where they are installed: nothing but the registry is asked then.
+  // Use the installed Node.js headers if there are any, so that the build needs only the npm registry.
   const prefix = path.resolve(path.dirname(fs.realpathSync(process.execPath)), '..');
   const headers = fs.existsSync(path.join(prefix, 'include/node/node.h')) ? { npm_config_nodedir: prefix } : {};
   const args = ['install', '--prefix', cache, '--no-audit', '--no-fund', `kerberos@${VERSION}`];

@@ -1,5 +1,5 @@
-// `npm run library -- client|streams|schemas [--out FOLDER]`: packs a library without the server, for npm install. Takes the files
-// that its entries lead to; the other packages of this repository come inside, those of npm by its manifest.
+// `npm run library -- client|streams|schemas [--out FOLDER]`: packs a library without the server, for npm install. It
+// includes the files reachable from its entry points, bundles other workspaces, and declares npm packages as dependencies.
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import { builtinModules } from 'node:module';
@@ -10,38 +10,38 @@ import { npmCommand } from './npm.mjs';
 import { folderOf } from './workspaces.cjs';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
-/** Loaded with the first batch that takes them: a platform without one of these has the rest. */
+/** Codecs that are loaded on first use. They are optional, so the library also installs on platforms that lack one. */
 const ON_DEMAND = new Set(['snappy', 'lz4-napi', '@bokuweb/zstd-wasm']);
-/** Loaded only to reach a bucket, which no export of a library does. */
-const LEFT_OUT = new Set(['@aws-sdk/client-s3', '@aws-sdk/lib-storage']);
+/** Needed only for S3 access, which no library exports. */
+const EXCLUDED = new Set(['@aws-sdk/client-s3', '@aws-sdk/lib-storage']);
 /** Used only if the application has them, in its own version. */
 const OPTIONAL_PEERS = { '@opentelemetry/api': '^1.0.0' };
 const SPECIFIER = /(?:\brequire(?:\.resolve)?\(|\bfrom\s*|\bimport\(|\bimport\s+)\s*["']([\w@./-]+)["']/g;
 
 const readJson = (...parts) => JSON.parse(fs.readFileSync(path.join(root, ...parts), 'utf8'));
 
-/** `@barnabas/client/testing` and the like: the package's folder and its file. */
-function ownFile(specifier) {
+/** Resolves a workspace import such as `@barnabas/client/testing` to its file. */
+function resolveWorkspaceImport(specifier) {
   const [, name, ...rest] = specifier.split('/');
   const target = readJson(folderOf(root, name), 'package.json').exports[['.', ...rest].join('/')];
   if (target === undefined) throw new Error(`${specifier} is not exported`);
   return path.join(folderOf(root, name), target);
 }
 
-/** All files that these lead to, and the packages of npm that they need. */
+/** Returns all files that the entry points import, directly or indirectly, and the npm packages that they need. */
 export function reachable(entries) {
   const found = new Set();
   const external = new Set();
-  const waiting = [...entries];
-  for (let file = waiting.pop(); file !== undefined; file = waiting.pop()) {
+  const pending = [...entries];
+  for (let file = pending.pop(); file !== undefined; file = pending.pop()) {
     if (found.has(file)) continue;
     found.add(file);
     const text = fs.readFileSync(path.join(root, file), 'utf8');
     for (const [, specifier] of text.matchAll(SPECIFIER)) {
       const isTypes = file.endsWith('.d.ts');
-      const place = (target) => (isTypes ? target.replace(/\.js$/, '.d.ts') : target);
-      if (specifier.startsWith('.')) waiting.push(place(path.join(path.dirname(file), specifier)));
-      else if (specifier.startsWith('@barnabas/')) waiting.push(place(ownFile(specifier)));
+      const targetFile = (target) => (isTypes ? target.replace(/\.js$/, '.d.ts') : target);
+      if (specifier.startsWith('.')) pending.push(targetFile(path.join(path.dirname(file), specifier)));
+      else if (specifier.startsWith('@barnabas/')) pending.push(targetFile(resolveWorkspaceImport(specifier)));
       else if (!specifier.startsWith('node:') && !builtinModules.includes(specifier)) {
         external.add(specifier.split('/', specifier.startsWith('@') ? 2 : 1).join('/'));
       }
@@ -49,7 +49,7 @@ export function reachable(entries) {
   }
   return {
     files: [...found].sort(),
-    external: [...external].filter((one) => !LEFT_OUT.has(one) && !(one in OPTIONAL_PEERS)).sort(),
+    external: [...external].filter((dependency) => !EXCLUDED.has(dependency) && !(dependency in OPTIONAL_PEERS)).sort(),
   };
 }
 
@@ -62,40 +62,47 @@ export function pack(name, out) {
   const { files, external } = reachable(entries.flatMap((file) => [file, file.replace(/\.js$/, '.d.ts')]));
   const stage = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-library-'));
   try {
-    const inside = new Set();
+    const bundled = new Set();
     for (const file of files) {
       // packages/ROLE/NAME/…
       const [, , owner = '', ...rest] = file.split(path.sep);
       const folder = owner === name ? '.' : path.join('node_modules', '@barnabas', owner);
-      if (owner !== name) inside.add(owner);
+      if (owner !== name) bundled.add(owner);
       const target = path.join(stage, folder, ...rest);
       fs.mkdirSync(path.dirname(target), { recursive: true });
       fs.copyFileSync(path.join(root, file), target);
     }
     const write = (folder, content) =>
       fs.writeFileSync(path.join(stage, folder, 'package.json'), `${JSON.stringify(content, undefined, 2)}\n`);
-    const own = [...inside].map((owner) => `@barnabas/${owner}`);
-    for (const owner of inside) {
+    const bundledNames = [...bundled].map((owner) => `@barnabas/${owner}`);
+    for (const owner of bundled) {
       const { exports } = readJson(folderOf(root, owner), 'package.json');
       write(path.join('node_modules', '@barnabas', owner), { name: `@barnabas/${owner}`, version, exports });
     }
     const versions = Object.assign(
       {},
-      ...[name, ...inside].map((owner) => readJson(folderOf(root, owner), 'package.json').dependencies),
+      ...[name, ...bundled].map((owner) => readJson(folderOf(root, owner), 'package.json').dependencies),
     );
     const needed = (isOptional) =>
       Object.fromEntries(
-        external.filter((one) => ON_DEMAND.has(one) === isOptional).map((one) => [one, versions[one] ?? '*']),
+        external
+          .filter((dependency) => ON_DEMAND.has(dependency) === isOptional)
+          .map((dependency) => [dependency, versions[dependency] ?? '*']),
       );
     const { description, license } = manifest;
     const { engines } = readJson('package.json');
     write('.', {
       ...{ name: manifest.name, version, description, license, engines, exports },
-      dependencies: { ...needed(false), ...Object.fromEntries(own.map((one) => [one, version])) },
+      dependencies: {
+        ...needed(false),
+        ...Object.fromEntries(bundledNames.map((dependency) => [dependency, version])),
+      },
       optionalDependencies: needed(true),
       peerDependencies: OPTIONAL_PEERS,
-      peerDependenciesMeta: Object.fromEntries(Object.keys(OPTIONAL_PEERS).map((one) => [one, { optional: true }])),
-      bundleDependencies: own,
+      peerDependenciesMeta: Object.fromEntries(
+        Object.keys(OPTIONAL_PEERS).map((dependency) => [dependency, { optional: true }]),
+      ),
+      bundleDependencies: bundledNames,
     });
     fs.copyFileSync(path.join(root, 'LICENSE'), path.join(stage, 'LICENSE'));
     const args = ['pack', '--pack-destination', path.resolve(out), '--loglevel=error'];

@@ -1,4 +1,4 @@
-// A lock file that names a mirror works only where the mirror is reached.
+// Checks that package-lock.json names no registry mirror, because it would install only where that mirror is reachable.
 import fs from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';

@@ -1,6 +1,6 @@
-// The root package is what installs outside the clone: it ships every compiled workspace but the simulator.
-// Its dependencies are those workspaces, linked beside it by npm so that each is imported by its own name, and
-// what they depend on. This writes them into package.json and package-lock.json, with the shipped files; `--check` compares.
+// The root package is the one that users install. It ships every compiled workspace except the simulator, and depends on
+// those workspaces (so that each can be imported by name) and on their dependencies. This script writes the dependencies
+// and the shipped files to package.json and package-lock.json. `--check` only reports differences.
 import fs from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';

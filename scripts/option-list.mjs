@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import ts from 'typescript';
 
-/** What each list is called, its file, and the interfaces in it. */
+/** Each list's name, source file and interfaces. */
 const LISTS = [
   ['client-options', 'packages/libraries/client/src/options/connection-options.ts', ['ConnectionOptions']],
   ['client-options', 'packages/libraries/client/src/options/client-options.ts', ['ClientOptions']],
@@ -29,7 +29,7 @@ export function optionList(root) {
       true,
     );
     const found = source.statements.filter(
-      (one) => ts.isInterfaceDeclaration(one) && interfaces.includes(one.name.text),
+      (statement) => ts.isInterfaceDeclaration(statement) && interfaces.includes(statement.name.text),
     );
     if (found.length !== interfaces.length) throw new Error(`${file} is missing one of ${interfaces.join(', ')}`);
     return found.flatMap(({ members }) => members.map((member) => lineOf(list, member)));

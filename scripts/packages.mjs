@@ -1,7 +1,7 @@
-// `npm run suite -- packages`: installs Barnabas outside the clone as its users do, and uses it there: from the file that
-// `npm pack` makes and from the clone's git URL, with each supported Node, and for Python and Go; and the client alone,
-// with pnpm and in a bundle. The git URL is installed with the newest npm.
-// `-- --short` takes the file and the running Node only. What a git URL brings is the last commit.
+// `npm run suite -- packages`: installs and runs Barnabas outside the clone, as users do. It covers the `npm pack` tarball
+// with each supported Node.js release, the git URL with the newest npm, the Python and Go libraries, and the client alone
+// with npm, with pnpm and in a bundle. An installation from the git URL uses the last commit, not the working tree.
+// `-- --short` tests only the tarball, with the running Node.js release.
 import { execFileSync, spawn } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { pack } from './library.mjs';
 import { LTS, nodeOf, toolOf } from './node-releases.mjs';
 
-/** Node 20 has no zstd of its own and reads what 24 has written; 22 reads both. */
+/** Node 20 has no built-in zstd, and must read records written with 24. Node 22 reads the records of both. */
 const VERSIONS = [24, 20, 22];
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
@@ -53,11 +53,11 @@ function newestNpmInstall(folder, what) {
 /** The options of the manual's command that starts with `program`. */
 function documentedOptions(program) {
   const page = fs.readFileSync(path.join(root, 'docs/client-typescript.md'), 'utf8').replaceAll('\\\n', '');
-  const line = page.split('\n').find((one) => one.startsWith(program));
+  const line = page.split('\n').find((item) => item.startsWith(program));
   return line.split(/ +/).filter((word) => word.startsWith('--'));
 }
 
-/** An empty project in which `what` is installed. */
+/** Creates an empty project and installs `what` in it. */
 function project(name, what, install = npmInstall) {
   const folder = path.join(work, name);
   fs.mkdirSync(folder);
@@ -67,19 +67,19 @@ function project(name, what, install = npmInstall) {
 }
 
 const files = (folder) =>
-  fs.readdirSync(folder, { recursive: true, withFileTypes: true }).filter((one) => !one.isSymbolicLink());
+  fs.readdirSync(folder, { recursive: true, withFileTypes: true }).filter((item) => !item.isSymbolicLink());
 
-/** Names, sizes and times of everything below a folder. */
+/** Lists the name, size and modification time of every file below a folder. */
 function stateOf(folder) {
-  const lines = files(folder).map((one) => {
-    const file = path.join(one.parentPath ?? one.path, one.name);
+  const lines = files(folder).map((item) => {
+    const file = path.join(item.parentPath ?? item.path, item.name);
     const { size, mtimeMs } = fs.statSync(file);
     return `${file} ${size} ${mtimeMs}`;
   });
   return lines.sort().join('\n');
 }
 
-/** The installed command as a running node; `use` gets its address. */
+/** Starts a node with the installed command, and calls `use` with its address. */
 async function withNode(folder, node, use) {
   const command = path.join(folder, 'node_modules', '.bin', 'barnabas');
   const ports = ['--port', '--http-port', '--broker-port', '--controller-port'].flatMap((option) => [option, '0']);
@@ -111,7 +111,7 @@ import { FakeCluster } from '@barnabas/client/testing';
 import type { BarnabasError } from '@barnabas/protocol';
 
 const options: ProducerOptions = { compressionType: 'zstd' };
-// @ts-expect-error: the types are really there, and know no such option.
+// @ts-expect-error: proves that the type declarations are installed, since this option does not exist.
 const wrong: ProducerOptions = { compression: 'zstd' };
 const [bootstrap = '', ...versions] = process.argv.slice(2);
 const client = new BarnabasClient({ bootstrap });
@@ -142,7 +142,7 @@ async function fromFile() {
   const folder = await step('npm install FILE in an empty project', () => project('from-file', file));
   const installed = path.join(folder, 'node_modules', '@barnabas', 'barnabas');
   const tests = files(installed)
-    .map((one) => path.relative(installed, path.join(one.parentPath ?? one.path, one.name)))
+    .map((item) => path.relative(installed, path.join(item.parentPath ?? item.path, item.name)))
     .filter(
       (name) =>
         /test-kit|test-support|testing|\.test\.|packages.tools.sim/.test(name) &&
@@ -159,7 +159,7 @@ async function fromFile() {
 
   const before = stateOf(installed);
   if (process.platform !== 'win32') run(installed, 'chmod', '-R', 'a-w', '.');
-  await step('barnabas explain knows keys, errors, metrics and connectors', () => {
+  await step('barnabas explain describes keys, errors, metrics and connectors', () => {
     const names = ['retention.ms', '6', 'BytesInPerSec', 'FileSourceConnector'];
     const output = run(folder, 'npx', '--no', '--', 'barnabas', 'explain', ...names);
     for (const name of ['(topic)', 'NOT_LEADER_OR_FOLLOWER', 'barnabas_bytes_in_total', 'start.position']) {
@@ -195,7 +195,9 @@ async function fromFile() {
     });
     await step('the same program as an esbuild bundle, beside only its external packages', async () => {
       const options = documentedOptions('npx esbuild');
-      const externals = options.filter((one) => one.startsWith('--external:')).map((one) => one.split(':')[1]);
+      const externals = options
+        .filter((option) => option.startsWith('--external:'))
+        .map((option) => option.split(':')[1]);
       const { dependencies } = JSON.parse(fs.readFileSync(path.join(root, 'package.json')));
       const pinned = externals.map((name) => `${name}@${dependencies[name]}`);
       const deployed = project('deployed', pinned, (where, names) =>

@@ -1,5 +1,5 @@
-// What pages say of the repository is there: every relative link leads to a file, and to a heading of it; every test
-// that docs/non-obvious.md names for one of its rules exists under that name. Each invariant has a label of its own.
+// Checks references in the documentation: every relative link points to an existing file and heading, every test that
+// docs/non-obvious.md cites exists under that title, and every invariant label is unique.
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -15,7 +15,7 @@ const tracked = execFileSync('git', ['ls-files', '--cached', '--others', '--excl
 const read = (file) => fs.readFileSync(path.join(root, file), 'utf8');
 const problems = [];
 
-/** As GitHub names a page's headings. */
+/** Returns the anchors that GitHub generates for a page's headings. */
 function anchorsOf(page) {
   const seen = new Map();
   const text = read(page).replaceAll(/^```[\s\S]*?^```/gm, '');
@@ -32,13 +32,13 @@ for (const page of tracked.filter((file) => file.endsWith('.md'))) {
   for (const [, target, anchor] of read(page).matchAll(/(?<!\\)\]\(([^)\s#]*)(?:#([^)\s]*))?\)/g)) {
     if (/^[a-z]+:/.test(target)) continue;
     const file = target === '' ? page : path.relative(root, path.resolve(root, path.dirname(page), target));
-    if (!fs.existsSync(path.join(root, file))) problems.push(`${page} links to ${target}, which is not there`);
+    if (!fs.existsSync(path.join(root, file))) problems.push(`${page} links to ${target}, which does not exist`);
     else if (anchor !== undefined && file.endsWith('.md') && !anchorsOf(file).includes(anchor))
       problems.push(`${page} links to a heading #${anchor}, which ${file} does not have`);
   }
 }
 
-/** Apostrophes are written in two ways; a name that ends in … is a beginning. */
+/** Normalizes the two kinds of apostrophe. A title that ends in … matches as a prefix. */
 const plain = (text) =>
   text
     .replaceAll(/\\?['’]/g, "'")
@@ -50,8 +50,8 @@ for (const paragraph of read(NOTES).split('\n\n')) {
   let files = [];
   for (const [, source, name] of named.matchAll(/`([^`]+\.ts)`|"([^"]+)"/g)) {
     if (source !== undefined) {
-      files = tracked.filter((one) => one === source || one.endsWith(`/${source}`));
-      if (files.length === 0) problems.push(`${NOTES} names ${source}, which is not there`);
+      files = tracked.filter((item) => item === source || item.endsWith(`/${source}`));
+      if (files.length === 0) problems.push(`${NOTES} names ${source}, which does not exist`);
     } else if (files.length > 0 && !files.some((file) => plain(read(file)).includes(plain(name)))) {
       problems.push(`${NOTES} names the test "${name}", which ${files.join(' or ')} does not have`);
     }
@@ -61,13 +61,13 @@ for (const paragraph of read(NOTES).split('\n\n')) {
 /** ` *   P1  the high watermark never falls` in the header of a file, `- **R1** …` on a page. */
 const INVARIANT = /^\s*(?:\*|\/\/) +([A-Z]{1,3}[1-9]\d?) {2,}\S|^- \*\*([A-Z]{1,3}[1-9]\d?)\*\*/gm;
 const labelled = new Map();
-for (const file of tracked.filter((one) => /\.(ts|md)$/.test(one) && !one.includes('/gen/'))) {
+for (const file of tracked.filter((item) => /\.(ts|md)$/.test(item) && !item.includes('/gen/'))) {
   for (const [, inSource, onPage] of read(file).matchAll(INVARIANT)) {
     const label = inSource ?? onPage;
     const other = labelled.get(label);
     labelled.set(label, other ?? file);
     if (other === undefined) continue;
-    problems.push(`${file} has an invariant ${label}, and so has ${other}: give it another label`);
+    problems.push(`${file} reuses the invariant label ${label} of ${other}: choose another label`);
   }
 }
 

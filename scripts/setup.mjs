@@ -38,12 +38,12 @@ const NPM_CI = [
   '--loglevel=error',
 ];
 
-const say = (text) => process.stderr.write(`[set-up] ${text}\n`);
+const log = (text) => process.stderr.write(`[set-up] ${text}\n`);
 const secondsSince = (started) => Math.round((Date.now() - started) / 1000);
 
 /** Runs a program, and forwards signals to it so that it does not outlive an interrupted set-up. */
 async function run(title, [command, args, options], remedy, registerChild) {
-  say(title);
+  log(title);
   const started = Date.now();
   const child = spawn(command, args, { ...options, cwd: root, stdio: ['ignore', process.stderr, process.stderr] });
   let interruption;
@@ -62,7 +62,7 @@ async function run(title, [command, args, options], remedy, registerChild) {
   } finally {
     for (const signal of SIGNALS) process.off(signal, forward);
   }
-  say(`done in ${secondsSince(started)} s`);
+  log(`done in ${secondsSince(started)} s`);
 }
 
 async function install(registerChild) {
@@ -100,7 +100,7 @@ async function makeReady({ withTools = false, types = 'skip' }) {
     ifWritable(() => recordCommit(root));
     return;
   }
-  const onWait = (pids) => say(`waiting for another set-up (pid ${pids[0] ?? 'unknown'}) to finish`);
+  const onWait = (pids) => log(`waiting for another set-up (pid ${pids[0] ?? 'unknown'}) to finish`);
   await withLock(root, onWait, async (registerChild) => {
     const state = buildState(root);
     removeAbandonedWorkspaces(root);
@@ -109,7 +109,7 @@ async function makeReady({ withTools = false, types = 'skip' }) {
     if (!state.isBuilt) {
       const started = Date.now();
       fs.rmSync(typesStamp, { force: true });
-      say(`compiled ${await transpile(root)} files in ${secondsSince(started)} s`);
+      log(`compiled ${await transpile(root)} files in ${secondsSince(started)} s`);
     }
     recordCommit(root);
     if (needsTypes(state)) {
@@ -144,8 +144,8 @@ export async function setUp(options = {}) {
   try {
     await makeReady(options);
   } catch (error) {
-    say(explain(error));
-    if (process.env.BARNABAS_DEBUG) say(error.stack);
+    log(explain(error));
+    if (process.env.BARNABAS_DEBUG) log(error.stack);
     process.exit(error.exitCode ?? 1);
   }
 }

@@ -1,11 +1,11 @@
-// `npm run suite -- snippets`: the commands and programs of README.md, docs/tutorial.md and examples/*/README.md run
-// as they stand, against the node that README.md starts, on the ports that they name. For that it has a network of its own (Linux namespaces).
-// docs/operations.md is run by test/integration, installing outside the clone by `npm run suite -- packages`.
+// `npm run suite -- snippets`: runs the commands and programs of README.md, docs/tutorial.md and examples/*/README.md
+// unmodified, against the node that README.md starts. A Linux network namespace keeps the documented ports free.
+// test/integration covers docs/operations.md, and `npm run suite -- packages` covers installation outside the clone.
 //
-// The blocks of docs/client-typescript.md are parts of programs: they are compiled. `-- PAGE ...` takes some pages;
+// The blocks of docs/client-typescript.md are fragments, so they are only compiled. `-- PAGE ...` selects pages.
 // README.md is always run, since it starts the node.
 //
-// A block in ts, python or go is a program; a line of a block in sh is a command of a shell that stays open for the page.
+// A ts, python or go block is run as a program. Each line of an sh block is a command, and exports last for the page.
 import { spawn, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -15,15 +15,15 @@ import { compiler } from './compiler.mjs';
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
 const scratch = path.join(root, '.cache', 'snippets');
 const python = path.join(scratch, 'python');
-const asked = process.argv.slice(2).filter((one) => one !== '--inside');
+const selectedPages = process.argv.slice(2).filter((item) => item !== '--inside');
 const PAGES = ['README.md', 'docs/tutorial.md', 'examples/typescript/README.md', 'examples/clients/README.md'].filter(
-  (page) => page === 'README.md' || asked.length === 0 || asked.includes(page),
+  (page) => page === 'README.md' || selectedPages.length === 0 || selectedPages.includes(page),
 );
 
-/** What is fetched from registries, which the namespace does not reach: run before, in the same environment. */
+/** Commands that need a registry, which the namespace cannot reach. They run beforehand, in the same environment. */
 const INSTALLS = /^pip install /;
-/** What is run elsewhere, or needs what may not be installed. */
-const LEFT_OUT = [
+/** Commands that another suite runs, or whose tools may not be installed. */
+const SKIPPED = [
   [/^npm test/, 'npm test runs the tests'],
   [/^(clone=|mkdir \.\.\/shop|npm install "git|npx --no|ls node_modules)/, 'npm run suite -- packages runs it'],
   [/^cd examples\/clients\/typescript|^node examples\/clients\/typescript/, 'npm run suite -- interop runs it'],
@@ -31,8 +31,8 @@ const LEFT_OUT = [
   [/BARNABAS_(CA|LOGIN|TOKEN)|localhost:7600/, 'npm run suite -- interop runs it with TLS'],
   [/grpcurl|^ {2}127|group\.sh/, 'npm run suite -- interop runs group.sh'],
 ];
-/** Programs that go on until they are interrupted. */
-const GOES_ON = /^npm start|(consume|group)\.(js|py)|go run \.\/group/;
+/** Programs that run until they are interrupted. */
+const LONG_RUNNING = /^npm start|(consume|group)\.(js|py)|go run \.\/group/;
 
 const environment = { ...process.env, PATH: `${path.join(python, 'bin')}:${process.env.PATH}` };
 const blocksOf = (page) =>
@@ -53,8 +53,8 @@ function fail(what, output) {
   process.exitCode = 1;
 }
 
-/** Runs to the end, or until it has printed something where it goes on. A node is kept once it runs. */
-function run(what, command, { goesOn = GOES_ON.test(what), keep = false } = {}) {
+/** Runs a command to completion or, if it is long-running, until its first output. With `keep`, it is left running. */
+function run(what, command, { isLongRunning = LONG_RUNNING.test(what), keep = false } = {}) {
   return new Promise((resolve) => {
     const child = spawn('bash', ['-c', command], {
       cwd: root,
@@ -66,7 +66,7 @@ function run(what, command, { goesOn = GOES_ON.test(what), keep = false } = {}) 
     let interrupted = false;
     const onOutput = (chunk) => {
       output += chunk;
-      if (!goesOn || interrupted || (keep && !output.includes('Barnabas is running'))) return;
+      if (!isLongRunning || interrupted || (keep && !output.includes('Barnabas is running'))) return;
       interrupted = true;
       if (keep) {
         console.log(`ok      ${what}`);
@@ -76,16 +76,16 @@ function run(what, command, { goesOn = GOES_ON.test(what), keep = false } = {}) 
     child.stdout.on('data', onOutput);
     child.stderr.on('data', (chunk) => (output += chunk));
     child.once('close', (code, signal) => {
-      // By our signal, which programs answer in their own ways.
-      const good = interrupted ? signal !== 'SIGKILL' && [null, 0, 1, 130, 143].includes(code) : code === 0;
-      if (!good) fail(what, output.slice(-2_000));
+      // Programs exit with different statuses after SIGINT.
+      const passed = interrupted ? signal !== 'SIGKILL' && [null, 0, 1, 130, 143].includes(code) : code === 0;
+      if (!passed) fail(what, output.slice(-2_000));
       else if (!keep) console.log(`ok      ${what}`);
       resolve(child);
     });
   });
 }
 
-/** A block that is a program, written where its language finds what it imports. */
+/** Writes a program block to a folder where its imports resolve, and returns the command that runs it. */
 function programOf(language, text, name) {
   const folder = path.join(scratch, name);
   fs.mkdirSync(folder, { recursive: true });
@@ -110,10 +110,10 @@ function programOf(language, text, name) {
 }
 
 /**
- * The blocks of a page that is no program from end to end: each compiles behind the page's imports and the objects that
- * the page names. Names that the reader brings (`lines`, `charge`) may be missing; options and methods of ours may not.
+ * Compiles each fragment of a page, preceded by the page's imports and common objects. Names that the reader supplies
+ * (`lines`, `charge`) may be undefined, but the library's options and methods must exist.
  */
-async function compiles(page) {
+async function compileFragments(page) {
   const folder = path.join(scratch, path.basename(page, '.md'));
   fs.rmSync(folder, { recursive: true, force: true });
   fs.mkdirSync(folder, { recursive: true });
@@ -130,7 +130,7 @@ async function compiles(page) {
       ? []
       : ["import { BarnabasClient } from '@barnabas/client';"];
     const lines = missing.map(([name, value]) => `const ${name} = ${value};`);
-    // Hoisted imports may stand below what uses them; constants may not.
+    // Imports are hoisted, so they may follow their uses. Constants may not.
     const usesClient = text.includes('const client =') ? lines.filter((line) => !line.includes('client.')) : lines;
     const name = `block-${index + 1}.mts`;
     fs.writeFileSync(
@@ -157,9 +157,9 @@ async function compiles(page) {
   else console.log(`ok      ${page}: ${names.length} blocks compile`);
 }
 
-async function inside() {
+async function runInNamespace() {
   spawnSync('ip', ['link', 'set', 'lo', 'up'], { stdio: 'inherit' });
-  // `npm start` keeps its data in ./data: here in memory, so that a developer's own stays as it is.
+  // `npm start` stores its data in ./data. Mount a tmpfs there, so that the developer's data is not touched.
   fs.mkdirSync(path.join(root, 'data'), { recursive: true });
   spawnSync('mount', ['-t', 'tmpfs', 'tmpfs', path.join(root, 'data')], { stdio: 'inherit' });
   let node;
@@ -169,11 +169,11 @@ async function inside() {
       if (['ts', 'python', 'go'].includes(language)) {
         const name = `${page}, block ${index + 1}`;
         const command = programOf(language, text, name.replaceAll(/\W+/g, '-'));
-        await run(`${name}: a program in ${language}`, command, { goesOn: /for await|\.run\(/.test(text) });
+        await run(`${name}: a program in ${language}`, command, { isLongRunning: /for await|\.run\(/.test(text) });
       }
       if (language !== 'sh') continue;
       for (const line of linesOf(text)) {
-        const [, reason] = LEFT_OUT.find(([pattern]) => pattern.test(line)) ?? [];
+        const [, reason] = SKIPPED.find(([pattern]) => pattern.test(line)) ?? [];
         if (reason !== undefined) console.log(`        ${line}: ${reason}`);
         else if (INSTALLS.test(line)) continue;
         else if (line.startsWith('export ')) shell += `${line}\n`;
@@ -188,19 +188,19 @@ async function inside() {
   }
 }
 
-if (process.argv.includes('--inside')) await inside();
-else if (asked.includes('docs/client-typescript.md')) await compiles('docs/client-typescript.md');
+if (process.argv.includes('--inside')) await runInNamespace();
+else if (selectedPages.includes('docs/client-typescript.md')) await compileFragments('docs/client-typescript.md');
 else {
-  if (asked.length === 0) await compiles('docs/client-typescript.md');
+  if (selectedPages.length === 0) await compileFragments('docs/client-typescript.md');
   const namespaces = ['--net', '--mount', ...(process.getuid?.() === 0 ? [] : ['--map-root-user'])];
   if (spawnSync('unshare', [...namespaces, 'ip', 'link', 'set', 'lo', 'up']).status !== 0) {
     console.log('skipped: this requires Linux network namespaces, unshare and ip');
   } else {
     if (!fs.existsSync(python)) spawnSync('python3', ['-m', 'venv', python], { stdio: 'inherit' });
     const installs = PAGES.flatMap(blocksOf).filter(({ language }) => language === 'sh');
-    for (const line of new Set(installs.flatMap(({ text }) => linesOf(text)).filter((one) => INSTALLS.test(one))))
+    for (const line of new Set(installs.flatMap(({ text }) => linesOf(text)).filter((item) => INSTALLS.test(item))))
       await run(line, line);
-    const self = [process.execPath, fileURLToPath(import.meta.url), '--inside', ...asked];
+    const self = [process.execPath, fileURLToPath(import.meta.url), '--inside', ...selectedPages];
     const { status } = spawnSync('unshare', [...namespaces, '--', ...self], { cwd: root, stdio: 'inherit' });
     process.exitCode = status ?? 1;
   }

@@ -1,20 +1,20 @@
-// Compiles sources one by one, without looking at types: all of them in a few seconds, and then only those that have
-// changed (build-state.mjs). Types are checked, and declarations written, by `tsc -b` (setup.mjs).
+// Compiles sources individually, without type checking. A full build takes a few seconds, and later builds compile only
+// changed files (build-state.mjs). `tsc -b` checks the types and writes the declarations (setup.mjs).
 import fs from 'node:fs';
 import path from 'node:path';
 import { buildState, outputOf, writeAtomically } from './build-state.mjs';
 import { writeOtlpProtos } from './otlp-protos.mjs';
 
-/** As tsconfig.base.json has it. */
+/** These match tsconfig.base.json. */
 const OPTIONS = {
   swcrc: false,
   sourceMaps: true,
   jsc: { parser: { syntax: 'typescript' }, target: 'es2022' },
-  // Programs that are ES modules import our packages by name, and we import some that are ES modules only.
+  // ES modules must be able to import our packages by name, and some of our dependencies are ES modules only.
   module: { type: 'commonjs', ignoreDynamic: true, exportInteropAnnotation: true },
 };
 
-/** Returns how many files it has compiled. */
+/** Returns the number of files compiled. */
 export async function transpile(root) {
   const state = buildState(root);
   state.forget();

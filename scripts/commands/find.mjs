@@ -15,10 +15,10 @@ const WORD = /(?:'[^']*'|"(?:\\.|[^"\\])*"|\$\([^)]*\)|<[\w:.-]+>|\\.|(?<=\w)\|(
 /** Splits as a shell does, up to the first operator, redirection or comment. */
 export function wordsOf(text) {
   const words = [];
-  for (let at = 0; ; at = WORD.lastIndex) {
-    while (text[at] === ' ') at += 1;
-    WORD.lastIndex = at;
-    const [word] = /^(#|\d>)/.test(text.slice(at)) ? [] : (WORD.exec(text) ?? []);
+  for (let index = 0; ; index = WORD.lastIndex) {
+    while (text[index] === ' ') index += 1;
+    WORD.lastIndex = index;
+    const [word] = /^(#|\d>)/.test(text.slice(index)) ? [] : (WORD.exec(text) ?? []);
     if (word === undefined) return words;
     words.push(word.replaceAll(/'([^']*)'|"((?:\\.|[^"\\])*)"/g, '$1$2'));
   }

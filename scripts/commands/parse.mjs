@@ -15,9 +15,10 @@ const ignore = () => {};
 function commandTree(isComplete) {
   const program = createProgram({ version: '0', run: () => ignore, writeOut: ignore, writeError: ignore, json: false });
   const relax = (command) => {
-    for (const one of [...command.options, ...command.registeredArguments]) {
-      const { parseArg } = one;
-      if (parseArg) one.parseArg = (text, before) => (isPlaceholder(text) ? before : parseArg.call(one, text, before));
+    for (const item of [...command.options, ...command.registeredArguments]) {
+      const { parseArg } = item;
+      if (parseArg)
+        item.parseArg = (text, before) => (isPlaceholder(text) ? before : parseArg.call(item, text, before));
     }
     if (!isComplete) {
       for (const option of command.options) option.mandatory = false;
@@ -47,7 +48,7 @@ function errorOf(words, isComplete) {
 /** `topics create|delete` is two commands. */
 function alternativesOf(words) {
   const at = words.findIndex((word) => /^[a-z-]+(\|[a-z-]+)+$/.test(word));
-  return at === -1 ? [words] : words[at].split('|').flatMap((one) => alternativesOf(words.with(at, one)));
+  return at === -1 ? [words] : words[at].split('|').flatMap((item) => alternativesOf(words.with(at, item)));
 }
 
 const commandNames = new Set(commandTree(true).commands.map((command) => command.name()));

@@ -1,4 +1,4 @@
-// The pages that hold what `barnabas explain` knows, and the SQL functions.
+// The reference pages for the entries of `barnabas explain`, and for the SQL functions.
 import { code, page, prose, table } from './markdown.mjs';
 
 const codes = (names) => names.map(code).join(', ');
@@ -65,7 +65,7 @@ export function explainedPages(load) {
   const functions = (list) =>
     table(
       ['Function', 'Result'],
-      list.map((one) => [code(`${one.name}(${one.parameters ?? 'value'})`), prose(one.text)]),
+      list.map((item) => [code(`${item.name}(${item.parameters ?? 'value'})`), prose(item.text)]),
     );
   return {
     'configuration.md': page(

@@ -15,8 +15,8 @@ export function grpcPage(root) {
       alternateCommentMode: true,
     });
   }
-  const all = parsed.lookup('barnabas.v1').nestedArray.toSorted((one, other) => (one.name < other.name ? -1 : 1));
-  const typeOf = (name) => (all.some((one) => one.name === name) ? link(name) : name);
+  const all = parsed.lookup('barnabas.v1').nestedArray.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  const typeOf = (name) => (all.some((item) => item.name === name) ? link(name) : name);
   const streamed = (isStream, name) => `${isStream ? 'stream of ' : ''}${typeOf(name)}`;
   const labelOf = ({ repeated, map, keyType, partOf, options }) =>
     map
@@ -30,18 +30,18 @@ export function grpcPage(root) {
             : '';
   const sections = (kind, headings, rowsOf) =>
     all
-      .filter((one) => one instanceof kind)
-      .map((one) => [`### ${one.name}`, prose(one.comment ?? ''), table(headings, rowsOf(one))]);
+      .filter((item) => item instanceof kind)
+      .map((item) => [`### ${item.name}`, prose(item.comment ?? ''), table(headings, rowsOf(item))]);
   return page(
     'gRPC API',
     'The package `barnabas.v1`, defined in [proto/barnabas/v1](../../proto/barnabas/v1). See [API](../api.md) for an introduction.',
     '## Services',
     sections(protobuf.Service, ['Method', 'Request', 'Response', 'Description'], ({ methodsArray }) =>
-      methodsArray.map((one) => [
-        code(one.name),
-        streamed(one.requestStream, one.requestType),
-        streamed(one.responseStream, one.responseType),
-        prose(one.comment ?? ''),
+      methodsArray.map((item) => [
+        code(item.name),
+        streamed(item.requestStream, item.requestType),
+        streamed(item.responseStream, item.responseType),
+        prose(item.comment ?? ''),
       ]),
     ),
     '## Messages',
