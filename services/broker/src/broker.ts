@@ -48,7 +48,7 @@ import { ReplicaNode } from './replica-node.js';
 import type { ChangeCoordinator, OpenLogs } from './replica-node.js';
 import { DiskReports } from './runtime/disk-reports.js';
 import { endpointsOf } from './runtime/endpoints.js';
-import { whenInSync } from './runtime/in-sync.js';
+import { whenInSync } from './runtime/startup-readiness.js';
 import { BrokerLifecycle } from './runtime/lifecycle.js';
 import { MetadataCopy } from './runtime/metadata-copy.js';
 import { ReplicaPublisher } from './runtime/metadata-publisher.js';

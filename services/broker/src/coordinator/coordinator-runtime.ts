@@ -25,8 +25,8 @@ import { CommitWaits } from './commit-waits.js';
 import type { CoordinatorShard, CoordinatorDecision, Now, RecordCodec } from './core/coordinator-shard.js';
 import type { CoordinatorLog } from './coordinator-log.js';
 import { LeadershipCheck } from './leadership-check.js';
-import { notCommitted, notWritten, outcomeUnknown } from './outcome.js';
-import type { Outcome } from './outcome.js';
+import { notCommitted, notWritten, outcomeUnknown } from './request-outcome.js';
+import type { Outcome } from './request-outcome.js';
 import { encodeDecision } from './record-batches.js';
 import { nowOf } from './shard-loader.js';
 

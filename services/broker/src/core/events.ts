@@ -8,7 +8,7 @@
 import type { CopySource, EpochEndOffset } from '@barnabas/log';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { AssignmentChange, LogCut, LostOffsets } from './assignment.js';
-import type { Follow, FollowPosition, FollowSink, LeaderMark } from './follow.js';
+import type { Follow, FollowPosition, FollowSink, LeaderMark } from './log-divergence.js';
 import type { IsrResponse, IsrProposal } from './isr.js';
 import type { BrokerView } from './leader-state.js';
 import type { OpenedLog, Partition } from './partition.js';

@@ -6,8 +6,8 @@
  * Protocol: docs/protocols/replication.md, sections 3 and 5.
  */
 import type { Emit, EventOf } from './events.js';
-import { adjustmentFor } from './follow.js';
-import type { LeaderMark } from './follow.js';
+import { adjustmentFor } from './log-divergence.js';
+import type { LeaderMark } from './log-divergence.js';
 import { NO_HANDLE } from './follower-state.js';
 import type { FollowerState } from './follower-state.js';
 import type { Partition } from './partition.js';

@@ -6,7 +6,7 @@
  */
 import type { BarnabasError } from '@barnabas/protocol';
 import type { Emit, EventOf } from './events.js';
-import type { Follow, FollowSink } from './follow.js';
+import type { Follow, FollowSink } from './log-divergence.js';
 import type { IsrProposal } from './isr.js';
 import type { BrokerView } from './leader-state.js';
 import type { Partition } from './partition.js';

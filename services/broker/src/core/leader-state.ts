@@ -6,7 +6,7 @@
  * Protocol: docs/protocols/replication.md, section 4.
  */
 import { assert } from '@barnabas/common';
-import type { Follow, FollowSink } from './follow.js';
+import type { Follow, FollowSink } from './log-divergence.js';
 import { InSyncSet } from './isr.js';
 import type { IsrProposal, ProposedMember } from './isr.js';
 

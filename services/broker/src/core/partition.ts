@@ -30,7 +30,7 @@ import type { BarnabasError } from '@barnabas/protocol';
 import { AppendQueue } from './append-queue.js';
 import type { Assignment, LogCut, LostOffsets, ReplicaConfig } from './assignment.js';
 import { Fifo } from './fifo.js';
-import type { Follow, FollowSink } from './follow.js';
+import type { Follow, FollowSink } from './log-divergence.js';
 import { FollowerState } from './follower-state.js';
 import { LeaderState } from './leader-state.js';
 import type { PendingProduce } from './pending-produce.js';

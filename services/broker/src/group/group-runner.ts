@@ -12,7 +12,7 @@ import type { CoordinatorLog } from '../coordinator/coordinator-log.js';
 import { CoordinatorRuntime } from '../coordinator/coordinator-runtime.js';
 import type { Runner } from '../coordinator/coordinator.js';
 import type { Now } from '../coordinator/core/coordinator-shard.js';
-import type { Outcome } from '../coordinator/outcome.js';
+import type { Outcome } from '../coordinator/request-outcome.js';
 import type { ConfirmLeadership } from '../runtime/lifecycle.js';
 import type {
   Decision,
@@ -25,8 +25,8 @@ import type {
 } from './core/index.js';
 import type { GroupMetrics } from './group-metrics.js';
 import { GROUP_RECORDS } from './group-records.js';
-import { HeldRequests } from './held-requests.js';
-import type { MemberKey } from './held-requests.js';
+import { HeldRequests } from './long-poll-requests.js';
+import type { MemberKey } from './long-poll-requests.js';
 
 export type Decide<R> = (shard: GroupShard, now: Now, image: MetadataImage) => Decision<R>;
 

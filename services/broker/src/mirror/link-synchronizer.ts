@@ -15,8 +15,8 @@ import type { ControllerClient } from '@barnabas/metadata/follower';
 import type { LinkStatus } from '@barnabas/api';
 import { BarnabasError, errorFromProto, toBarnabasError, TopicPattern, v1 } from '@barnabas/protocol';
 import { ruleChanges } from './acl-sync.js';
-import { GroupPositions } from './group-positions.js';
-import { SharePositions } from './share-positions.js';
+import { GroupPositions } from './group-offset-sync.js';
+import { SharePositions } from './share-state-sync.js';
 import type { MirroredTopic, SourceCluster } from './source-cluster.js';
 
 export type MirrorController = Pick<

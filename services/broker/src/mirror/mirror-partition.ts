@@ -22,8 +22,8 @@ import { BarnabasError, errorToProto, toBarnabasError } from '@barnabas/protocol
 import type { internal, v1 } from '@barnabas/protocol';
 import type { ProduceOutcome } from '../core/index.js';
 import type { ProduceToken, ReplicaDriver, ReplicaPartition } from '../runtime/replica-driver.js';
-import { EndMarks } from './end-marks.js';
-import { mapProducers, producerNamespace } from './foreign-producers.js';
+import { EndMarks } from './end-offset-history.js';
+import { mapProducers, producerNamespace } from './producer-id-mapping.js';
 import { continuationOf, fillers } from './source-batches.js';
 import type { Continuation } from './source-batches.js';
 import type { SourceCluster } from './source-cluster.js';

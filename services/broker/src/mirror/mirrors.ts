@@ -16,7 +16,7 @@ import { BarnabasError, errorFromProto, errorToProto, toBarnabasError } from '@b
 import type { v1 } from '@barnabas/protocol';
 import type { Environment } from '@barnabas/rpc';
 import type { ReplicaDriver, ReplicaPartition } from '../runtime/replica-driver.js';
-import { writeMarker } from '../transaction/end-parts.js';
+import { writeMarker } from '../transaction/complete-participants.js';
 import { LinkSynchronizer } from './link-synchronizer.js';
 import type { MirrorController } from './link-synchronizer.js';
 import { MirrorMetrics } from './mirror-metrics.js';

@@ -6,7 +6,7 @@ import {
   splitBatches,
   validateBatch,
 } from '@barnabas/protocol';
-import { mapProducers, mappedProducerId, producerNamespace } from './foreign-producers.js';
+import { mapProducers, mappedProducerId, producerNamespace } from './producer-id-mapping.js';
 import { continuationOf, fillers } from './source-batches.js';
 
 function batch(baseOffset: number, values: readonly string[], partitionLeaderEpoch = 0, producerId = -1): Buffer {

@@ -14,7 +14,7 @@ import type { TopicImage } from '@barnabas/metadata';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { Connector, Environment, SecuritySettings } from '@barnabas/rpc';
 import { TokenBucket } from '../replication/throttle.js';
-import { SourceEnds } from './source-ends.js';
+import { SourceEnds } from './source-end-offsets.js';
 
 export type LinkConfig = ReturnType<typeof mirrorConfig.parse>;
 

@@ -8,7 +8,7 @@ export { checkGroup } from '../group/core/check-group.js';
 export { emptyGroup, stateOf, targetOf } from '../group/core/group-image.js';
 export type { GroupImage, MemberImage } from '../group/core/group-image.js';
 export { partitionKey, parsePartitionKey } from '../coordinator/core/partition-key.js';
-export { replayInto } from '../group/core/plan.js';
+export { replayInto } from '../group/core/decision-plan.js';
 export type { Assignor, CommitRequest, GroupRecord, GroupShard, HeartbeatRequest } from '../group/core/index.js';
 export { decodeShareRecord } from '../share/core/index.js';
 export type { ShareGroup, ShareShard } from '../share/core/index.js';

@@ -4,7 +4,7 @@
  *
  *   served-partition  one partition on the stream
  *   batch-sender      scheduling and flow control (BSE1 to BSE3)
- *   mark-sender       updates of the leader's offsets
+ *   watermark-sender  updates of the leader's offsets
  *   probe-sender      confirmations of leadership
  * Protocol: docs/protocols/replication.md, section 3.
  */
@@ -16,7 +16,7 @@ import type { Follow, FollowPosition } from '../core/index.js';
 import type { ReplicaDriver } from '../runtime/replica-driver.js';
 import { BatchSender } from './batch-sender.js';
 import type { BatchSenderOptions } from './batch-sender.js';
-import { MarkSender } from './mark-sender.js';
+import { MarkSender } from './watermark-sender.js';
 import { ended, positionToProto, response } from './messages.js';
 import { ProbeSender } from './probe-sender.js';
 import { SendGate } from './send-gate.js';

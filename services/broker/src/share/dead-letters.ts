@@ -13,7 +13,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { DeadLetter, SharePartitionId, ShareShard } from './core/index.js';
 import type { RecordLookup } from './record-lookup.js';
-import { toWaiting } from './shared-records.js';
+import { toWaiting } from './record-conversion.js';
 
 /** Appends a record to a topic. Resolves once all in-sync replicas have acknowledged it. */
 export type SendDeadLetter = (

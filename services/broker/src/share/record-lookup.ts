@@ -6,8 +6,8 @@ import { FetchSession } from '@barnabas/client/internals';
 import type { ClusterRouter, FetchSubscription } from '@barnabas/client/internals';
 import { deferred } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
-import { SHARE_FETCH_LIMITS } from './partition-reading.js';
-import { decodeBatches } from './shared-records.js';
+import { SHARE_FETCH_LIMITS } from './partition-read-ahead.js';
+import { decodeBatches } from './record-conversion.js';
 
 export interface LookupTarget {
   readonly topic: string;

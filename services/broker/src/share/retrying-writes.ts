@@ -14,7 +14,7 @@ import type { MetadataImage } from '@barnabas/metadata';
 import type { CoordinatorLog } from '../coordinator/coordinator-log.js';
 import type { CoordinatorRuntime } from '../coordinator/coordinator-runtime.js';
 import type { Now } from '../coordinator/core/coordinator-shard.js';
-import type { Outcome } from '../coordinator/outcome.js';
+import type { Outcome } from '../coordinator/request-outcome.js';
 import type { AbandonedRecords, ShareDecision, ShareRecord, ShareShard } from './core/index.js';
 
 type Decide<T> = (shard: ShareShard, now: Now, image: MetadataImage) => ShareDecision<T>;

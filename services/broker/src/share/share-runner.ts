@@ -37,10 +37,10 @@ import type {
 import { DeadLetters } from './dead-letters.js';
 import type { SendDeadLetter } from './dead-letters.js';
 import { reportAbandoned } from './abandoned-records.js';
-import { PartitionReading } from './partition-reading.js';
+import { PartitionReading } from './partition-read-ahead.js';
 import { RecordLookup } from './record-lookup.js';
 import type { ShareMetrics } from './share-metrics.js';
-import { toReadRecord } from './shared-records.js';
+import { toReadRecord } from './record-conversion.js';
 import { RetryingWrites } from './retrying-writes.js';
 
 export const SHARE_RECORDS: RecordCodec<ShareRecord> = {

@@ -16,14 +16,14 @@ import type { Handlers, ServiceRegistration } from '@barnabas/rpc';
 import type { TransactHandlers } from '@barnabas/api/subscribe';
 import { partitionKey } from '../coordinator/core/partition-key.js';
 import type { PartitionKey } from '../coordinator/core/partition-key.js';
-import { errorOf } from '../coordinator/error-of.js';
+import { errorOf } from '../coordinator/response-error.js';
 import { checkGroupId, fromGroupTopicPartitions } from '../group/core/index.js';
 import type { GroupCoordinator } from '../group/group-coordinator.js';
 import type { LeaderLookup } from '../runtime/leader-lookup.js';
 import type { ReplicaDriver } from '../runtime/replica-driver.js';
 import { EXHAUSTED_EPOCH, allGroups, allPartitions, sequencesSinceEpoch } from './core/index.js';
 import type { ProducerIdentity, TransactionDescription } from './core/index.js';
-import { endParts, writeMarker } from './end-parts.js';
+import { endParts, writeMarker } from './complete-participants.js';
 import {
   checkPreparedVersion,
   leadersMayCommit,

@@ -1,6 +1,6 @@
 /**
  * A decision is a handler's result: the records to commit, and the response to send once they are committed. Making a
- * decision changes no state. Only replaying its records does (timeline.ts).
+ * decision changes no state. Only replaying its records does (metadata-timeline.ts).
  */
 import { MetadataDelta } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';

@@ -7,7 +7,7 @@
 import { NO_LEADER } from '@barnabas/metadata';
 import type { PartitionImage } from '@barnabas/metadata';
 import type { internal } from '@barnabas/protocol';
-import type { CommittedBatch } from './timeline.js';
+import type { CommittedBatch } from './metadata-timeline.js';
 
 export interface ElectionCounts {
   /** Number of partitions whose leader changed. */

@@ -29,6 +29,6 @@ export * from './replica-placement.js';
 export type * from './settings.js';
 export { describeTenants } from './tenant-control.js';
 export * from './tenant-usage.js';
-export * from './timeline.js';
+export * from './metadata-timeline.js';
 export * from './topic-control.js';
 export * from './topic-rules.js';

@@ -24,7 +24,7 @@
  * smaller than min.insync.replicas. Nothing is committed after the replica leaves, and it had all records committed
  * until then.
  *
- * Invariants of every resulting state (cluster-lives.property.test.ts):
+ * Invariants of every resulting state (cluster-faults.property.test.ts):
  *   PC1  the ISR is a non-empty subset of the replicas, and contains the leader if there is one
  *   PC2  the ELR is a subset of the replicas, disjoint from the ISR, and empty while the ISR has
  *        min.insync.replicas members

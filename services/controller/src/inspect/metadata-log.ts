@@ -11,7 +11,7 @@ import { BarnabasError, internal } from '@barnabas/protocol';
 import { readIdentity, readStoredLog } from '@barnabas/raft';
 import type { Identity, StoredPart } from '@barnabas/raft';
 import type { KeyValueStore, StoreFactory } from '@barnabas/store';
-import { decodeCommand } from '../runtime/command.js';
+import { decodeCommand } from '../runtime/raft-command.js';
 import { displayRecord } from './display-record.js';
 import type { DisplayRecord } from './display-record.js';
 

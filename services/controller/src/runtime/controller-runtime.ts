@@ -30,7 +30,7 @@ import {
 } from '../core/index.js';
 import type { CommittedBatch, ControllerSettings, Decision, FirstUser, Rebalance } from '../core/index.js';
 import { BrokerWatch } from './broker-watch.js';
-import { decodeCommand, encodeSnapshot } from './command.js';
+import { decodeCommand, encodeSnapshot } from './raft-command.js';
 import { commitMetrics } from './commit-metrics.js';
 import type { CommitMetrics } from './commit-metrics.js';
 import { electionMetrics } from './election-metrics.js';

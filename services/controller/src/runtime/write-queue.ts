@@ -17,7 +17,7 @@ import type { Clock } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import type { MetadataImage } from '@barnabas/metadata';
 import type { Decision, Timeline, Unit } from '../core/index.js';
-import { encodeCommand, packUnits } from './command.js';
+import { encodeCommand, packUnits } from './raft-command.js';
 import { RecentChanges } from './recent-changes.js';
 
 export interface WriteQueueOptions {

@@ -9,7 +9,7 @@ import type { LogReads, OffsetLookup, PartitionReads, ReadLimits, ReadSink, Read
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
 import type { Caller } from '@barnabas/rpc';
 import { outageOf } from '@barnabas/api/routing';
-import { checkNotBehind, checkTopicId } from '../cluster/checks.js';
+import { checkNotBehind, checkTopicId } from '../cluster/partition-checks.js';
 import { callPartitionLeaders } from '../handlers/leader-requests.js';
 import { DEFAULT_MAX_BYTES, RoutedReads } from './routed-reads.js';
 import type { RoutedReadParts } from './routed-reads.js';

@@ -23,7 +23,7 @@ import type { PartitionRead, PartitionReads, ReadSink } from '@barnabas/api/log'
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
 import type { Caller } from '@barnabas/rpc';
 import type { FollowedView, ReadBuffers } from '@barnabas/api/routing';
-import { checkNotBehind, checkPartition, checkTopicId } from '../cluster/checks.js';
+import { checkNotBehind, checkPartition, checkTopicId } from '../cluster/partition-checks.js';
 import type { GatewayMetrics } from '../metrics.js';
 
 export interface RoutedReadParts {

@@ -13,7 +13,7 @@ import { timeToTry } from '@barnabas/api/log';
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
 import type { CallContext } from '@barnabas/rpc';
 import type { FollowedView } from '@barnabas/api/routing';
-import { checkPartition } from '../cluster/checks.js';
+import { checkPartition } from '../cluster/partition-checks.js';
 
 const MAX_ENTRIES = 10_000;
 

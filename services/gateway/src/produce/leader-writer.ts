@@ -16,7 +16,7 @@ import type { Receipt, WriteCondition, WritePort, Writer, WriteTerms } from '@ba
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { Caller } from '@barnabas/rpc';
 import type { FollowedView } from '@barnabas/api/routing';
-import { checkNotBehind, checkPartition } from '../cluster/checks.js';
+import { checkNotBehind, checkPartition } from '../cluster/partition-checks.js';
 import type { RecordQueues } from './record-queues.js';
 import { SequenceGaps } from './sequence-gaps.js';
 

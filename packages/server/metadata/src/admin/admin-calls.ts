@@ -27,7 +27,7 @@ interface AdminCall {
   readonly mutation?: Mutation;
 }
 
-const names = (of: readonly { readonly name: string }[]): string[] => of.map(({ name }) => name);
+const names = (items: readonly { readonly name: string }[]): string[] => items.map(({ name }) => name);
 
 function configs(operation: 'DESCRIBE_CONFIGS' | 'ALTER_CONFIGS', resource: v1.ConfigResource | undefined): Access[] {
   switch (resource?.type) {
@@ -76,7 +76,7 @@ const TABLE = {
       resources.flatMap(({ resource }) => configs('ALTER_CONFIGS', resource)),
   },
   describeClientQuotas: { by: 'node', needs: on('DESCRIBE_CONFIGS') },
-  // The response omits tenants that the caller has no access to (access/answers.ts).
+  // The response omits tenants that the caller has no access to (access/response-filter.ts).
   describeTenants: { by: 'controller', repeatable: true, needs: nothing },
   alterPartitionReassignments: { by: 'controller', needs: on('ALTER') },
   listPartitionReassignments: { by: 'controller', repeatable: true, needs: on('DESCRIBE') },

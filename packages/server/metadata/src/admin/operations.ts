@@ -1,4 +1,4 @@
-/** Helpers with which the tables in needs.ts and admin-calls.ts declare the permissions that a call requires. */
+/** Helpers with which the tables in required-permissions.ts and admin-calls.ts declare the permissions that a call requires. */
 import type { TopicsImage } from '../image.js';
 import { CLUSTER_NAME } from '../acls/authorizer.js';
 import type { Access, ResourceType } from '../acls/authorizer.js';

@@ -1,7 +1,7 @@
 import { BarnabasError, internal, v1 } from '@barnabas/protocol';
 import { rejectAll, service } from '@barnabas/rpc';
 import type { Handlers } from '@barnabas/rpc';
-import { TestNetwork } from '../testing/node.js';
+import { TestNetwork } from '../testing/test-network.js';
 import { ControllerClient } from './controller-client.js';
 import { ControllerDirectory } from './controller-directory.js';
 

@@ -5,7 +5,7 @@ import type { ResponseStream } from '@barnabas/rpc';
 import type { ImageChanges } from '../changes.js';
 import { emptyImage } from '../image.js';
 import type { MetadataImage } from '../image.js';
-import { TestNetwork } from '../testing/node.js';
+import { TestNetwork } from '../testing/test-network.js';
 import { ControllerDirectory } from './controller-directory.js';
 import { MetadataFollower } from './metadata-follower.js';
 

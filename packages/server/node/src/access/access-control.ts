@@ -26,11 +26,11 @@ import {
   RESOURCE_TYPES,
 } from '@barnabas/metadata/acls';
 import type { Access, AccessDecision, AccessSettings, ResourceType } from '@barnabas/metadata/acls';
-import { visibleAnswer } from './answers.js';
-import type { Sees } from './answers.js';
+import { visibleAnswer } from './response-filter.js';
+import type { Sees } from './response-filter.js';
 import { GuardedStream } from './guarded-stream.js';
 import type { StreamGuard } from './guarded-stream.js';
-import { AUTHORIZED_PER_MESSAGE, needsOf, needsOfSubscribeResponse } from './needs.js';
+import { AUTHORIZED_PER_MESSAGE, needsOf, needsOfSubscribeResponse } from './required-permissions.js';
 import { missingForShareChange, shareChangeOf, shareChangeRejected } from './share-settings.js';
 import type { MayUse, ShareHandlers } from './share-settings.js';
 

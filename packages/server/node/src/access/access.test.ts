@@ -1,7 +1,7 @@
 import * as protocol from '@barnabas/protocol';
 import { AclAuthorizer, CLUSTER_NAME, parseRule, ruleKey } from '@barnabas/metadata/acls';
 import type { Access, AccessRule, AccessSettings } from '@barnabas/metadata/acls';
-import { hasNeeds } from './needs.js';
+import { hasNeeds } from './required-permissions.js';
 
 const closed: AccessSettings = { superUsers: new Set(['User:root']), allowEveryoneIfNoAclFound: false };
 

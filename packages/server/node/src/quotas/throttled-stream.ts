@@ -9,8 +9,8 @@
 import type { Timers } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { MessageStream, StreamListener } from '@barnabas/rpc';
-import { Hold } from './hold.js';
-import type { Debt } from './hold.js';
+import { Hold } from './throttle-delay.js';
+import type { Debt } from './throttle-delay.js';
 
 /**
  * Charges a stream's messages to its caller. `received`, `sent` and `timed` return the throttle time in milliseconds.

@@ -3,8 +3,8 @@
  * free. One caller therefore cannot crowd out the others.
  */
 import type { Timers } from '@barnabas/common';
-import { Hold } from './hold.js';
-import type { Debt } from './hold.js';
+import { Hold } from './throttle-delay.js';
+import type { Debt } from './throttle-delay.js';
 
 /** The limit across all callers of a node. */
 const MAX_BYTES = 64 * 1024 * 1024;

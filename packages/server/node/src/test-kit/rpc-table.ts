@@ -1,6 +1,6 @@
 /**
  * Every RPC with a request, and what its caller needs for it, after Kafka's table of operations. It is written apart from
- * what nodes go by (../access/needs.ts), so that a test can compare the two. The compiler asks for a
+ * what nodes go by (../access/required-permissions.ts), so that a test can compare the two. The compiler asks for a
  * row for each method of a service, the test for each service.
  *
  * All resources are called `secret-…`. Requests are harmless: most name what is not there.

@@ -10,8 +10,8 @@
  * may be reordered, delayed or lost. Disks may lose any amount of unsynced data.
  */
 import type { Random } from '@barnabas/common';
-import { positionOf } from '../follow.js';
-import type { Follow, FollowPosition, FollowSink } from '../follow.js';
+import { positionOf } from '../log-divergence.js';
+import type { Follow, FollowPosition, FollowSink } from '../log-divergence.js';
 import type { IsrResponse, IsrProposal } from '../isr.js';
 import type { ReplicaEffect, ReplicaEvent } from '../events.js';
 import type { Partition } from '../partition.js';

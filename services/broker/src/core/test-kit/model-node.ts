@@ -2,7 +2,7 @@
  * One incarnation of a broker in the model cluster, and the streams between incarnations. A node is the real core with
  * an in-memory log, of which only the synced part is durable. This file holds state; model-cluster.ts drives it.
  */
-import type { Follow, FollowPosition, FollowSink, LeaderMark } from '../follow.js';
+import type { Follow, FollowPosition, FollowSink, LeaderMark } from '../log-divergence.js';
 import type { Partition } from '../partition.js';
 import { ReplicaManager } from '../replica-manager.js';
 

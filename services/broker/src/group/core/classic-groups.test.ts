@@ -3,7 +3,7 @@ import { SeededRandom } from '@barnabas/common';
 import { BarnabasError, KafkaWriter, writeAssignment } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import type { ClassicJoin } from './classic-groups.js';
-import type { Decision } from './plan.js';
+import type { Decision } from './decision-plan.js';
 import type { GroupSettings } from './settings.js';
 import { TestCoordinator } from './test-kit/coordinator.js';
 import { TestMember } from './test-kit/member.js';

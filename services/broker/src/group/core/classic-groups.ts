@@ -24,7 +24,7 @@ import { emptyGroup } from './group-image.js';
 import type { GroupImage } from './group-image.js';
 import { checkGroupId, checkId } from './limits.js';
 import { groupRecord } from './member-records.js';
-import type { Decision, Groups, Wakeup } from './plan.js';
+import type { Decision, Groups, Wakeup } from './decision-plan.js';
 import type { GroupRecord } from './record.js';
 import type { GroupSettings } from './settings.js';
 import { streamsTombstones } from './streams/streams-records.js';

@@ -12,7 +12,7 @@ import { STATIC_LEAVING_EPOCH, membersOf, sortedMembers, stateOf, targetOf } fro
 import type { GroupImage, GroupState } from './group-image.js';
 import { checkGroupId } from './limits.js';
 import { groupTombstones } from './member-records.js';
-import type { Groups, Plan } from './plan.js';
+import type { Groups, Plan } from './decision-plan.js';
 import type { GroupSettings } from './settings.js';
 import { STREAMS } from './streams/streams-image.js';
 import { isReady } from './streams/streams-target.js';

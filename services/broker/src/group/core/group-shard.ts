@@ -30,8 +30,8 @@ import type { HeartbeatRequest, HeartbeatResponse } from './heartbeat-request.js
 import { MemberTimers } from './member-timers.js';
 import { commitOffsets, deleteOffsets, expireOffsets, fetchOffsets, forgetTopics } from './offsets.js';
 import type { CommitRequest, FetchOffsetsRequest, FetchedOffset, MemberClaim, PartitionOutcome } from './offsets.js';
-import { Plan, replayInto } from './plan.js';
-import type { Decision } from './plan.js';
+import { Plan, replayInto } from './decision-plan.js';
+import type { Decision } from './decision-plan.js';
 import { AffectedGroups } from './affected-groups.js';
 import { possiblePredecessors } from './reconnection.js';
 import type { GroupRecord } from './record.js';

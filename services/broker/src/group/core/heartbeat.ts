@@ -26,7 +26,7 @@ import {
   memberTombstones,
   targetMemberRecord,
 } from './member-records.js';
-import type { Plan } from './plan.js';
+import type { Plan } from './decision-plan.js';
 import { OWNS_NOTHING, UNKNOWN_OWNERSHIP, reconcile } from './reconciliation.js';
 import type { OwnershipReport } from './reconciliation.js';
 import { paceOf } from './settings.js';

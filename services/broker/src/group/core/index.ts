@@ -13,8 +13,8 @@ export { fromTopicPartitions as fromGroupTopicPartitions } from '../../coordinat
 export type { TopicPartitionId } from '../../coordinator/core/partition-key.js';
 export type { OffsetTransaction } from './transactions.js';
 export type { Now } from '../../coordinator/core/coordinator-shard.js';
-export type { Decision, Wakeup } from './plan.js';
-export { rejectionOf } from './plan.js';
+export type { Decision, Wakeup } from './decision-plan.js';
+export { rejectionOf } from './decision-plan.js';
 export { rangeAssignor } from './range-assignor.js';
 export * from './record.js';
 export * from './record-codec.js';

@@ -30,8 +30,8 @@ import type { CommittedOffset, GroupImage, MemberImage } from './group-image.js'
 import { checkGroupId, checkPartitionCount, utf8Length } from './limits.js';
 import { validMember } from './member-fencing.js';
 import { groupTombstones, offsetCommitRecord, offsetTombstone } from './member-records.js';
-import { rejectionOf } from './plan.js';
-import type { Plan } from './plan.js';
+import { rejectionOf } from './decision-plan.js';
+import type { Plan } from './decision-plan.js';
 import type { GroupSettings } from './settings.js';
 import { subscribesTo } from './subscription.js';
 import type { AssignmentContext } from './target-assignment.js';

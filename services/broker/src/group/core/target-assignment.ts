@@ -12,7 +12,7 @@ import type { Assignor, AssignorInput } from './assignor.js';
 import { sortedMembers, targetOf } from './group-image.js';
 import type { GroupImage, MemberImage } from './group-image.js';
 import { groupRecord, targetMemberRecord, targetRecord } from './member-records.js';
-import type { Plan } from './plan.js';
+import type { Plan } from './decision-plan.js';
 import type { GroupSettings } from './settings.js';
 import { resolveSubscriptions } from './subscription.js';
 import type { PatternTable } from './subscription.js';

@@ -17,7 +17,7 @@ import type { PartitionKey } from '../../coordinator/core/partition-key.js';
 import { isLate } from './commit-order.js';
 import type { CommittedOffset, GroupImage } from './group-image.js';
 import { offsetCommitRecord } from './member-records.js';
-import type { Plan } from './plan.js';
+import type { Plan } from './decision-plan.js';
 import type { GroupRecord } from './record.js';
 
 /** Identifies a transaction by its producer. */

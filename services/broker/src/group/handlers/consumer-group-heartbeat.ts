@@ -14,7 +14,7 @@ import { JOINING_EPOCH, checkGroupId, paceOf } from '../core/index.js';
 import type { HeartbeatRequest, TopicPartitionId } from '../core/index.js';
 import type { GroupCoordinator } from '../group-coordinator.js';
 import { resolvePartition, named } from '../group-partitions.js';
-import { errorOf } from '../../coordinator/error-of.js';
+import { errorOf } from '../../coordinator/response-error.js';
 import { checkPartitionCount } from './limits.js';
 
 export async function consumerGroupHeartbeat(

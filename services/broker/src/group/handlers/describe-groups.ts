@@ -10,7 +10,7 @@ import { checkGroupId } from '../core/index.js';
 import type { DescribedGroup, DescribedMember } from '../core/index.js';
 import type { GroupCoordinator } from '../group-coordinator.js';
 import { named } from '../group-partitions.js';
-import { errorOf } from '../../coordinator/error-of.js';
+import { errorOf } from '../../coordinator/response-error.js';
 import { stateToProto } from './group-states.js';
 import { checkGroupCount } from './limits.js';
 

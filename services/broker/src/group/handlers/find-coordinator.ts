@@ -12,7 +12,7 @@ import { BarnabasError, coordinatorPartition } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import { checkGroupId } from '../core/index.js';
 import type { GroupCoordinator } from '../group-coordinator.js';
-import { errorOf } from '../../coordinator/error-of.js';
+import { errorOf } from '../../coordinator/response-error.js';
 import { checkGroupCount } from './limits.js';
 
 export async function findCoordinator(

@@ -11,7 +11,7 @@ import { peerHost } from '@barnabas/rpc';
 import type { CallContext } from '@barnabas/rpc';
 import { JOINING_EPOCH, checkGroupId } from '../core/index.js';
 import type { GroupCoordinator } from '../group-coordinator.js';
-import { errorOf } from '../../coordinator/error-of.js';
+import { errorOf } from '../../coordinator/response-error.js';
 import { checkGroupCount } from './limits.js';
 
 export async function streamsGroupHeartbeat(

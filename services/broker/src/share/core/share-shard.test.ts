@@ -1,4 +1,4 @@
-/** Individual rules of share groups that the randomized runs in share-lives.test.ts rarely exercise. */
+/** Individual rules of share groups that the randomized runs in share-group.property.test.ts rarely exercise. */
 import { MetadataDelta, emptyImage } from '@barnabas/metadata';
 import { v1 } from '@barnabas/protocol';
 import { Backlog } from './backlog.js';

@@ -2,4 +2,4 @@
 export * from './record.js';
 export * from './settings.js';
 export * from './transaction-shard.js';
-export { sequencesSinceEpoch } from './kept-producers.js';
+export { sequencesSinceEpoch } from './stable-epoch-producers.js';

@@ -25,7 +25,7 @@ import { BarnabasError, internal } from '@barnabas/protocol';
 import type { Now } from '../../coordinator/core/coordinator-shard.js';
 import { fromTopicPartitions, parsePartitionKey, toTopicPartitions } from '../../coordinator/core/partition-key.js';
 import type { PartitionKey } from '../../coordinator/core/partition-key.js';
-import { isSameProducer, mayContinue } from './kept-producers.js';
+import { isSameProducer, mayContinue } from './stable-epoch-producers.js';
 import type { TransactionRecord } from './record.js';
 import type { TransactionSettings } from './settings.js';
 
@@ -48,7 +48,7 @@ export interface InitRequest {
   readonly timeoutMs: number;
   /** The identity of a producer that is resuming, or undefined for a new producer. */
   readonly claim: ProducerIdentity | undefined;
-  /** See kept-producers.ts. */
+  /** See stable-epoch-producers.ts. */
   readonly keepsEpoch?: boolean | undefined;
 }
 
@@ -72,7 +72,7 @@ export interface AddRequest extends TransactionOf {
   readonly registers: boolean;
 }
 
-/** The identity is the one that the producer keeps. See kept-producers.ts. */
+/** The identity is the one that the producer keeps. See stable-epoch-producers.ts. */
 export type AddParticipantsRequest = Omit<AddRequest, 'direct' | 'registers'>;
 
 /** A producer's open transaction, as reported by a leader. */

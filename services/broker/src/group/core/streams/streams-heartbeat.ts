@@ -12,7 +12,7 @@ import type { Now } from '../../../coordinator/core/coordinator-shard.js';
 import { JOINING_EPOCH, LEAVING_EPOCH, STATIC_LEAVING_EPOCH } from '../group-image.js';
 import type { GroupImage } from '../group-image.js';
 import { groupRecord, targetRecord } from '../member-records.js';
-import type { Plan } from '../plan.js';
+import type { Plan } from '../decision-plan.js';
 import { OWNS_NOTHING, UNKNOWN_OWNERSHIP, reconcile } from '../reconciliation.js';
 import type { OwnershipReport } from '../reconciliation.js';
 import { answerTo, leftGroupResponse } from './streams-response.js';

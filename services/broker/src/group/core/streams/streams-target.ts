@@ -8,7 +8,7 @@ import type { MetadataImage } from '@barnabas/metadata';
 import type { v1 } from '@barnabas/protocol';
 import type { GroupImage } from '../group-image.js';
 import { groupRecord, targetRecord } from '../member-records.js';
-import type { Plan } from '../plan.js';
+import type { Plan } from '../decision-plan.js';
 import type { GroupSettings } from '../settings.js';
 import { hashOfText } from '../subscription.js';
 import { sortedStreamsMembers } from './streams-image.js';

@@ -11,7 +11,7 @@ import { stateOf } from '../group-image.js';
 import { GroupShard } from '../group-shard.js';
 import type { HeartbeatRequest, HeartbeatResponse } from '../heartbeat-request.js';
 import type { CommitRequest } from '../offsets.js';
-import type { Decision, Wakeup } from '../plan.js';
+import type { Decision, Wakeup } from '../decision-plan.js';
 import { decodeGroupRecord, encodeGroupRecord } from '../record-codec.js';
 import type { EncodedGroupRecord } from '../record-codec.js';
 import { DEFAULT_GROUP_SETTINGS } from '../settings.js';

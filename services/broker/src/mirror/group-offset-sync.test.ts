@@ -2,7 +2,7 @@ import type { Admin, FetchedOffset, OffsetToCommit, TopicDescription } from '@ba
 import type { PartitionToFetch } from '@barnabas/client/internals';
 import type { MetadataImage, TopicImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
-import { GroupPositions } from './group-positions.js';
+import { GroupPositions } from './group-offset-sync.js';
 import type { SourceCluster } from './source-cluster.js';
 
 const pair = {

@@ -1,6 +1,6 @@
 import { runs } from '../../../../test/support/runs.js';
-import { ClusterLife } from '../test-kit/cluster-life.js';
-import type { LifeOptions } from '../test-kit/cluster-life.js';
+import { ClusterLife } from '../test-kit/randomized-run.js';
+import type { LifeOptions } from '../test-kit/randomized-run.js';
 
 const SEEDS = 20;
 

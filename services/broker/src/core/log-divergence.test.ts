@@ -1,6 +1,6 @@
 import fc from 'fast-check';
-import { positionOf, adjustmentFor } from './follow.js';
-import type { Follow } from './follow.js';
+import { positionOf, adjustmentFor } from './log-divergence.js';
+import type { Follow } from './log-divergence.js';
 
 /** A log, represented by the leader epoch of each record. Offsets begin at 0. */
 type Log = number[];

@@ -6,8 +6,8 @@
  * costs one map entry and one timer, and the requests are never scanned.
  */
 import type { Timer, Timers } from '@barnabas/common';
-import { callerGone } from '../coordinator/outcome.js';
-import type { Outcome } from '../coordinator/outcome.js';
+import { callerGone } from '../coordinator/request-outcome.js';
+import type { Outcome } from '../coordinator/request-outcome.js';
 
 /** Identifies the waiting member. */
 export interface MemberKey {

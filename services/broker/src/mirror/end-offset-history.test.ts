@@ -1,4 +1,4 @@
-import { EndMarks } from './end-marks.js';
+import { EndMarks } from './end-offset-history.js';
 
 test('a mirror is complete up to the latest time at which it has the source’s end offset', () => {
   const marks = new EndMarks();

@@ -11,7 +11,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { Admin, FetchedOffset, OffsetToCommit } from '@barnabas/client';
 import { isMirror } from '@barnabas/metadata';
 import type { MetadataImage, TopicImage } from '@barnabas/metadata';
-import { DeletionDetector, syncEachGroup, hasLocalMembers } from './followed-groups.js';
+import { DeletionDetector, syncEachGroup, hasLocalMembers } from './group-sync-helpers.js';
 import type { MirroredTopic, SourceCluster } from './source-cluster.js';
 
 type OwnAdmin = Pick<

@@ -201,7 +201,7 @@ const withReferences = (
 const SCHEMA: Record<keyof typeof v1.SchemaServiceDefinition.methods, Needs> = {
   registerSchema: (request: v1.RegisterSchemaRequest) => withReferences('WRITE', request),
   lookupSchema: (request: v1.LookupSchemaRequest) => withReferences('DESCRIBE', request),
-  // Records carry only schema ids, so the subjects are checked in the response (answers.ts).
+  // Records carry only schema ids, so the subjects are checked in the response (response-filter.ts).
   getSchema: nothing,
   getSchemaVersion: (request: v1.GetSchemaVersionRequest) => subject('DESCRIBE', request.subject),
   listSubjects: nothing,

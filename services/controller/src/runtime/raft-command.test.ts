@@ -1,6 +1,6 @@
 import type { internal } from '@barnabas/protocol';
 import { RAFT_DEFAULTS } from '@barnabas/raft';
-import { decodeCommand, encodeCommand, packUnits } from './command.js';
+import { decodeCommand, encodeCommand, packUnits } from './raft-command.js';
 
 const unit = (size: number, name: string) =>
   Array.from({ length: size }, (_, index): internal.MetadataRecord => {

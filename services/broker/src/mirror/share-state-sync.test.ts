@@ -3,7 +3,7 @@ import type { Admin, TopicDescription } from '@barnabas/client';
 import type { ClusterRouter } from '@barnabas/client/internals';
 import type { TopicImage } from '@barnabas/metadata';
 import { BarnabasError, v1 } from '@barnabas/protocol';
-import { SharePositions } from './share-positions.js';
+import { SharePositions } from './share-state-sync.js';
 import type { SourceCluster } from './source-cluster.js';
 
 const pair = {

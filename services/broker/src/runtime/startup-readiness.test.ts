@@ -2,7 +2,7 @@ import { silentLogger } from '@barnabas/common';
 import { MetadataDelta, emptyImage } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import { internal } from '@barnabas/protocol';
-import { whenInSync } from './in-sync.js';
+import { whenInSync } from './startup-readiness.js';
 
 type State = Partial<internal.PartitionRecord>;
 

@@ -1,6 +1,6 @@
-/** Randomized runs of consumer groups. test-kit/lives.ts lists the checks. GROUP_LIVES=n runs n seeds. */
+/** Randomized runs of consumer groups. test-kit/randomized-run.ts lists the checks. GROUP_LIVES=n runs n seeds. */
 import { runs } from '../../../../../test/support/runs.js';
-import { GroupLife } from './test-kit/lives.js';
+import { GroupLife } from './test-kit/randomized-run.js';
 
 const SEEDS = Number(process.env['GROUP_LIVES'] ?? runs(60));
 const STEPS = 400;

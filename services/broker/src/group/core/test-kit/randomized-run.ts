@@ -15,7 +15,7 @@ import type { PartitionKey } from '../../../coordinator/core/partition-key.js';
 import { TestMetadata } from '../../../coordinator/core/test-kit/metadata.js';
 import { stateOf } from '../group-image.js';
 import type { HeartbeatRequest, HeartbeatResponse } from '../heartbeat-request.js';
-import type { Decision } from '../plan.js';
+import type { Decision } from '../decision-plan.js';
 import { TestCoordinator, compacted } from './coordinator.js';
 
 const GROUP = 'g';

@@ -10,7 +10,7 @@ import { readShareGroupState, writeShareGroupState } from '@barnabas/client';
 import type { Admin } from '@barnabas/client';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { DISCARD_POSITION, clipped } from '../share/core/index.js';
-import { DeletionDetector, syncEachGroup, hasLocalMembers } from './followed-groups.js';
+import { DeletionDetector, syncEachGroup, hasLocalMembers } from './group-sync-helpers.js';
 import type { MirroredTopic, SourceCluster } from './source-cluster.js';
 
 export class SharePositions {

@@ -3,7 +3,7 @@
  * The checks use only what members receive and do.
  *
  *   CLT1  no two members believe that they own the same partition, according to their latest responses.
- *         (No member here is silent for a whole session: group-lives.test.ts tests that.)
+ *         (No member here is silent for a whole session: group-faults.property.test.ts tests that.)
  *   CLT2  an acknowledged offset commit is never rolled back
  *   CLT3  every fetched offset was committed by some member
  *   CLT4  once faults end, the group becomes stable, and every partition has an owner

@@ -8,7 +8,7 @@ import type { ClusterRouter, FetchedData } from '@barnabas/client/internals';
 import { v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { SharePartition } from './core/index.js';
-import { decodeBatches, isFor, toReadRecord } from './shared-records.js';
+import { decodeBatches, isFor, toReadRecord } from './record-conversion.js';
 
 export interface ReadingPorts {
   readonly router: ClusterRouter;
