@@ -12,10 +12,10 @@ import { residentBytes, writtenBytes } from './measure.js';
 import { Workload } from './workload.js';
 
 export interface SubjectOptions {
-  /** Of its directory, where several run. */
+  /** The name of its directory, if several servers run. */
   readonly name?: string;
   readonly set?: Readonly<Record<string, string>>;
-  /** What clients need for it. */
+  /** The client configuration for this server. */
   readonly security?: SecuritySettings;
 }
 

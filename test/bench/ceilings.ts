@@ -14,7 +14,7 @@ const CHUNK = 64 * 1024;
 
 export interface Throughput {
   readonly bytesPerSecond: number;
-  /** For ceilings that sync: how many syncs. */
+  /** The number of syncs, for measurements that sync. */
   readonly syncsPerSecond?: number;
 }
 

@@ -23,7 +23,7 @@ export async function benchConditions({ rows, directory, scale }: Bench): Promis
     const producer = subject.client.producer({ lingerMs: 0 });
     await run(producer, 16, 2_000 * scale, true);
     for (const inFlight of IN_FLIGHT) {
-      // One after the other is bound by syncs: fewer say the same.
+      // Sequential appends are bound by syncs, so fewer of them give the same result.
       const records = (inFlight === 1 ? RECORDS / 10 : RECORDS) * scale;
       const plain = await run(producer, inFlight, records, false);
       const conditional = await run(producer, inFlight, records, true);
@@ -48,7 +48,7 @@ export async function benchConditions({ rows, directory, scale }: Bench): Promis
   }
 }
 
-/** Records a second. */
+/** Records per second. */
 async function run(producer: Producer, inFlight: number, records: number, isConditional: boolean): Promise<number> {
   const each = Math.ceil(records / inFlight);
   const life = `${isConditional ? 'on' : 'off'}-${inFlight}-${performance.now()}`;

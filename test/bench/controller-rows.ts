@@ -12,7 +12,7 @@ import { MiB, secondsOf } from './measure.js';
 import { atLeast, atMost } from './rows.js';
 import type { Bench } from './rows.js';
 
-/** Changes of metadata on their way at once. */
+/** Metadata changes in flight. */
 const IN_FLIGHT = [1, 16, 256];
 
 export async function benchController(bench: Bench): Promise<void> {

@@ -16,7 +16,7 @@ import type { SnapshotFigures } from './metadata-snapshot.js';
 export const ELECTION_TIMEOUT_MS = 500;
 const BROKER_ID = 100;
 
-/** Syncs of one small append after another that the disk does in a second. */
+/** The disk's rate of sequential small synced appends, per second. */
 export async function rawSyncs(directory: string, seconds: number): Promise<number> {
   const file = await fs.open(path.join(directory, 'syncs'), 'w');
   const record = Buffer.alloc(256, 1);
@@ -32,7 +32,7 @@ export async function rawSyncs(directory: string, seconds: number): Promise<numb
   return syncs / took;
 }
 
-/** A snapshot of so many partitions, in a process of its own, so that its memory is its own. */
+/** Measures a snapshot of N partitions in a separate process, to isolate its memory use. */
 export async function snapshotOf(directory: string, partitions: number): Promise<SnapshotFigures> {
   const program = path.join(__dirname, 'metadata-snapshot.js');
   const child = fork(program, [path.join(directory, 'snapshot'), String(partitions)], {
@@ -43,7 +43,7 @@ export async function snapshotOf(directory: string, partitions: number): Promise
   return figures;
 }
 
-/** One record: another default for all brokers. */
+/** Writes one metadata record: a new default for all brokers. */
 export async function change(admin: ReturnType<Controllers['admin']>, value: number): Promise<void> {
   const resource = { type: v1.ConfigResourceType.BROKER, name: '' };
   const ops = [{ key: 'log.retention.ms', value: String(1_000_000 + value) }];
@@ -52,7 +52,7 @@ export async function change(admin: ReturnType<Controllers['admin']>, value: num
   if (results[0]?.error !== undefined) throw new Error(results[0].error.message);
 }
 
-/** How many of `commit` end in a second, with so many of them on their way. */
+/** Completed `commit` calls per second, with the given number in flight. */
 export async function commitsPerSecond(
   commit: () => Promise<void>,
   inFlight: number,
@@ -82,7 +82,7 @@ export class ControllerSubject {
     const controllers = await Controllers.start({
       dataDir: directory,
       electionTimeoutMs: ELECTION_TIMEOUT_MS,
-      // The broker on paper is never heard from.
+      // The registered dummy broker never sends heartbeats.
       set: { 'broker.session.timeout.ms': 3_600_000 },
     });
     const subject = new ControllerSubject(controllers);
@@ -107,7 +107,7 @@ export class ControllerSubject {
     return this.controllers.close();
   }
 
-  /** Records committed in a second, with so many requests of one record each on their way. */
+  /** Committed records per second, with the given number of single-record requests in flight. */
   commits(inFlight: number, seconds: number): Promise<number> {
     return commitsPerSecond(() => this.#change(), inFlight, seconds);
   }
@@ -122,7 +122,7 @@ export class ControllerSubject {
     return seconds * 1000;
   }
 
-  /** Milliseconds from the death of the leader until another one has committed a change; all of so many times. */
+  /** Milliseconds from killing the leader until a new one commits a change, for each of N failovers. */
   async failOvers(times: number): Promise<{ readonly medianMs: number; readonly maxMs: number }> {
     const took: number[] = [];
     for (let time = 0; time < times; time++) {

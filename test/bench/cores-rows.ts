@@ -19,13 +19,13 @@ const TOPIC = 'cores';
 const BROKERS = [1, 2];
 const PARTITIONS = 4;
 const RECORD_BYTES = 1024;
-/** `inFlight` is of each partition. */
+/** `inFlight` is per partition. */
 const LOADS = [
   { records: 1, inFlight: 16 },
   { records: 16, inFlight: 16 },
   { records: 256, inFlight: 4 },
 ] as const;
-/** Of Produce: it names topics, and its header has no tags. */
+/** A Produce version that uses topic names and has no tagged fields in its header. */
 const VERSION = 7;
 
 type Load = (typeof LOADS)[number];
@@ -33,7 +33,7 @@ type Load = (typeof LOADS)[number];
 interface Run {
   readonly rate: number;
   readonly clientCores: number;
-  /** Of the whole machine. */
+  /** For the whole machine. */
   readonly busyCores: number;
 }
 
@@ -84,7 +84,7 @@ interface Leader {
   readonly port: number;
 }
 
-/** Resolves with the leaders of its partitions, in their order, once they take records. */
+/** Resolves with the leader of each partition, once they accept records. */
 async function createTopic(server: Server, kafkaAddress: string): Promise<Leader[]> {
   const client = new BarnabasClient({ bootstrap: server.bootstrap });
   const asker = new Asker(kafkaAddress);
@@ -130,7 +130,7 @@ function requestOf(partition: number, batch: Buffer): Buffer {
     .build();
 }
 
-/** Until `end`, and until everything is answered. Resolves with the requests that were written. */
+/** Runs until `end`, then waits for all responses. Resolves with the number of requests written. */
 function send({ host, port }: Leader, request: Buffer, inFlight: number, end: number): Promise<number> {
   const requests = Buffer.concat(Array.from({ length: inFlight }, () => request));
   const socket = connect({ host, port, noDelay: true });

@@ -2,8 +2,8 @@
  * `npm run disks`: measures how fast directories, or newly created file systems, handle a partition log's workload:
  * appends of 64 KiB, each synced. Reports what producers with acks=all wait for on such a disk.
  *
- *   --directory DIR   a directory on a disk to look at; may be repeated. Default: new file systems in files (needs root)
- *   --seconds N       for each (default 10)
+ *   --directory DIR   a directory to measure; may be repeated. Default: new loop-mounted file systems (needs root)
+ *   --seconds N       per directory (default 10)
  */
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
@@ -14,7 +14,7 @@ import { Latencies } from '../faults/chaos/latencies.js';
 
 const APPEND_BYTES = 64 * 1024;
 const FILE_SYSTEM_BYTES = 2 * 1024 ** 3;
-/** A log goes on in another file then. */
+/** The size at which a log rolls over to a new file. */
 const FILE_BYTES = 256 * 1024 ** 2;
 const KINDS: Readonly<Record<string, readonly string[]>> = {
   ext4: ['mkfs.ext4', '-q', '-F'],
@@ -49,7 +49,7 @@ function measure(name: string, directory: string, seconds: number): void {
   console.log(`| ${name} | ${Math.round(latencies.count / seconds)} | ${p50} | ${p99} | ${rate} |`);
 }
 
-/** Runs in a new file system; says so where there is none of the kind here. */
+/** Runs in a new file system, or reports that its type is unavailable. */
 function within(kind: string, [program = '', ...options]: readonly string[], run: (directory: string) => void): void {
   const root = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-disks-'));
   const [image, directory] = [path.join(root, 'image'), path.join(root, 'mounted')];

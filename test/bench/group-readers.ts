@@ -14,7 +14,7 @@ import { ProcessCluster } from '../support/process-cluster.js';
 import { median } from './measure.js';
 import { Workload } from './workload.js';
 
-/** Enough that each of eight members has one. */
+/** Enough for each of eight members to have one. */
 const PARTITIONS = 8;
 const RECORD_BYTES = 1024;
 
@@ -23,17 +23,17 @@ export interface ReaderFigures {
   readonly alone: number;
   /** One TypeScript consumer in a group. */
   readonly direct: number;
-  /** Several of them, by how many they are. */
+  /** Several consumers, keyed by their number. */
   readonly members: ReadonlyMap<number, number>;
   /** One member through the gateway. */
   readonly subscribed: number;
-  /** Of the one through the gateway to one straight from the broker, each round of its own. */
+  /** The ratio of the gateway member to the direct member, per round. */
   readonly ratios: readonly number[];
 }
 
 /**
- * Records a second of each kind of reader. One member and one through the gateway take turns, since a
- * machine that others use too is not as fast in one minute as in the next; the ratio is that of one turn.
+ * Records per second for each kind of reader. The direct member and the gateway member alternate, because the speed
+ * of a shared machine varies. Each ratio is computed within one round.
  */
 export async function groupReaders(
   directory: string,
@@ -57,7 +57,7 @@ export async function groupReaders(
     const workload = new Workload(client, { serverPids: () => [], replicationFactor: 1 });
     const shape = { acks: 'all' as const, recordBytes: RECORD_BYTES, fsync: false, partitions: PARTITIONS };
     const { topic, records } = await workload.produce({ ...shape, totalBytes });
-    // Compiled code is part of a server's normal state, and the page cache of a busy topic's.
+    // Warms up the JIT compiler and the page cache, as on a busy server.
     await workload.consume(topic, records, PARTITIONS);
     const alone = (await workload.consume(topic, records, PARTITIONS)).recordsPerSecond;
     const members = new Map<number, number>();
@@ -85,7 +85,7 @@ export async function groupReaders(
   }
 }
 
-/** From when the partitions are divided, so that rebalancing does not count. */
+/** Measured from when the partitions are assigned, which excludes the rebalance. */
 async function readInGroup(
   client: BarnabasClient,
   topic: string,
@@ -127,7 +127,7 @@ async function readInGroup(
   return rate;
 }
 
-/** A member in one stream, from its first records on. */
+/** A member on one Subscribe stream, measured from its first records. */
 async function subscribe(gateway: string, groupId: string, topic: string, records: number): Promise<number> {
   const connector = createConnector();
   const stream = connector.channel(gateway).client(v1.GroupServiceDefinition).subscribe();

@@ -16,35 +16,35 @@ type Groups = ServiceClient<typeof v1.GroupServiceDefinition>;
 
 const TOPIC = 'wide';
 const SESSION_MS = 45_000;
-/** Long enough that no heartbeat is answered for the time alone while a rebalance is measured. */
+/** Long enough that no heartbeat times out while a rebalance is measured. */
 const INTERVAL_MS = 5_000;
 const IN_FLIGHT = 64;
 
 export interface RebalanceFigures {
   readonly members: number;
   readonly partitions: number;
-  /** From the first of all joins to the last member's last partition. */
+  /** From the first join until the last member has its last partition. */
   readonly allJoinMs: number;
-  /** From the join of one more until every member has what it shall have. */
+  /** From one more member joining until every member has its target assignment. */
   readonly oneMoreMs: number;
-  /** From the word of one that leaves. */
+  /** The same, from a member's leave request. */
   readonly oneLessMs: number;
-  /** CPU time of the server for one more, in milliseconds. */
+  /** Server CPU time for one more member, in milliseconds. */
   readonly oneMoreCpuMs: number;
 }
 
 export interface ManyGroupsFigures {
   readonly groups: number;
-  /** Resident memory of the process beyond what it had without groups. */
+  /** Growth of the process's resident memory, compared with no groups. */
   readonly memoryBytes: number;
-  /** CPU seconds a second while every member waits for news. */
+  /** CPU seconds per second while every member waits in a heartbeat. */
   readonly waitingCores: number;
-  /** Heartbeats a second, as many as fit, and CPU time of the server for each, in microseconds. */
+  /** Maximum heartbeats per second, and server CPU time per heartbeat in microseconds. */
   readonly heartbeatsPerSecond: number;
   readonly heartbeatMicros: number;
   readonly commitsPerSecond: number;
   readonly commitMicros: number;
-  /** A call that does nothing, the same way. */
+  /** The same for a no-op call. */
   readonly emptyCallsPerSecond: number;
   readonly emptyCallMicros: number;
 }
@@ -98,7 +98,7 @@ export class GroupSubject {
     return { members, partitions, allJoinMs, oneMoreMs, oneLessMs, oneMoreCpuMs };
   }
 
-  /** So many groups of one member each, all of them on this one broker. */
+  /** N groups of one member each, all coordinated by this broker. */
   async manyGroups(count: number, seconds: number): Promise<ManyGroupsFigures> {
     await this.#createTopic(1);
     await this.#ready('group-0');
@@ -140,7 +140,7 @@ export class GroupSubject {
     };
   }
 
-  /** How many a second, with some on their way at once, and what each costs the server. */
+  /** Calls per second with several in flight, and the server's CPU time per call. */
   async #rate(
     seconds: number,
     call: (n: number) => Promise<unknown>,
@@ -152,7 +152,7 @@ export class GroupSubject {
       };
       await Promise.all(Array.from({ length: IN_FLIGHT }, worker));
     };
-    // Compiled code is part of a server's normal state.
+    // Warms up the JIT compiler.
     await workers(performance.now() + seconds * 300);
     made = 0;
     const cpuBefore = this.#cpu();
@@ -173,7 +173,7 @@ export class GroupSubject {
     if (error !== undefined) throw errorFromProto(error);
   }
 
-  /** The coordinators have loaded what they coordinate. */
+  /** Waits until the coordinators have loaded their state. */
   async #ready(groupId: string): Promise<void> {
     const client = this.#groups();
     await client.findCoordinator({ groupIds: [groupId] });
@@ -199,7 +199,7 @@ interface LiveMember {
   readonly end: AbortController;
 }
 
-/** A group whose members confirm at once, and let each heartbeat wait for news. */
+/** A group whose members acknowledge assignments immediately, and long-poll their heartbeats. */
 class LiveGroup {
   readonly #members = new Map<string, LiveMember>();
   readonly #running = new Set<Promise<void>>();
@@ -229,7 +229,7 @@ class LiveGroup {
     while (!this.#isSettled()) await new Promise<void>((resolve) => (this.#onChange = resolve));
   }
 
-  /** The members say nothing more; the coordinator still has them. */
+  /** Stops the heartbeats. The members stay registered with the coordinator. */
   async end(): Promise<void> {
     for (const { end } of this.#members.values()) end.abort();
     await Promise.all(this.#running);
@@ -264,7 +264,7 @@ class LiveGroup {
         if (!signal.aborted) throw error;
       });
       if (response === undefined) return;
-      // On a slow disk an answer may take longer than the coordinator waits: it is asked for again.
+      // On a slow disk the coordinator may time out before it can respond, so the call is retried.
       if (response.error !== undefined && errorFromProto(response.error).retriable) continue;
       mustBeFine(response);
       member.epoch = response.memberEpoch;

@@ -70,7 +70,7 @@ export class LocalLeader {
     if (leaderId !== HERE) {
       await this.others.admin(leaderId).transferQuorumLeadership({ to: HERE, timeoutMs: 10_000 });
     }
-    // It decides once everything of earlier terms is applied.
+    // The leader accepts changes once all entries of earlier terms are applied.
     while (!(await this.#decides())) await sleep(10);
   }
 

@@ -11,7 +11,7 @@ import type { ProduceShape } from './workload.js';
 /** With its batch header it makes a batch of 64 KiB. */
 const BATCH_RECORD_BYTES = 64 * 1024 - 128;
 
-/** Bytes a second of raw streams: one that echoes, and one up with wide windows. */
+/** Bytes per second of raw streams: an echo, and an upload with large flow-control windows. */
 interface Ceilings {
   readonly echo: number;
   readonly wideUpload: number;
@@ -56,7 +56,7 @@ async function barnabas(bench: Bench, ceilings: Ceilings): Promise<void> {
     rows.add({ name: 'resident memory, idle', value: idle, unit: 'MiB', goal: atMost(idle * MiB, 150e6, '150 MB') });
     for (const fsync of [true, false]) rows.add(await latency(subject, fsync, scale));
 
-    // Compiled code and grown buffers are part of a server's normal state.
+    // Warms up the JIT compiler and the buffers.
     const warm = await subject.produce({ acks: 'all', recordBytes: 1024, totalBytes: bytes / 8, fsync: true });
     await subject.dropTopic(warm.topic);
     for (const fsync of [true, false]) {
@@ -82,7 +82,7 @@ async function barnabas(bench: Bench, ceilings: Ceilings): Promise<void> {
   }
 }
 
-/** Produced, and with acks=1 consumed, too. */
+/** Measures producing and, with acks=1, also consuming. */
 async function flow({ rows }: Bench, subject: Subject, shape: ProduceShape, { echo, wideUpload }: Ceilings) {
   const { acks, recordBytes, fsync } = shape;
   const produced = await subject.produce(shape);

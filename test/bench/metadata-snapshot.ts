@@ -18,9 +18,9 @@ export interface SnapshotFigures {
   readonly bytes: number;
   readonly writeMs: number;
   readonly loadMs: number;
-  /** Of the image alone, as the process grew by it. */
+  /** The memory growth caused by the image alone. */
   readonly imageBytes: number;
-  /** The most that the process had, in memory, at any time. */
+  /** The peak memory of the process. */
   readonly peakBytes: number;
 }
 

@@ -14,7 +14,7 @@ export async function benchMirrors({ rows, directory, bytes }: Bench): Promise<v
   rows.add({ name: '  mirrored against copied', value: ratio, unit: '×', goal: atLeast(ratio, 1.5, '1.5') });
 }
 
-/** Milliseconds one way. */
+/** One-way latencies in milliseconds. */
 const ZONES_MS = [0, 1, 2, 5];
 const DISTANCES_MS = [0, 10, 50];
 

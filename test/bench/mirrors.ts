@@ -18,14 +18,14 @@ const RATE = 200;
 const POLL_MS = 20;
 
 export interface CopyFigures {
-  /** Bytes a second. */
+  /** Bytes per second. */
   readonly byClient: number;
   readonly byMirror: number;
-  /** For a note. */
+  /** Reported in a note. */
   readonly cores: string;
 }
 
-/** The same topic, copied by a program that reads and sends each record, and mirrored. */
+/** Compares mirroring a topic with copying it through a consumer and a producer. */
 export async function copies(directory: string, totalBytes: number): Promise<CopyFigures> {
   const servers = [];
   for (const name of ['source', 'target']) servers.push(await Server.start({ dataDir: path.join(directory, name) }));
@@ -132,7 +132,7 @@ export async function zoneDelay(directory: string, delayMs: number, seconds: num
   }
 }
 
-/** Written to one cluster, read from its mirror. */
+/** The latency from writing to one cluster until reading from its mirror. */
 export async function mirrorDelay(directory: string, delayMs: number, seconds: number): Promise<hdr.Histogram> {
   const onProblem = (problem: string) => console.error(`PROBLEM ${problem}`);
   const sites: Site[] = [];

@@ -21,7 +21,7 @@ const WINDOW = 8 * 1024 * 1024;
 const PLAIN: grpc.ChannelOptions = { 'grpc.max_receive_message_length': -1 };
 const WIDE: grpc.ChannelOptions = { ...PLAIN, 'grpc-node.flow_control_window': WINDOW };
 
-/** `wide`: flow-control windows widened on both sides, as ours are; otherwise as grpc-js comes. */
+/** `wide`: use the large flow-control windows of Barnabas on both sides, instead of the grpc-js defaults. */
 export function rawServer(wide: boolean): Promise<{ port: number; stop(): void }> {
   const server = new grpc.Server(wide ? WIDE : PLAIN);
   if (wide) widen(server);
@@ -45,10 +45,10 @@ export function rawServer(wide: boolean): Promise<{ port: number; stop(): void }
   });
 }
 
-/** Messages on their way at once: enough to keep both sides busy, and no more than the windows hold. */
+/** Messages in flight: enough to keep both sides busy, and no more than the windows hold. */
 const IN_FLIGHT = 64;
 
-/** Sends `messages` messages of `size` bytes and waits until each has been answered. */
+/** Sends `messages` messages of `size` bytes, and waits for all responses. */
 export function rawClient(
   port: number,
   name: 'Upload' | 'Echo',

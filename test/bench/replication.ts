@@ -41,7 +41,7 @@ export async function replicas(
   });
 }
 
-/** How fast a follower that was away fetches what it has missed. */
+/** Measures how fast a restarted follower catches up. */
 export async function catchUp(
   directory: string,
   totalBytes: number,
@@ -54,7 +54,7 @@ export async function catchUp(
     await cluster.stop(away);
     const { bytes, topic } = await workload.produce({ acks: 'all', recordBytes: 1024, totalBytes, fsync: true });
     await cluster.startNode(away);
-    // From when it serves: the start of a process is measured elsewhere.
+    // Measured from when the broker is ready. Startup time is measured elsewhere.
     const began = performance.now();
     await untilLevel(client, topic);
     return { bytes, bytesPerSecond: bytes / ((performance.now() - began) / 1000) };
@@ -63,15 +63,15 @@ export async function catchUp(
 
 export interface IdleFigures {
   readonly partitions: number;
-  /** Resident, of all brokers together, beyond what they had without partitions. */
+  /** Growth of the resident memory of all brokers, compared with no partitions. */
   readonly memoryBytes: number;
-  /** CPU seconds a second, of all brokers. */
+  /** CPU seconds per second, summed over all brokers. */
   readonly cores: number;
-  /** Bytes a second on the loopback interface; 0 where the system does not tell. */
+  /** Bytes per second on the loopback interface, or 0 if the system does not report it. */
   readonly networkBytes: number;
 }
 
-/** What partitions cost to which nothing happens. */
+/** Measures the cost of idle partitions. */
 export async function idlePartitions(directory: string, scale: number): Promise<readonly IdleFigures[]> {
   return withCluster(directory, async ({ client, brokerPids }) => {
     const figures: IdleFigures[] = [];
@@ -133,7 +133,7 @@ async function withCluster<T>(directory: string, work: (running: Running) => Pro
   }
 }
 
-/** All replicas of the topic are in sync, and have all that their leaders have. */
+/** Waits until all replicas of the topic are in sync and have caught up with their leaders. */
 async function untilLevel(client: BarnabasClient, topic: string): Promise<void> {
   const deadline = performance.now() + LEVEL_TIMEOUT_MS;
   for (;;) {

@@ -7,16 +7,16 @@ export interface Row {
   readonly value: number;
   readonly unit: string;
   readonly note?: string;
-  /** What the figure ought to be. */
+  /** The target value. */
   readonly goal?: { readonly text: string; readonly met: boolean };
 }
 
-/** What a part of the benchmark is given. */
+/** The context that each part of the benchmark receives. */
 export interface Bench {
   readonly rows: Rows;
-  /** Of the run alone. */
+  /** A directory used only by this run. */
   readonly directory: string;
-  /** How much data a figure may move, and how much less than usual that is. */
+  /** The amount of data per measurement, and its ratio to the default amount. */
   readonly bytes: number;
   readonly scale: number;
 }

@@ -11,7 +11,7 @@ import type { Bench } from './rows.js';
 const run = promisify(execFile);
 const RECORD_BYTES = 1024;
 const HOST = '127.0.0.1';
-/** How often the records of a turn are read: one reading is over in a moment. */
+/** How many times the records of a round are read, because a single read is too short to measure. */
 const READINGS = 3;
 
 export async function benchSecurity(bench: Bench): Promise<void> {
@@ -21,7 +21,7 @@ export async function benchSecurity(bench: Bench): Promise<void> {
 }
 
 export async function benchAcls(bench: Bench): Promise<void> {
-  // A goal so near to one needs many pairs: two servers alike differ by up to a tenth.
+  // A goal this close to 1 needs many pairs, because two identical servers differ by up to 10 %.
   await against(bench, { name: 'ACLs and the audit log', start: withRules, goal: 0.97, pairs: 12 });
 }
 
@@ -40,7 +40,7 @@ function withTls(directory: string): Promise<Subject> {
   return Subject.start(directory, { name: 'tls', set, security });
 }
 
-/** Everyone is ANONYMOUS here, and may do with the benchmark's topics what a rule allows. */
+/** Every caller is ANONYMOUS here, and ACLs grant access to the benchmark's topics. */
 async function withRules(directory: string): Promise<Subject> {
   const set = {
     'authorizer.class.name': 'StandardAuthorizer',
@@ -62,14 +62,14 @@ interface Turn {
 
 interface Comparison {
   readonly name: string;
-  /** Starts the server that has what the other one of a pair has not. */
+  /** Starts the server that has the feature under test. */
   readonly start: (directory: string) => Promise<Subject>;
-  /** The least share of the other's throughput. */
+  /** The minimum ratio to the baseline's throughput. */
   readonly goal: number;
   readonly pairs: number;
 }
 
-/** Both servers of a pair take turns, since a machine is not always as fast. */
+/** The two servers alternate, because the machine's speed varies. */
 async function against({ rows, bytes, scale, directory }: Bench, comparison: Comparison): Promise<void> {
   const { name, goal } = comparison;
   const pairs = Math.max(1, Math.round(comparison.pairs * scale));
@@ -90,7 +90,7 @@ async function against({ rows, bytes, scale, directory }: Bench, comparison: Com
     const [plain, other] = [await Subject.start(directory, { name: 'plain' }), await comparison.start(directory)];
     try {
       for (const subject of [plain, other]) await measure(subject);
-      // What one leaves to the disk, the next one waits for: each comes first as often.
+      // A run waits for the disk writes of the previous one, so each server goes first equally often.
       turns.push([await measure(plain), await measure(other)]);
       const having = await measure(other);
       turns.push([await measure(plain), having]);

@@ -52,7 +52,7 @@ export async function benchSql({ rows, directory, scale }: Bench): Promise<void>
     await ask(`CREATE STREAM ${TOPIC} (user VARCHAR, page VARCHAR, ms BIGINT)`);
     const kept = await timed(async () => {
       await ask(`CREATE TABLE totals AS SELECT user, count(*) AS n FROM ${TOPIC} GROUP BY user`);
-      // Reading the table again and again would cost more than keeping it.
+      // Polling the table would cost more than maintaining it.
       const isDone = async () => {
         const [query] = await ask('SHOW QUERIES');
         if (present(query, 'the query')['records behind'] !== 0) return false;

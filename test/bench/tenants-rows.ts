@@ -13,9 +13,9 @@ import { median, MiB } from './measure.js';
 import { atMost } from './rows.js';
 import type { Bench } from './rows.js';
 
-/** Of the second tenant. */
+/** The quota of the second tenant. */
 const QUOTA = MiB;
-/** How much of its quota it wants to write: a little less, and ten times as much. */
+/** The offered load as a multiple of the quota: slightly below it, and ten times as much. */
 const MODEST = 0.9;
 const GREEDY = 10;
 const TENANT = path.join(__dirname, 'tenant.js');
@@ -34,11 +34,11 @@ export async function benchTenants(bench: Bench): Promise<void> {
 
 interface Beside {
   readonly p99Ms: number;
-  /** What the other tenant has written meanwhile, in bytes a second. */
+  /** The other tenant's write rate during the measurement, in bytes per second. */
   readonly written: number;
 }
 
-/** In short turns, of which the median counts: a disk has its moments, and they are to meet all alike. */
+/** Takes the median of short rounds, so that disk stalls affect all variants equally. */
 async function tenants({ rows, scale }: Bench, subject: Subject): Promise<void> {
   const clientId = 'other';
   const rounds = Math.max(2, Math.round(10 * scale));
@@ -55,9 +55,9 @@ async function tenants({ rows, scale }: Bench, subject: Subject): Promise<void> 
     const tenant = share === 0 ? undefined : fork(TENANT, args);
     try {
       if (tenant !== undefined) {
-        // Its program would run on a machine of its own: what that needs of this one must not count.
+        // In production the tenant would run on another machine, so its own CPU use must not count.
         setPriority(present(tenant.pid, 'the tenant'), constants.priority.PRIORITY_LOW);
-        // What a quota lets through at once after a pause is over then.
+        // Waits out the burst that a quota allows after a pause.
         await sleep(BURST_MS);
       }
       const [before, began] = [await records(), performance.now()];

@@ -71,13 +71,13 @@ export async function benchTransactions({ rows, directory, scale }: Bench): Prom
 }
 
 interface Comparison {
-  /** Records a second. */
+  /** Records per second. */
   readonly second: number;
-  /** Median of the second one's figures by the first one's, round by round. */
+  /** The median of the per-round ratios of the second variant to the first. */
   readonly ratio: number;
 }
 
-/** In turns, after a first round that does not count. */
+/** Alternates between the variants, after a warm-up round. */
 async function compare(first: Measure, second: Measure): Promise<Comparison> {
   const rounds: { readonly one: number; readonly other: number }[] = [];
   for (let round = 0; round <= ROUNDS; round++) rounds.push({ one: await first(), other: await second() });
@@ -93,7 +93,7 @@ const against = (what: string, { ratio }: Comparison, goal: number) => ({
   goal: atLeast(ratio, goal, `${goal} × ${what}`),
 });
 
-/** Records a second of one producer that has as many on their way as it may. */
+/** Records per second for one producer with the maximum number of requests in flight. */
 async function stream(producer: Producer, records: number): Promise<number> {
   let failure: BarnabasError | undefined;
   const seconds = await timed(async () => {

@@ -6,7 +6,7 @@ import { Pool } from 'pg';
 import { PostgresServer } from '../faults/connectors/postgres-server.js';
 import { timed } from './measure.js';
 
-/** PostgreSQL takes 100. */
+/** PostgreSQL accepts 100 connections by default. */
 const MAX_CONNECTIONS = 90;
 const INSERT = `
   insert into events (key, version, value)
@@ -21,12 +21,12 @@ export class VersionedTable {
     private readonly pool: Pool,
   ) {}
 
-  /** Undefined, with a word about it, where there is no PostgreSQL and none can be installed. */
+  /** Prints a notice and returns undefined if PostgreSQL is missing and cannot be installed. */
   static async start(): Promise<VersionedTable | undefined> {
     try {
       const server = await PostgresServer.start();
       const pool = new Pool({ connectionString: server.url, max: MAX_CONNECTIONS });
-      // The server ends before each idle connection has said goodbye.
+      // The server stops before every idle connection has closed.
       pool.on('error', () => undefined);
       await pool.query('create table events (key text, version int, value bytea not null, primary key (key, version))');
       return new VersionedTable(server, pool);
@@ -36,7 +36,7 @@ export class VersionedTable {
     }
   }
 
-  /** Rows a second. */
+  /** Rows per second. */
   async run(inFlight: number, rows: number, value: Buffer): Promise<number> {
     const each = Math.ceil(rows / inFlight);
     const life = this.#runs++;

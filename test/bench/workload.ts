@@ -11,7 +11,7 @@ import { cpuSeconds, MiB, noise, timed } from './measure.js';
 
 export const PARTITIONS = 4;
 
-/** Beyond it a record is a batch of its own. */
+/** A larger record gets a batch of its own. */
 const LARGE_RECORD_BYTES = 32 * 1024;
 
 export interface ProduceShape {
@@ -20,7 +20,7 @@ export interface ProduceShape {
   readonly totalBytes: number;
   /** True: fsync before each acknowledgement, the default. False: Kafka's own behaviour. */
   readonly fsync: boolean;
-  /** Of the new topic; PARTITIONS unless told otherwise. */
+  /** The partition count of the new topic. Default: PARTITIONS. */
   readonly partitions?: number;
 }
 
@@ -30,12 +30,12 @@ export interface Flow {
   readonly seconds: number;
   readonly recordsPerSecond: number;
   readonly bytesPerSecond: number;
-  /** CPU seconds spent for each second of the run, of at most the machine's cores. */
+  /** CPU seconds per second of the run, at most the number of cores. */
   readonly serverCores: number | undefined;
   readonly clientCores: number | undefined;
 }
 
-/** For a note. */
+/** Reported in a note. */
 export const coresOf = ({ serverCores, clientCores }: Flow): string =>
   serverCores === undefined || clientCores === undefined
     ? ''
@@ -48,7 +48,7 @@ export interface Produced extends Flow {
 export interface WorkloadShape {
   readonly serverPids: () => readonly number[];
   readonly replicationFactor: number;
-  /** Topic configuration beside the flush policy. */
+  /** Topic configuration in addition to the flush policy. */
   readonly configs?: Readonly<Record<string, string>>;
 }
 
@@ -100,7 +100,7 @@ export class Workload {
     return { ...flow, topic };
   }
 
-  /** Reads a whole topic from its beginning, looking at every record. */
+  /** Reads a whole topic from its beginning, decoding every record. */
   async consume(topic: string, records: number, partitions = PARTITIONS): Promise<Flow> {
     const consumer = this.client.consumer();
     const assignment = Array.from({ length: partitions }, (_, partition) => ({
@@ -125,8 +125,8 @@ export class Workload {
   }
 
   /**
-   * Latency from when a record was due to be sent to when the consumer has it, at a fixed rate. `readerOf` gives a client
-   * elsewhere that finds the topic too.
+   * Latency from a record's scheduled send time until it is consumed, at a fixed rate. `readerOf` returns a client of
+   * another cluster that also has the topic.
    */
   async endToEnd(
     recordsPerSecond: number,
@@ -161,7 +161,7 @@ export class Workload {
     await new Promise<void>((resolve, reject) => {
       let sent = 0;
       const tick = () => {
-        // The first one at once.
+        // The first record is sent immediately.
         const due = Math.min(total, Math.floor(((performance.now() - began) / 1000) * recordsPerSecond) + 1);
         for (; sent < due; sent++) {
           const at = began + (sent * 1000) / recordsPerSecond;

@@ -19,14 +19,14 @@ import type { Server } from './servers.js';
 const KiB = 1024;
 const SMALL_BATCH = 16 * KiB;
 const LARGE_BATCH = 256 * KiB;
-/** How long a measurement takes; its records are counted out by the rate of the one before. */
+/** The target duration of a measurement. Its record count is derived from the previous measurement's rate. */
 const TARGET_SECONDS = 12;
 
 export interface Run {
   readonly results: Results;
   readonly directory: string;
   readonly rounds: number;
-  /** Only that it runs is of interest. */
+  /** A smoke run, which only checks that the benchmark works. */
   readonly isQuick: boolean;
 }
 type Client = DriverName | 'java' | 'go';
@@ -91,7 +91,7 @@ async function withServers(servers: readonly Server[], work: () => Promise<void>
   }
 }
 
-/** Variant by variant, round by round. A variant that fails is left out from then on. */
+/** Alternates between the variants in each round. A variant that fails is skipped from then on. */
 async function inTurns<V extends Variant>(
   { results, rounds, isQuick }: Run,
   name: string,
@@ -123,7 +123,7 @@ async function inTurns<V extends Variant>(
 
 const cpuOf = ({ pids }: Server): number => pids.reduce((sum, pid) => sum + (cpuSeconds(pid) ?? 0), 0);
 
-/** Nothing of the last measurement may be left for the next one: dirty pages, compactions, deletions. */
+/** The previous measurement must leave no background work: dirty pages, compactions or deletions. */
 async function settle(run: Run, servers: Servers): Promise<void> {
   await runClient('sync', ['-f', run.directory], path.join(run.directory, 'clients.log'));
   if (run.isQuick) return;
@@ -165,7 +165,7 @@ const javaTool = (run: Run, tool: string, args: readonly string[]): Promise<stri
 
 // ---- produce
 
-/** 256 lines, the same for all clients: ProducerPerformance would otherwise spend its time on making random text. */
+/** 256 payloads, the same for all clients. Otherwise ProducerPerformance would spend its time generating text. */
 function payloadFile({ directory }: Run, size: number): string {
   const file = path.join(directory, `payload-${size}.txt`);
   if (!fs.existsSync(file)) {
@@ -189,8 +189,8 @@ interface Writing {
 }
 
 /**
- * The seconds from record number `warmUp` on, when the client's code is compiled and its connections are made, until
- * all are acknowledged: what ProducerPerformance calls its steady state.
+ * The seconds from record number `warmUp`, when the client is compiled and connected, until all records are
+ * acknowledged. ProducerPerformance calls this the steady state.
  */
 async function write(run: Run, server: Server, writing: Writing): Promise<number> {
   const { client, batchBytes, topic, records, size, warmUp } = writing;

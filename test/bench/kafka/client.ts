@@ -43,7 +43,7 @@ async function produce(driver: Driver, plan: Plan<'produce'>): Promise<Produced>
   return { seconds: (performance.now() - started) / 1000 };
 }
 
-/** The clock starts with the first records in hand: joining a group isn't counted, as in ConsumerPerformance's fetch time. */
+/** The clock starts at the first records, so joining a group is excluded, as in ConsumerPerformance's fetch time. */
 async function consume(driver: Driver, plan: Plan<'consume'>): Promise<Consumed> {
   let records = 0;
   let bytes = 0;
@@ -68,7 +68,7 @@ async function latency(driver: Driver, { topic, rate, seconds, warmUpSeconds }: 
       began = performance.now() + 50;
       let sent = 0;
       sending = setInterval(() => {
-        // The first one at once.
+        // The first record is sent immediately.
         const due = Math.min(total, Math.floor(((performance.now() - began) / 1000) * rate) + 1);
         for (; sent < due; sent++) driver.sendNow(topic, Buffer.from(`${sent}`.padEnd(100))).catch(reject);
         if (sent === total) clearInterval(sending);

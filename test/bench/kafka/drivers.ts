@@ -7,28 +7,28 @@ import { sleep } from './processes.js';
 
 export interface ProducePlan {
   readonly topic: string;
-  /** 256 values, taken in turn. */
+  /** 256 values, used round-robin. */
   readonly values: readonly Buffer[];
   readonly records: number;
-  /** `warm` is called before the record of this number: from there on time is measured. */
+  /** `warm` is called before the record with this number, where the measurement starts. */
   readonly warmUp: number;
   readonly warm: () => void;
   readonly batchBytes: number;
 }
-/** Returns whether it wants more. */
+/** Returns whether to keep consuming. */
 export type OnRecords = (values: readonly Buffer[]) => boolean;
 
 export interface Driver {
-  /** As fast as it goes; resolves when all are acknowledged. */
+  /** Produces at full speed, and resolves when all records are acknowledged. */
   produce(plan: ProducePlan): Promise<void>;
-  /** From the beginning, until `onRecords` has enough. */
+  /** Consumes from the beginning until `onRecords` returns false. */
   consume(topic: string, onRecords: OnRecords): Promise<void>;
-  /** One record as soon as possible. */
+  /** Sends one record without lingering. */
   sendNow(topic: string, value: Buffer): Promise<unknown>;
   close(): Promise<void>;
 }
 
-/** Requests on their way at once: the default of Kafka's Java client and of Barnabas'. */
+/** Requests in flight: the default of Kafka's Java client and of the Barnabas client. */
 const IN_FLIGHT = 5;
 
 export const DRIVERS = { barnabas: barnabasDriver, platformatic: platformaticDriver, kafkajs: kafkajsDriver };
@@ -72,7 +72,7 @@ function barnabasDriver(bootstrap: string): Promise<Driver> {
 
 type Send = (topic: string, values: readonly Buffer[]) => Promise<unknown>;
 
-/** Kafka's clients for Node don't batch by themselves, a send is a request: they get whole batches. */
+/** The Node clients for Kafka send one request per call and do not batch, so they are given whole batches. */
 async function inBatches(send: Send, plan: ProducePlan): Promise<void> {
   const { topic, values, records, warmUp, warm, batchBytes } = plan;
   const perBatch = Math.max(1, Math.floor(batchBytes / ((values[0]?.length ?? 0) + 10)));
@@ -92,7 +92,7 @@ async function inBatches(send: Send, plan: ProducePlan): Promise<void> {
   await Promise.all(Array.from({ length: IN_FLIGHT }, worker));
 }
 
-/** A record goes at once; those that come while IN_FLIGHT requests are on their way share the next one. */
+/** A record is sent immediately, unless IN_FLIGHT requests are pending. It then joins the next request. */
 function sendingNow(send: Send): Driver['sendNow'] {
   let waiting: { readonly value: Buffer; readonly done: (result: Promise<unknown>) => void }[] = [];
   let inFlight = 0;

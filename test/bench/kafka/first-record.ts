@@ -6,7 +6,7 @@ import { platformatic } from './peers.js';
 import { sleep } from './processes.js';
 import type { Server } from './servers.js';
 
-/** Asks again every few milliseconds; resolves to the clock's reading when the record was acknowledged. */
+/** Retries every few milliseconds, and resolves with the time at which the record was acknowledged. */
 export async function firstAcknowledgement(server: Server, topic: string): Promise<number> {
   const deadline = performance.now() + 120_000;
   const check = (): void => {

@@ -39,7 +39,7 @@ async function main(): Promise<number> {
       results.failures.push(`${name}: ${String(error)}`);
       console.error(`FAILED ${name}:`, error);
     }
-    // Servers' logs stay where something failed.
+    // Server logs are kept after a failure.
     if (results.failures.length === 0) fs.rmSync(path.join(directory, name), { recursive: true, force: true });
     if (values.out !== undefined) results.write(values.out, titles);
   }

@@ -13,7 +13,7 @@ process.on('exit', () => {
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
   process.on(signal, () => {
     console.error(`${signal}: stopping the servers`);
-    // `barnabas up` ends its nodes itself, and needs the time to.
+    // `barnabas up` needs time to stop its own nodes.
     for (const child of alive) child.kill('SIGTERM');
     const until = performance.now() + 10_000;
     setInterval(() => {
@@ -94,7 +94,7 @@ export class ServerProcess {
   }
 }
 
-/** Runs a client to its end; rejects unless it ends with 0. Resolves to its standard output. */
+/** Runs a client to completion and resolves with its standard output. Rejects on a nonzero exit status. */
 export function runClient(command: string, args: readonly string[], log: string, timeoutMs = 420_000): Promise<string> {
   return new Promise((resolve, reject) => {
     const child = spawn(command, args, { stdio: ['ignore', 'pipe', 'pipe'] });

@@ -11,7 +11,7 @@ export interface Variant {
   /** Kafka's rows are compared with Barnabas' reference row of the same group. */
   readonly isReference?: boolean;
   readonly group?: string;
-  /** By whom it is measured. */
+  /** The client that measured it. */
   readonly client?: string;
 }
 
@@ -43,7 +43,7 @@ export class Results {
     row.values.push(value);
   }
 
-  /** Barnabas with its own client beside this row. */
+  /** The matching row for Barnabas with its own client. */
   #ratio(row: Row): string {
     return this.#beside(row, ({ isReference }) => isReference === true) ?? '?';
   }
@@ -53,7 +53,7 @@ export class Results {
     return this.#beside(row, ({ server, client }) => server === 'barnabas' && client === row.variant.client) ?? '';
   }
 
-  /** Round by round, since a shared machine is not as fast in one minute as in the next. */
+  /** Compared within each round, because the speed of a shared machine varies. */
   #beside(row: Row, isWanted: (variant: Variant) => boolean): string | undefined {
     if (row.variant.server !== 'kafka') return '';
     const isIt = ({ test, what, variant }: Row): boolean =>

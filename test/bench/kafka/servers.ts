@@ -29,12 +29,12 @@ const START_LIMIT_MS = 120_000;
 export interface Server {
   readonly name: 'kafka' | 'barnabas';
   readonly bootstrap: string;
-  /** For clients of Apache Kafka; empty: there is no such port. */
+  /** The address for Kafka clients, or empty if there is no Kafka listener. */
   readonly kafkaBootstrap: string;
   readonly pids: readonly number[];
   readonly spawnedAt: number;
   readonly hasEnded: boolean;
-  /** Starts the processes; serving() waits until they answer. */
+  /** Starts the processes. serving() waits until they respond. */
   launch(): Promise<void>;
   serving(): Promise<void>;
   /** One partition on every broker. `isSynced`: fsync before each acknowledgement. */
@@ -54,7 +54,7 @@ export class KafkaServer implements Server {
   constructor(
     private readonly directory: string,
     private readonly brokers = 1,
-    /** Settings of a single broker that win over those here. */
+    /** Overrides for the configuration of a single broker. */
     private readonly more: (client: string, controller: string) => Readonly<Record<string, string>> = () => ({}),
   ) {}
 
@@ -169,7 +169,7 @@ export class KafkaServer implements Server {
     const configEntries = Object.entries(settings).map(([name, value]) => ({ name, value }));
     const wanted = { topic, numPartitions: 1, replicationFactor: this.brokers, configEntries };
     await this.#connected().createTopics({ waitForLeaders: false, topics: [wanted] });
-    // Kafka answers before every broker knows the topic, and kafkajs gives up on the first answer that says so.
+    // Kafka responds before every broker knows the topic, and kafkajs does not retry the resulting error.
     for (let tries = 1; ; tries++) {
       try {
         await this.endOffset(topic);

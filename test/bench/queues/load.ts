@@ -13,7 +13,7 @@ export interface LoadOptions {
   readonly consumers: number;
   readonly messageBytes: number;
   readonly seconds: number;
-  /** Messages a second while latency is measured. */
+  /** Messages per second while latency is measured. */
   readonly steadyRate: number;
 }
 
@@ -23,9 +23,9 @@ export interface Figures {
   readonly p99Ms: number;
 }
 
-/** Sent, and not handled. */
+/** Messages that are sent but not yet handled. */
 const ON_THEIR_WAY = 5_000;
-/** Handled before anything is measured. */
+/** Messages that are handled before the measurement starts. */
 const WARM = 2_000;
 const NUMBER_BYTES = 8;
 const TICK_MS = 5;
@@ -41,7 +41,7 @@ export async function measure(queue: QueueUse, options: LoadOptions): Promise<Fi
 
 class Load {
   readonly #padding: Buffer;
-  /** By number of the message. */
+  /** Indexed by message number. */
   readonly #sentAt: number[] = [];
   readonly #latencies: number[] = [];
   #handled = 0;
@@ -100,7 +100,7 @@ class Load {
     this.queue.send(body).catch((error: Error) => (this.#failure ??= error));
   }
 
-  /** Everything that was sent is handled: nothing is lost on either side. */
+  /** Every message must be handled, so neither side may lose any. */
   async #settle(): Promise<void> {
     const deadlineMs = performance.now() + SETTLE_MS;
     while (this.#handled < this.#sentAt.length) {

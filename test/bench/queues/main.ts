@@ -56,7 +56,7 @@ async function main(): Promise<number> {
   return 0;
 }
 
-/** The median of some rounds, in which each has its turn. */
+/** The median over several rounds, alternating between the subjects. */
 async function compare(
   subjects: readonly Subject[],
   rounds: number,

@@ -16,7 +16,7 @@ import type { QueueUse, Subject } from './subject.js';
 const SERVER = '/usr/lib/rabbitmq/bin/rabbitmq-server';
 const START_MS = 120_000;
 
-/** Undefined: it can be measured here. */
+/** Returns undefined if RabbitMQ can be measured on this machine. */
 export function whyNoRabbit(): string | undefined {
   if (!fs.existsSync(SERVER)) return 'RabbitMQ is not installed: apt-get install rabbitmq-server';
   return spawnSync('epmd', ['-h']).error === undefined ? undefined : 'epmd, a part of Erlang, is not in the path';
@@ -52,7 +52,7 @@ export class RabbitMq implements Subject {
       RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: '-kernel inet_dist_use_interface {127,0,0,1}',
     };
     const log = file('output');
-    // Without one of our own the server would start another, which outlives it.
+    // Otherwise the server would start its own port mapper, which outlives it.
     const epmd = new ServerProcess('epmd', [], { log, environment });
     const server = new ServerProcess(SERVER, [], { log, environment });
     const rabbit = new RabbitMq([server, epmd], port);

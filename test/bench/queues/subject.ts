@@ -1,6 +1,6 @@
 /** The system under test: a server with a queue whose confirmed messages survive any crash. */
 
-/** Messages that a consumer may have and has not acknowledged. */
+/** The maximum number of unacknowledged messages per consumer. */
 export const PREFETCH = 100;
 
 export interface Subject {
@@ -11,9 +11,9 @@ export interface Subject {
 }
 
 export interface QueueUse {
-  /** Resolves when the message is safe. */
+  /** Resolves when the message is durable. */
   send(body: Buffer): Promise<unknown>;
-  /** One more consumer, with a connection of its own. Each message is acknowledged by itself when the handler returns. */
+  /** Adds a consumer with its own connection. Each message is acknowledged individually when the handler returns. */
   consume(onMessage: (body: Buffer) => void): Promise<void>;
   close(): Promise<void>;
 }

@@ -9,7 +9,7 @@ import type { Kind } from './workloads.js';
 const project = path.resolve(__dirname, '../../../../test/bench/streams/java');
 const target = path.join(project, 'target');
 const CLASS_PATH = `${target}/jars/*:${target}/classes`;
-/** Those of Kafka's own scripts. */
+/** The JVM options of Kafka's own scripts. */
 const BROKER = ['-Xmx1g', '-server', '-XX:+UseG1GC', '-XX:MaxGCPauseMillis=20'];
 
 function compile(): void {

@@ -4,7 +4,7 @@
  * defaults, so Barnabas writes to disk before it acknowledges.
  *
  *   npm run bench:streams -- --records 1000000 --rounds 3 [--only barnabas]
- *   npm run bench:streams -- --restore 10000000     how fast a lost state of so many keys comes back, and in what memory
+ *   npm run bench:streams -- --restore 10000000     time and memory to restore a state store with this many keys
  */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import os from 'node:os';

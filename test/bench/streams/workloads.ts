@@ -58,7 +58,7 @@ export async function endOf(client: BarnabasClient, topic: string): Promise<numb
   return (await client.admin().listOffsets(specs)).reduce((sum, { offset }) => sum + offset, 0);
 }
 
-/** Records a second of each kind. */
+/** Records per second for each workload. */
 export async function measure(bootstrap: string, records: number, directory: string): Promise<Record<Kind, number>> {
   const client = new BarnabasClient({ bootstrap });
   const rates: Partial<Record<Kind, number>> = {};

@@ -1,4 +1,4 @@
-/** Workers and tasks over a real node. */
+/** Connect workers and tasks against a real node. */
 import type { BarnabasClient } from '@barnabas/client';
 import { ConnectWorker } from '@barnabas/connect';
 import type { ConnectorModule } from '@barnabas/connect';
@@ -57,7 +57,7 @@ async function start(
   return worker;
 }
 
-/** Lines of each task, in the order of the topic. */
+/** The lines of each task, in topic order. */
 async function committedLines(topic: string, count: number): Promise<ReadonlyMap<string, readonly number[]>> {
   const consumer = client.consumer({ isolationLevel: 'read_committed' });
   await consumer.assign([{ topic, partition: 0, position: 'earliest' }]);
@@ -142,7 +142,7 @@ test('failed records go to the dead-letter topic with the reason, and the others
     const lines = text.matchAll(/barnabas_connect_(\w+)\{connector="target",(?:task|state)="\w+"\} (\d+)$/gm);
     return Object.fromEntries([...lines].map(([, name, count]) => [name, Number(count)]));
   };
-  // Tasks tell from time to time what they have counted.
+  // Tasks report their counters periodically.
   await until(async () => (await counts())['sink_sent_records_total'] === 3);
   expect(await counts()).toMatchObject({
     sink_read_records_total: 4,
@@ -239,8 +239,8 @@ test('after a task reconfiguration, no new task starts while an old one is still
   await operations.create('parts', config);
   await until(async () => slow.events.includes('waits'));
   await operations.replace('parts', { ...config, 'tasks.max': '1' });
-  // The task of part 0 is over; the other is still at its poll, which brings lines. What the next one does before it
-  // begins is to read the offsets: time for some such reads is time enough.
+  // The task of part 0 has stopped, while the other is still in a poll that returns lines. A new task reads the
+  // offsets before it starts, so waiting for a few such reads is long enough.
   await until(async () => slow.events.includes('0 ends'));
   for (let reads = 0; reads < 20; reads++) await operations.offsets('parts');
   slow.isOpen = true;
@@ -255,7 +255,7 @@ test('a source reports an aborted transaction and resumes from its last commit, 
     'connector.class': 'StubbornSource',
     topic: 'stubborn',
     'tasks.max': '1',
-    // Only a pause commits.
+    // Only pausing the connector commits.
     'transaction.boundary': 'interval',
     'transaction.boundary.interval.ms': '3600000',
     'producer.override.transaction.timeout.ms': '600000',
@@ -272,7 +272,7 @@ test('a source reports an aborted transaction and resumes from its last commit, 
   await isIn('CompleteAbort');
   stubborn.isOpen = true;
   await until(async () => operations.status('stubborn').tasks[0]?.failures === 1 && stubborn.tasks === 2);
-  // By then it has given all its lines.
+  // By then the source has returned all its lines.
   await until(async () => stubborn.polls > 4);
   await operations.setState('stubborn', 'PAUSED');
   const lines = await committedLines('stubborn', 6);
@@ -304,7 +304,7 @@ test('source offsets can be read past the open transaction of another task', asy
   const other = await write('other', 'earlier');
   await (await write('own', 'later')).commit();
   const reading = operations.offsets('later');
-  // Time for a reader that would not wait.
+  // Long enough for a reader that did not wait to finish.
   for (let calls = 0; calls < 100; calls++) await client.admin().describeTopics(['connect-offsets']);
   await other.abort();
   expect(await reading).toEqual([{ partition: { part: '0' }, offset: { at: 7 } }]);

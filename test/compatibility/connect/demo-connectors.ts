@@ -1,4 +1,4 @@
-/** The two connectors of rest-calls.ts: what the Java ones do that Kafka's answers were recorded with. */
+/** The two connectors of rest-calls.ts. They behave like the Java ones that Kafka's responses were recorded with. */
 import type { Connector, SinkRecord, SinkTask, SinkTaskContext, SourceRecord, SourceTask } from '@barnabas/connect';
 
 const key = (name: string, type: 'string' | 'password' | 'int' | 'boolean', fallback?: string) => ({
@@ -45,10 +45,10 @@ const demoSource: Connector = {
   },
 };
 
-/** What demo sinks got, and how often tasks of each topic were made, for tests to look at. */
+/** For assertions: the records that demo sinks received, and the number of tasks created per topic. */
 export const delivered: SinkRecord[] = [];
 export const starts = new Map<string, number>();
-/** Tasks with `hold.at` write so many lines and wait until this is open. */
+/** Tasks with `hold.at` write that many lines, and then wait for this gate. */
 export const gate = { isOpen: false };
 
 const demoSink: Connector = {
@@ -74,7 +74,7 @@ const demoSink: Connector = {
   },
 };
 
-/** The polls of SlowSource for part 1 wait for this, whatever they are told. */
+/** SlowSource's polls for part 1 wait for this gate, even if they are asked to stop. */
 export const slow = { isOpen: true, events: [] as string[] };
 
 /** Three lines for each of two parts, which its tasks share. */
@@ -116,7 +116,7 @@ const slowSource: Connector = {
   },
 };
 
-/** How many parts GrowingSource finds. Its tasks see when there are more than they were made for. */
+/** The number of parts that GrowingSource finds. Its tasks detect when the number has grown. */
 export const growth = { parts: 1 };
 
 const growingSource: Connector = {
@@ -148,7 +148,7 @@ const growingSource: Connector = {
   },
 };
 
-/** The second poll of StubbornSource's first task waits for this; the third one never ends, whatever it is told. */
+/** The second poll of StubbornSource's first task waits for this gate. The third never returns, even on stop. */
 export const stubborn = { isOpen: false, tasks: 0, polls: 0 };
 
 const stubbornSource: Connector = {
@@ -169,7 +169,7 @@ const stubbornSource: Connector = {
   },
 };
 
-/** Moves on three times, and has a line for the topic the second time only. */
+/** Advances its offset three times, and emits a record only the second time. */
 const quietSource: Connector = {
   type: 'source',
   version: '1.0',
@@ -207,7 +207,7 @@ const brittleSource: Connector = {
   },
 };
 
-/** Takes one record each time that it is called, then fails: as `failure` says for a while or for good. */
+/** Accepts one record per call and then fails, temporarily or permanently according to `failure`. */
 const narrowSink: Connector = {
   ...demoSink,
   config: [key('target', 'string'), key('failure', 'string')],
@@ -233,7 +233,7 @@ const narrowSink: Connector = {
   },
 };
 
-/** Those that Kafka's answers know. */
+/** The connectors that appear in Kafka's recorded responses. */
 export const connectors = { 'demo.DemoSource': demoSource, 'demo.DemoSink': demoSink };
 export const moreConnectors = {
   ...connectors,

@@ -1,5 +1,5 @@
 /**
- * Writes what a Connect worker answers to the walk of rest-calls.ts, for kafka-answers.json:
+ * Records a Connect worker's responses to the calls of rest-calls.ts, for kafka-answers.json:
  *   node test/dist/compatibility/connect/record.js http://127.0.0.1:8083 > test/compatibility/connect/kafka-answers.json
  */
 import { CALLS, walk } from './rest-calls.js';

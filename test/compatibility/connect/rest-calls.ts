@@ -1,6 +1,6 @@
 /**
- * One walk through Connect's REST interface, the same for Apache Kafka Connect and for Barnabas. kafka-answers.json
- * has what Kafka Connect 4.4.0 answered; rest.test.ts compares ours.
+ * A sequence of Connect REST calls, the same for Apache Kafka Connect and for Barnabas. kafka-answers.json has the
+ * responses of Kafka Connect 4.4.0, and connect.integration.test.ts compares ours with them.
  *
  * Both have two connectors: demo.DemoSource (keys topic, password, limit, fail; each task writes lines, and fails if
  * `fail` is true) and demo.DemoSink (key target).
@@ -12,9 +12,9 @@ export interface Call {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   readonly path: string;
   readonly body?: unknown;
-  /** Repeated until the answer is as this says: a text that it contains. */
+  /** Repeat the call until the response contains this text. */
   readonly until?: string;
-  /** Asked first, until the answer is as its `until` says: the call depends on it, and the answer is compared with none. */
+  /** A precondition: polled until its `until` matches. Its response is not compared. */
   readonly after?: Call;
 }
 
@@ -147,7 +147,7 @@ export const CALLS: readonly Call[] = [
   patch('/connectors/k/offsets', { offsets: [{ partition: { part: 0 }, offset: { kafka_offset: 2 } }] }),
   remove('/connectors/k/offsets'),
   get('/connectors/k/offsets'),
-  // Loggers, and what there is not.
+  // Loggers, and resources that do not exist.
   get('/admin/loggers'),
   get('/admin/loggers/root'),
   get('/admin/loggers/none'),
@@ -164,7 +164,7 @@ export const CALLS: readonly Call[] = [
 
 const GIVE_UP_MS = 30_000;
 
-/** The answers, in the order of the calls. */
+/** Returns the responses in call order. */
 export async function walk(base: string, calls: readonly Call[] = CALLS): Promise<readonly Answer[]> {
   const answers: Answer[] = [];
   for (const call of calls) {

@@ -1,4 +1,4 @@
-/** Our answers beside those of Apache Kafka Connect: every difference is listed here, with its reason. */
+/** Compares our responses with those of Apache Kafka Connect. Every known difference is listed with its reason. */
 import { CALLS, kafkaAnswers, walk } from './rest-calls.js';
 import type { Answer } from './rest-calls.js';
 
@@ -27,7 +27,7 @@ const DIFFERENCES: Readonly<Record<string, string>> = {
   'GET /connectors/k/offsets': OTHER_PLACES,
 };
 
-/** A call as DIFFERENCES names it: with what is particular in its body. */
+/** The key of a call in DIFFERENCES, including the distinguishing part of its body. */
 function nameOf({ method, path, body }: (typeof CALLS)[number]): string {
   const known = Object.keys(DIFFERENCES).filter((name) => name.startsWith(`${method} ${path}`));
   const text = JSON.stringify(body) ?? '';
@@ -37,11 +37,11 @@ function nameOf({ method, path, body }: (typeof CALLS)[number]): string {
   );
 }
 
-/** What is another's by nature: ids, versions, texts of documentation. */
+/** Masks values that always differ: ids, versions and documentation texts. */
 const OWN =
   /^(?:documentation|recommended_values|dependents|commit|worker_id|kafka_cluster_id|importance|width|display_name|order_in_group|groups|version)$/;
 
-/** Of a validated configuration, what is wrong: Kafka has more keys. */
+/** Compares only the errors of a validated configuration, because Kafka has more keys. */
 const faultsIn = (configs: readonly { readonly value: { readonly errors: readonly string[] } }[]) =>
   configs.map(({ value }) => value).filter(({ errors }) => errors.length > 0);
 
@@ -54,7 +54,7 @@ function comparable({ status, body }: Answer): string {
   });
 }
 
-/** The calls that a worker answers in another way than Kafka Connect, without a reason above. */
+/** The calls whose responses differ from Kafka Connect's without a listed reason. */
 export async function unexplainedDifferences(url: string): Promise<readonly string[]> {
   const kafka = kafkaAnswers();
   const ours = await walk(url);

@@ -1,9 +1,9 @@
 /**
- * `npm run suite -- from-kafka`: a cluster of Apache Kafka is moved to this one while it is written to, by the steps of
- * docs/from-kafka.md. Records, their offsets and the positions of groups must be the same at both ends, whatever Kafka's own
- * clients wrote: every compression, transactions, tombstones, compacted and deleted records.
+ * `npm run suite -- from-kafka`: migrates a live Apache Kafka cluster to Barnabas, following docs/from-kafka.md.
+ * Records, offsets and committed group offsets must match on both sides for everything that Kafka's clients wrote:
+ * every compression codec, transactions, tombstones, and compacted and deleted records.
  *
- * Needs Java, Maven and Go for the peers (test/bench/kafka/peers.ts). Exit: 0 all is the same, 1 it is not.
+ * Needs Java, Maven and Go (test/bench/kafka/peers.ts). Exits with status 1 if the clusters differ.
  */
 import fs from 'node:fs';
 import os from 'node:os';

@@ -1,4 +1,4 @@
-/** The move: what is written at Kafka, and what is compared. */
+/** The migration: writes data to Kafka, mirrors it, and compares both clusters. */
 import fs from 'node:fs';
 import path from 'node:path';
 import { KafkaServer } from '../../bench/kafka/servers.js';
@@ -21,7 +21,7 @@ interface Message {
 interface Producing {
   send(request: object): Promise<unknown>;
 }
-/** The part of kafkajs that is needed beside that of the benchmark. */
+/** The part of kafkajs that is needed in addition to the benchmark's. */
 interface Client {
   producer(options: object): Producing & {
     connect(): Promise<void>;
@@ -42,7 +42,7 @@ export class Move {
   readonly #began = performance.now();
   #node: NodeProcess | undefined;
   #bootstrap = '127.0.0.1:7600';
-  /** Kafka's listener with TLS and logins. */
+  /** Kafka's listener with TLS and SASL. */
   #secured = '';
 
   constructor(private readonly directory: string) {
@@ -93,7 +93,7 @@ export class Move {
     return this.#problems;
   }
 
-  /** Before the link exists. */
+  /** Data that is written before the link exists. */
   async #write(client: Client): Promise<void> {
     const admin = client.admin();
     await admin.connect();
@@ -124,7 +124,7 @@ export class Move {
     await this.#transactions(client, 'before');
     for (const codec of CODECS) await this.#perf(codec);
     await sleep(1_500);
-    // Closes the segment before it: only such are compacted.
+    // Rolls the previous segment, because only closed segments are compacted.
     const last = client.producer({});
     await last.connect();
     await last.send({ topic: 'table', messages: [{ key: 'last', value: 'one' }] });
@@ -194,7 +194,7 @@ export class Move {
     return runClient(process.execPath, [program, ...args, '--bootstrap', this.#bootstrap], log);
   }
 
-  /** While the mirrors follow. */
+  /** Data that is written while mirroring. */
   async #writeMore(client: Client): Promise<void> {
     await this.#transactions(client, 'after');
     for (const codec of CODECS) await this.#perf(codec);
@@ -211,7 +211,7 @@ export class Move {
       return isLevel && links.every(({ problems }) => problems.length === 0);
     });
     this.#step('the mirrors have everything');
-    // Committed offsets follow with the next look.
+    // Committed offsets are copied at the next refresh.
     await sleep(6_000);
   }
 
@@ -225,7 +225,7 @@ export class Move {
     }
   }
 
-  /** By Kafka's console consumer and by ours, with the same columns. */
+  /** Reads with Kafka's console consumer and with ours, in the same format. */
   async #compare(): Promise<void> {
     for (const topic of ['orders', 'codecs', 'table']) {
       for (const isolation of ['read_uncommitted', 'read_committed']) {
@@ -309,7 +309,7 @@ interface Described {
   }[];
 }
 
-/** By partition and offset. */
+/** Sorted by partition and offset. */
 function sorted(lines: readonly string[]): readonly string[] {
   const place = (line: string): readonly number[] => line.split(' ', 2).map(Number);
   return [...lines].sort((one, other) => {

@@ -1,7 +1,7 @@
 /**
- * The clients of examples/clients against real nodes: each is generated from proto/ here and now, and knows
- * nothing but gRPC. Languages that are not installed are left out, and said so; so are those that take
- * minutes to build, unless they are built already or `npm run suite -- interop` asks for them.
+ * The clients of examples/clients against real nodes. Each is generated from proto/ by the test, and uses only gRPC.
+ * Languages that are not installed are reported as skipped. So are those that take minutes to build, unless they are
+ * already built or `npm run suite -- interop` requests them.
  */
 import { execFile } from 'node:child_process';
 import fs from 'node:fs';
@@ -19,14 +19,14 @@ import { repository, Server } from '../../support/server';
 
 const run = promisify(execFile);
 const BUILD_MS = 300_000;
-/** Minutes, for languages that fetch and build what they depend on. */
+/** Several minutes, for languages that download and build their dependencies. */
 const FIRST_BUILD_MS = 900_000;
 
 const present = LANGUAGES.filter((language) => leftOut(language) === undefined);
 const absent = LANGUAGES.filter((language) => !present.includes(language));
 const ifPresent = (language: Language) => (present.includes(language) ? it : it.skip);
 
-/** What every quickstart prints: ten records, of three keys, in order within each key. */
+/** Every quickstart prints ten records with three keys, in order within each key. */
 function expectTenRecords(output: string): void {
   const read = [...output.matchAll(/^(\d+) (\d+) (key-\d) (hello \d)$/gm)].map(([, partition, offset, key, value]) => ({
     partition: Number(partition),
@@ -61,7 +61,7 @@ describe('clients in other languages', () => {
     fs.rmSync(dataDir, { recursive: true, force: true });
   });
 
-  /** What the example prints. */
+  /** The output of the example. */
   async function outputOf(language: Language, name: string, ...args: readonly string[]): Promise<string> {
     const program = await example(language, name);
     const env = { ...process.env, ...program.environment };
@@ -96,10 +96,10 @@ describe('clients in other languages', () => {
 
 const TOPIC = 'shared';
 const PARTITIONS = 4;
-/** Records of each step. */
+/** Records per step. */
 const RECORDS = 40;
 
-/** A member of a group of its own, and what it has printed. */
+/** The only member of a group, and its output. */
 class Reader {
   readonly values = new Map<string, string>();
   readonly owned = new Set<number>();
@@ -137,7 +137,7 @@ describe('group members in every language, on a cluster that loses nodes', () =>
   const readers = new Map<Language, Reader>();
   const written: string[] = [];
 
-  /** Writes some records, and waits until every member has printed all that there are. */
+  /** Writes some records, and waits until every member has printed all records so far. */
   async function writeAndRead(): Promise<void> {
     const producer = client.producer({ acks: 'all' });
     const sent = Array.from({ length: RECORDS }, () => {
@@ -175,7 +175,7 @@ describe('group members in every language, on a cluster that loses nodes', () =>
     fs.rmSync(dataDir, { recursive: true, force: true });
   });
 
-  // Left out, and said so.
+  // Reports unavailable languages as skipped.
   for (const language of absent) it.skip(`${language}: ${leftOut(language)}`, () => {});
 
   it.each(present)(

@@ -1,4 +1,4 @@
-/** examples/commit-log: nodes in two languages agree, and one that has lost its disk has everything again. */
+/** examples/commit-log: nodes in two languages agree, and a node that loses its disk recovers everything. */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -24,7 +24,7 @@ afterAll(async () => {
 }, 180_000);
 
 async function startPython(bootstrap: string): Promise<string> {
-  // The same environment has the generated client for every program.
+  // All programs share the environment with the generated client.
   const { command } = await example('python', 'quickstart');
   const program = path.join(__dirname, '../../../examples/commit-log/node.py');
   child = spawn(command, [program, bootstrap, disk], { stdio: ['ignore', 'pipe', 'ignore'] });

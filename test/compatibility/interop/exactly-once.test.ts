@@ -1,6 +1,6 @@
 /**
- * Thin clients that consume, work and produce exactly once: each input has one committed output, though the
- * client is killed and started again.
+ * Thin clients that consume, transform and produce exactly once. Each input has one committed output, even though the
+ * client is killed and restarted.
  */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
@@ -41,7 +41,7 @@ function start({ command, args, environment }: Program, from: string, to: string
   return child;
 }
 
-/** Reads on until there are so many, and says what there is. */
+/** Reads until there are this many outputs, and returns them. */
 async function outputs(to: string, count: number): Promise<string[]> {
   const consumer = client.consumer({ isolationLevel: 'read_committed' });
   await consumer.assign([0, 1].map((partition) => ({ topic: to, partition, position: 'earliest' as const })));
@@ -72,7 +72,7 @@ test.each(['python', 'go'] as const)(
     start(program, from, to);
     await send(inputs.slice(RECORDS / 2));
     await outputs(to, RECORDS);
-    // Whatever came twice would stand before this.
+    // Any duplicate would appear before this record.
     await send(['last']);
     const found = await outputs(to, RECORDS + 1);
     expect(found.sort()).toEqual([...inputs, 'last'].map((value) => value.toUpperCase()).sort());

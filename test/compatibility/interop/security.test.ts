@@ -1,7 +1,7 @@
 /**
- * The clients of examples/clients against a node that is secured as docs/security.md says: over TLS, by a password,
- * SCRAM, a token and a certificate. All name the user ann, whom the page's rules let read. What is not installed is
- * left out, and said so.
+ * The clients of examples/clients against a node that is secured as in docs/security.md: TLS with a password, SCRAM, a
+ * token or a certificate. All authenticate as ann, who may read under the guide's ACLs. Languages that are not
+ * installed are reported as skipped.
  */
 import { execFile } from 'node:child_process';
 import { generateKeyPairSync, sign } from 'node:crypto';
@@ -16,10 +16,10 @@ import { NodeProcess, program, repository } from '../../support/node-process';
 import { reservePorts } from '../../support/ports';
 
 const run = promisify(execFile);
-/** Minutes, for languages that fetch and build what they depend on. */
+/** Several minutes, for languages that download and build their dependencies. */
 const FIRST_BUILD_MS = 900_000;
 const PASSWORD = 'ann, "=secret" é';
-/** Those whose example logs in by SCRAM; the others are given a token of theirs. */
+/** The languages whose example implements SCRAM. The others are given a token. */
 const WITH_SCRAM = ['python', 'java'] as const;
 
 const present = LANGUAGES.filter((language) => leftOut(language) === undefined);
@@ -29,23 +29,23 @@ const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-secured-'));
 const fileOf = (...names: string[]) => path.join(directory, ...names);
 const page = fs.readFileSync(path.join(repository, 'docs', 'security.md'), 'utf8');
 
-/** The blocks of the page in this language, in order. */
+/** The guide's code blocks in this language, in order. */
 const blocks = (language: string): string[] =>
   [...page.matchAll(new RegExp(`\`\`\`${language}\\n([\\s\\S]*?)\`\`\``, 'g'))].map(([, text = '']) => text);
 
 let node: NodeProcess;
-/** Where passwords and tokens are asked for, and where certificates are. */
+/** The listener for passwords and tokens, and the one for certificates. */
 let address: string;
 let certificateAddress: string;
 
-/** As a person who follows the page, in its folder. */
+/** Runs a command of the guide in its working directory. */
 async function shell(line: string): Promise<string> {
   const environment = { PATH: `${fileOf('bin')}:${process.env['PATH'] ?? ''}`, HOME: directory };
   const options = { cwd: directory, env: { ...environment, BARNABAS_PROFILE: './admin.properties' } };
   return (await run('bash', ['-c', line], options)).stdout;
 }
 
-/** A token for ann, and the keys that it is checked by. */
+/** A token for ann, and the keys that verify it. */
 function makeToken(): string {
   const { publicKey, privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
   fs.writeFileSync(
@@ -77,7 +77,7 @@ beforeAll(async () => {
   const [port = 0] = await reservePorts(1);
   certificateAddress = `127.0.0.1:${port}`;
   const set = {
-    // What the page has, at free ports, and beside it tokens, and a listener for certificates.
+    // The guide's configuration on free ports, plus OAuth tokens and a listener for certificates.
     'gateway.listeners': `CLIENT://127.0.0.1:0,CERTIFICATE://${certificateAddress}`,
     listeners: 'CLIENT://127.0.0.1:0,INTERNAL://127.0.0.1:0',
     'controller.listeners': 'CONTROLLER://127.0.0.1:0',

@@ -1,4 +1,4 @@
-/** The shell's member of a group, with programs in place of grpcurl and jq that answer at the worst moment. */
+/** The shell example of a group member, with stubs for grpcurl and jq that respond with the worst timing. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
@@ -10,7 +10,7 @@ import { repository } from '../../support/server';
 const script = path.join(repository, 'examples', 'clients', 'shell', 'group.sh');
 
 /**
- * Says half a line, and the rest only after the member has waited for a second and said that it is alive. The next record
+ * Prints half a line, and the rest only after the member has waited a second and sent a heartbeat. The next record
  * follows the acknowledgement.
  */
 const GRPCURL = `#!/usr/bin/env bash

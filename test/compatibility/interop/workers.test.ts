@@ -1,4 +1,4 @@
-/** Workers of a queue in several languages share its records; what they fail at ends in the dead letter topic. */
+/** Queue workers in several languages share the records. Records that fail go to the dead-letter topic. */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import fs from 'node:fs';
@@ -11,7 +11,7 @@ import { example, leftOut } from '../../support/examples';
 import type { Language } from '../../support/examples';
 import { Server } from '../../support/server';
 
-/** Minutes, for languages that fetch and build what they depend on. */
+/** Several minutes, for languages that download and build their dependencies. */
 const BUILD_MS = 900_000;
 const WITH_WORKER = ['python', 'go', 'java'] as const;
 const LANGUAGES = WITH_WORKER.filter((language) => leftOut(language) === undefined);
@@ -33,7 +33,7 @@ afterAll(async () => {
   fs.rmSync(dataDir, { recursive: true, force: true });
 });
 
-/** What it has worked on, as it prints it. */
+/** The records that the worker has printed as processed. */
 async function start(language: Language): Promise<string[]> {
   const { command, args, environment } = await example(language, 'worker');
   const worker = spawn(command, [...args, server.bootstrap, 'jobs'], { env: { ...process.env, ...environment } });
@@ -43,7 +43,7 @@ async function start(language: Language): Promise<string[]> {
   return lines;
 }
 
-// Left out, and said so.
+// Reports unavailable languages as skipped.
 for (const language of WITH_WORKER.filter((one) => !LANGUAGES.includes(one))) {
   test.skip(`${language}: ${leftOut(language)}`, () => {});
 }

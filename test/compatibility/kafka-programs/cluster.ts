@@ -1,6 +1,6 @@
 /**
- * What Kafka's programs run against: three brokers with ports for Kafka clients, or two gateways in front of them, in this
- * process. Brokers that are to be killed have a process each.
+ * The in-process cluster for Kafka's programs: three brokers with Kafka listeners, optionally behind two gateways.
+ * Brokers that will be killed run as separate processes.
  */
 import path from 'node:path';
 import type { BarnabasClient } from '@barnabas/client';
@@ -12,7 +12,7 @@ import { addressOf, reservePorts, Nodes } from '../../support/nodes.js';
 import { waitFor } from '../../support/until.js';
 
 const BROKERS = 3;
-/** Of groups: dead members are noticed soon. */
+/** A short group session timeout, so that dead members are detected quickly. */
 const PACE = {
   'group.initial.rebalance.delay.ms': 500,
   'group.streams.initial.rebalance.delay.ms': 500,
@@ -25,11 +25,11 @@ export interface ClusterOptions {
   readonly brokerCount?: number;
   /** The id of the first broker; the others follow. Default: 1. */
   readonly firstBroker?: number;
-  /** What each broker tells clients instead of its own address, for those that are led there by other means. */
+  /** The address that each broker advertises instead of its own, for clients that are routed to it by other means. */
   readonly advertised?: readonly string[];
-  /** Of all nodes. */
+  /** Configuration of all nodes. */
   readonly config?: Readonly<Record<string, unknown>>;
-  /** Of one broker, which may keep things in the directory. */
+  /** Configuration of one broker, which may use the given directory. */
   readonly configOf?: (id: number, directory: string) => Readonly<Record<string, string>>;
   /** Each broker is a process of its own, with a log in the cluster's directory. */
   readonly canKill?: boolean;
@@ -59,7 +59,7 @@ export class Cluster {
     return this.#client;
   }
 
-  /** The URL of its registry of schemas. */
+  /** The URL of its schema registry. */
   get schemas(): string {
     return this.#schemas;
   }
@@ -101,7 +101,7 @@ export class Cluster {
     await this.startBroker(id);
   }
 
-  /** Clients of each in turn go on at another. */
+  /** Restarts each gateway in turn, so that its clients fail over to another. */
   async restartServers(): Promise<void> {
     if (this.at === 'brokers') {
       for (const id of this.brokers) await this.restartBroker(id);
@@ -121,7 +121,7 @@ export class Cluster {
     await broker.kill();
   }
 
-  /** Until each partition with a replica on every broker has so many in sync. */
+  /** Waits until each fully replicated partition has this many in-sync replicas. */
   untilInSync(count: number): Promise<void> {
     return waitFor(`${count} replicas in sync`, async () => {
       const topics = await this.client.admin().listTopics({ internal: true });

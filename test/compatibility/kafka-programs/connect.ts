@@ -76,7 +76,7 @@ export async function moveLines(cluster: Cluster, step: (text: string) => void):
   }
 }
 
-/** Undefined: no answer, or a worker that is being rebalanced. */
+/** Returns undefined if there is no response or the worker is rebalancing. */
 async function ask(port: number, place: string): Promise<unknown> {
   const answer = await fetch(`http://127.0.0.1:${port}/${place}`).catch(() => undefined);
   return answer?.ok === true ? answer.json() : undefined;

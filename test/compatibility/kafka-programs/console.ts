@@ -1,4 +1,4 @@
-/** Kaskade, a console for Kafka in the terminal: keys are typed, and its screens are read. Needs Python and tmux. */
+/** Drives Kaskade, a terminal UI for Kafka, by typing keys and reading its screens. Needs Python and tmux. */
 import { execFile } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -22,7 +22,7 @@ export async function useConsole(step: (text: string) => void): Promise<readonly
   return await watchOutage('console', step, openConsole);
 }
 
-/** Keys to type, and the rows that the screen has then: their cells, as patterns. */
+/** Keys to type, and patterns for the cells of the rows that the screen must then show. */
 type Screen = readonly [keys: readonly string[], rows: readonly (readonly (string | number)[])[]];
 
 function adminScreens({ brokers, end }: Stage): readonly Screen[] {
@@ -44,7 +44,7 @@ const consumerScreens = ({ end }: Stage): readonly Screen[] => [
 ];
 
 function openConsole({ kafka, directory }: Cluster): Monitor {
-  // A server of its own, and no files of the user's.
+  // A private tmux server that ignores the user's configuration files.
   const env = { ...process.env, XDG_STATE_HOME: directory, XDG_CONFIG_HOME: directory };
   const tmux = async (...args: readonly string[]): Promise<string> =>
     (await run('tmux', ['-u', '-f', '/dev/null', '-S', path.join(directory, 'tmux'), ...args], { env })).stdout;
@@ -71,7 +71,7 @@ function openConsole({ kafka, directory }: Cluster): Monitor {
       ...(await look('admin', adminScreens(stage))),
       ...(await look(`consumer -t ${TOPIC} --partition 2:earliest -v string`, consumerScreens(stage))),
     ],
-    // It has ended by itself with its last session, unless a screen was wrong.
+    // tmux has already exited with its last session, unless a screen check failed.
     close: () => tmux('kill-server').then(ignore, ignore),
   };
 }

@@ -1,4 +1,4 @@
-/** The OpenTelemetry Collector's receiver for the metrics of Kafka, as its README sets it up (exporter/main.go). Needs Go. */
+/** The OpenTelemetry Collector's Kafka metrics receiver, configured as in its README (exporter/main.go). Needs Go. */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
@@ -74,7 +74,7 @@ interface Points {
   }[];
 }
 
-/** As OTLP has it in JSON. */
+/** The OTLP JSON format. */
 interface Collection {
   readonly resourceMetrics?: readonly {
     readonly scopeMetrics: readonly {
@@ -83,7 +83,7 @@ interface Collection {
   }[];
 }
 
-/** By the name of the metric, followed by the values of its attributes. */
+/** Keyed by the metric name, followed by the values of its attributes. */
 function valuesOf({ resourceMetrics = [] }: Collection): ReadonlyMap<string, number> {
   const all = resourceMetrics.flatMap(({ scopeMetrics }) => scopeMetrics.flatMap(({ metrics }) => metrics));
   return new Map(

@@ -12,12 +12,12 @@ const [jars, classes] = [path.join(cache, 'jars'), path.join(cache, 'classes')];
 const OWN = `${path.join(jars, '*')}:${classes}`;
 const optionsWith = (classPath: string): readonly string[] => [
   ...['-Xmx512m', `-Dlog4j2.configurationFile=${path.join(source, 'log4j2.properties')}`],
-  // Many short programs share few processors with the brokers: Java's second compiler would take most of them.
+  // Many short-lived programs share a few cores with the brokers, and Java's C2 compiler would use most of them.
   ...['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC'],
   ...['-cp', classPath],
 ];
 
-/** What the pom.xml in the folder names, once. */
+/** Downloads the dependencies of the folder's pom.xml, once. */
 function fetchJars(from: string, to: string): void {
   if (fs.existsSync(to)) return;
   const copied = `${to}.new`;
@@ -52,14 +52,14 @@ process.on('exit', () => {
   for (const child of running) child.kill('SIGKILL');
 });
 
-/** A program that goes on until it is ended; its log is a file. */
+/** A program that runs until it is stopped, and logs to a file. */
 export class JavaProgram {
   readonly #child: ChildProcess;
-  /** What it has printed. */
+  /** The lines that it has printed. */
   readonly lines: string[] = [];
   /** Its exit code, once all that it has printed is in `lines`; null after a signal. */
   readonly ended: Promise<number | null>;
-  /** Of a line that is not whole. */
+  /** The incomplete last line. */
   #rest = '';
   #news: () => void = () => undefined;
 
@@ -81,7 +81,7 @@ export class JavaProgram {
     });
   }
 
-  /** Resolves when it prints such a line; rejects when it ends before. */
+  /** Resolves when the program prints a matching line. Rejects if it exits first. */
   async says(wanted: string | RegExp): Promise<void> {
     const isWanted = (line: string) => (typeof wanted === 'string' ? line === wanted : wanted.test(line));
     while (!this.lines.some(isWanted)) {
@@ -98,7 +98,7 @@ export class JavaProgram {
   }
 }
 
-/** A tool that ends by itself. */
+/** Runs a tool that exits by itself. */
 export async function runTool(main: string, ...args: readonly string[]): Promise<{ code: number; out: string }> {
   const child = spawn('java', ['-Dlevel=error', ...optionsWith(OWN), main, ...args], {
     stdio: ['ignore', 'pipe', 'pipe'],

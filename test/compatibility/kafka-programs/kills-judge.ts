@@ -1,4 +1,4 @@
-/** The verdict on a run of kills.ts, from what Kafka's programs have printed. Pure. */
+/** Checks a run of kills.ts against the output of Kafka's programs. Pure. */
 
 /** Values of the producer count up from 0. */
 export interface Placed {
@@ -7,19 +7,19 @@ export interface Placed {
   readonly value: number;
 }
 
-/** Of a consumer, in their order. A commit is one that was acknowledged, and names the next offset to read. */
+/** A consumer's events, in order. Commits are acknowledged ones, and give the next offset to read. */
 export type ConsumerEvent =
   | ({ readonly type: 'read' } & Placed)
   | { readonly type: 'commit'; readonly partition: number; readonly offset: number };
 
 export interface TopicHistory {
-  /** What a new consumer of committed records reads after the last kill. */
+  /** The records that a new read_committed consumer receives after the last kill. */
   readonly stored: readonly Placed[];
-  /** Of the only member of a group, during the kills. */
+  /** The events of the group's only member during the kills. */
   readonly consumed: readonly ConsumerEvent[];
 }
 
-/** How many records each program has done in a stretch of the run, such as while a broker was down. */
+/** The number of records that each program processed in one period, such as while a broker was down. */
 export interface Stretch {
   readonly name: string;
   readonly done: Readonly<Record<string, number>>;
@@ -88,7 +88,7 @@ function reordered(stored: readonly Placed[]): readonly string[] {
   });
 }
 
-/** A consumer reads all that is stored and nothing else. It may go back, but not behind its commit. */
+/** A consumer reads exactly the stored records. It may rewind, but not to before its committed offset. */
 function misread({ stored, consumed }: TopicHistory): readonly string[] {
   const values = new Map(stored.map((record) => [placeOf(record), record.value]));
   const [offsetsBefore, ends] = [new Map<string, number>(), new Map<number, number>()];

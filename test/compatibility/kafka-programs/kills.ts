@@ -1,7 +1,7 @@
 /**
  * Kafka's VerifiableProducer writes a topic, its TransactionalMessageCopier copies it, and a VerifiableConsumer of each group
- * protocol reads one of the two. Meanwhile one broker after the other gets SIGKILL: every other one is started again at once,
- * the rest after the programs have worked without it. kills-judge.ts gives the verdict.
+ * protocol reads one of the two. Meanwhile the brokers get SIGKILL in turn. Half restart immediately, and the others
+ * after the programs have made progress without them. kills-judge.ts checks the result.
  */
 import fs from 'node:fs';
 import path from 'node:path';
@@ -14,17 +14,17 @@ import { comesTrue, waitFor } from '../../support/until.js';
 
 export interface KillOptions {
   readonly at: 'brokers' | 'gateways';
-  /** Each broker is killed once at least. */
+  /** Each broker is killed at least once. */
   readonly minutes: number;
 }
 
 const [ORIGINAL, COPY] = ['original', 'copy'];
 const PARTITIONS = 6;
 const RECORDS_PER_SECOND = 50;
-/** So small that the copier stays behind the producer: a kill finds it in a transaction. */
+/** Small enough that the copier lags behind the producer, so a kill hits an open transaction. */
 const SMALL_TRANSACTION = 2;
 const LARGE_TRANSACTION = 5_000;
-/** Of work with all brokers, before the next kill. */
+/** The time with all brokers up before the next kill. */
 const CALM_MS = 3_000;
 const CONFIG = { 'offsets.topic.num.partitions': 6, 'transaction.state.log.num.partitions': 6 };
 
@@ -53,7 +53,7 @@ export async function killBrokers(
     await pause(CALM_MS);
     await cluster.untilInSync(brokers.length);
     stretches.push(await programs.work(`with broker ${id} back, after kill ${kill + 1}`));
-    // Or the next broker might lead nothing.
+    // Otherwise the next broker to be killed might lead no partition.
     await cluster.client.admin().electLeaders('preferred');
     const seconds = ((performance.now() - began) / 1_000).toFixed(0);
     step(`kills: ${kill + 1}, of broker ${id}, over in ${seconds} s: ${JSON.stringify(programs.progress())}`);
@@ -93,7 +93,7 @@ class Programs {
     };
   }
 
-  /** From now until each program has done something, or has had its time. */
+  /** Waits until each program has made progress or timed out. */
   async work(name: string): Promise<Stretch> {
     const before = this.progress();
     const done = () => Object.entries(this.progress()).map(([who, now]) => [who, now - (before[who] ?? 0)] as const);

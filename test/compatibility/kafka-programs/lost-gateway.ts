@@ -1,6 +1,6 @@
 /**
- * A transactional producer and members of both group protocols know one of two gateways, which is killed and stays away. They
- * go on at the other: no transaction fails, and both groups read every record.
+ * A transactional producer and members of both group protocols bootstrap from one of two gateways, which is killed for
+ * good. They must fail over to the other: no transaction fails, and both groups read every record.
  */
 import path from 'node:path';
 import { NodeProcess } from '../../support/node-process.js';

@@ -1,8 +1,8 @@
 /**
- * `npm run kafka-programs`: programs of Apache Kafka run unchanged over the brokers' ports for Kafka clients, and are killed
- * meanwhile. `-- --only streams` runs a part of them, `--at gateways` leads them to gateways, `--minutes 20` kills brokers
- * for so long (part `kills`, default 1). The parts `answers`, `replicas`, `exporter` and `console` are always at brokers.
- * Needs Java 17 and Maven; `answers` and `exporter` need Go, `console` Python and tmux. Exit: 0 all is right, 1 it is not.
+ * `npm run kafka-programs`: runs unmodified Apache Kafka programs against the brokers' Kafka listeners, with kills.
+ * `-- --only streams` runs one part, `--at gateways` connects through gateways, and `--minutes 20` sets the duration of
+ * the part `kills` (default 1). The parts `answers`, `replicas`, `exporter` and `console` always connect to brokers.
+ * Needs Java 17 and Maven; `answers` and `exporter` need Go, `console` Python and tmux. Exits with status 1 on failure.
  */
 import { parseArgs } from 'node:util';
 import { compareAnswers } from './answers/compare.js';

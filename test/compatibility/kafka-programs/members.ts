@@ -1,6 +1,6 @@
 /**
- * One group of members that speak Kafka's newer protocol, by names and by a pattern, its classic one, and gRPC. One of them
- * is killed, a static one restarts, and the coordinator and the gateways move. Every record must be read by one of them, and
+ * One group with members on Kafka's consumer protocol (by name and by pattern), the classic protocol, and gRPC. One
+ * is killed, a static one restarts, and the coordinator and the gateways move. Every record must be read by a member, and
  * the group's commits must reach the end.
  */
 import path from 'node:path';
@@ -80,7 +80,7 @@ export async function joinTogether(cluster: Cluster, step: (text: string) => voi
   }
 }
 
-/** What Kafka's tool says of a group whose members have read everything, also those that commit from time to time. */
+/** Checks the output of Kafka's group tool once every member, including the auto-committing ones, has caught up. */
 async function lagOf({ kafka }: Cluster): Promise<readonly string[]> {
   const tool = 'org.apache.kafka.tools.consumer.group.ConsumerGroupCommand';
   const end = performance.now() + LIMIT_MS;

@@ -16,7 +16,7 @@ const RECORDS = 2_000;
 const BATCH = 50;
 const PAUSE_MS = 500;
 const LIMIT_MS = 300_000;
-/** What is copied twice comes within so long. */
+/** How long to wait for duplicates to appear. */
 const QUIET_MS = 5_000;
 const [RETENTION, RETENTION_MS] = ['retention.ms', '7200000'];
 const CONFIG = { 'offsets.topic.num.partitions': 3, 'transaction.state.log.num.partitions': 3 };
@@ -92,7 +92,7 @@ function propertiesOf(here: string, there: string, port: number): string {
   return `${lines.map((line) => (line.includes('=') ? line : `${line} = 3`)).join('\n')}\n`;
 }
 
-/** How many records the copy has, with the marks of its transactions. */
+/** The number of records in the copy, including transaction markers. */
 async function countOf({ client }: Cluster): Promise<number> {
   const topics = await client.admin().listTopics();
   if (!topics.some(({ name }) => name === COPY)) return 0;
@@ -102,7 +102,7 @@ async function countOf({ client }: Cluster): Promise<number> {
   return ends.reduce((sum, { offset }) => sum + offset, 0);
 }
 
-/** A group reads a half, commits, and goes. */
+/** A group reads half of the records, commits, and leaves. */
 async function readHalf({ client }: Cluster): Promise<ReadonlySet<string>> {
   const consumer = client.consumer({ groupId: GROUP, autoOffsetReset: 'earliest' });
   consumer.subscribe([TOPIC]);
@@ -123,7 +123,7 @@ interface Copied {
 
 const valuesOf = (all: readonly Copied[]): string => all.map(({ value }) => value).join();
 
-/** By partition, once there are as many as were written and no more come. */
+/** The records by partition, once all have arrived and no more follow. */
 async function read({ client }: Cluster, topic: string): Promise<readonly (readonly Copied[])[]> {
   const consumer = client.consumer({ isolationLevel: 'read_committed' });
   const found: Copied[][] = places(topic).map(() => []);
@@ -140,7 +140,7 @@ async function read({ client }: Cluster, topic: string): Promise<readonly (reado
   return found;
 }
 
-/** Offsets in a copy may lie behind those of the group, and never after a record that it has not read. */
+/** Translated offsets may lag behind the group's, but must never skip an unread record. */
 async function judgeGroup(
   { client }: Cluster,
   copied: readonly (readonly Copied[])[],

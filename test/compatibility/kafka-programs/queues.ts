@@ -1,5 +1,5 @@
 /**
- * One share group of Kafka's share consumers, one that acknowledges by itself and one that does not, and of a worker
+ * One share group with two Kafka share consumers (explicit and implicit acknowledgement) and a worker
  * over gRPC. One of them is killed, and the coordinator and the gateways move. Every record must reach a consumer,
  * released ones as often as they are released, and in the end nothing may be left.
  */
@@ -27,7 +27,7 @@ export async function workTogether(cluster: Cluster, step: (text: string) => voi
   const done: string[] = [];
   const queue = client.queue(QUEUE, { deadLetterTopic: '', retryBackoffMs: 100 });
   try {
-    // Before others come: they would accept what is to be released.
+    // Runs before the other consumers join, because they would accept the records that must be released.
     for (const value of SPECIAL) await queue.send({ value });
     for (const line of ['reject 1', 'release 3', 'renew 1']) await explicit.says(line);
     const implicit = begin('implicit');

@@ -1,6 +1,6 @@
 /**
- * What operators do with replicas, by Kafka's tools: place them, move them to other brokers and disks, see which are missing
- * while a broker is down, and elect leaders. Brokers have a rack and two disks each.
+ * Replica administration with Kafka's tools: placement, moves between brokers and disks, under-replicated partitions
+ * while a broker is down, and leader election. Each broker has a rack and two disks.
  */
 import fs from 'node:fs';
 import path from 'node:path';
@@ -11,7 +11,7 @@ import { waitFor } from '../../support/until.js';
 
 const TOPIC = 'crates';
 const RECORDS = 300;
-/** So that a throttled replica is on its way for minutes. */
+/** Low enough that a throttled move takes minutes. */
 const RECORD_BYTES = 10_000;
 const [TOPICS, REASSIGN, ELECT] = ['TopicCommand', 'reassign.ReassignPartitionsCommand', 'LeaderElectionCommand'];
 const DESCRIBE = `--describe --topic ${TOPIC}`;
@@ -75,7 +75,7 @@ async function reassign({ client, directory }: Cluster, run: Run): Promise<void>
   await run(REASSIGN, `--cancel ${plan}`, /Successfully cancelled partition reassignment/);
   await run(TOPICS, DESCRIBE, /Leader: 1\tReplicas: (1,2|2,1)\tIsr: (1,2|2,1)\t/);
 
-  // One of the two is not where the replica of broker 2 is.
+  // One of the two directories does not hold broker 2's replica.
   for (const disk of ['b', 'a'] as const) {
     const disks = [3, 2].map((id) => diskOf(directory, id, disk));
     const moves = planOf('disks.json', disks);

@@ -1,6 +1,6 @@
 /**
- * Three members of Kafka's classic protocol, each with a group.instance.id, restart one after the other: each has its
- * partitions again, and the others stop for none of it.
+ * Three static members (group.instance.id) of Kafka's classic protocol restart in turn. Each gets its partitions back,
+ * and the others are not interrupted.
  */
 import path from 'node:path';
 import { until } from '../../support/nodes.js';
@@ -10,7 +10,7 @@ import { JavaProgram } from './java.js';
 const [GROUP, TOPIC] = ['steady', 'steadily'];
 const NAMES = ['ann', 'bob', 'olga'];
 const PARTITIONS = 2 * NAMES.length;
-/** Each 200 ms a member hears what is new. That it hears nothing shows only with time. */
+/** Members send a heartbeat every 200 ms. The absence of a rebalance can only be observed by waiting. */
 const SILENCE_MS = 1_000;
 
 export async function restartMembers(cluster: Cluster, step: (text: string) => void): Promise<readonly string[]> {
@@ -49,7 +49,7 @@ export async function restartMembers(cluster: Cluster, step: (text: string) => v
   }
 }
 
-/** What a member has, of what it was told. */
+/** A member's current assignment, derived from its output. */
 function sharesOf(lines: readonly string[]): readonly string[] {
   const held = new Set<string>();
   for (const line of lines) {

@@ -1,9 +1,9 @@
-/** The last commit counts: below the one before, after the group has gone back, and from a producer that has just begun. */
+/** The last commit wins, even if it is lower than the previous one or comes from a new producer. */
 import type { Cluster } from './cluster.js';
 import { runTool } from './java.js';
 
 const TOPIC = 'rewinds';
-/** Those of java/Rewinds.java, each with what the group has after it. */
+/** The commits of java/Rewinds.java, each with the group's offset after it. */
 const EXPECTED = [50, 10, 20, 30, 5, 6, 3, 40, 2].map((offset) => `${offset} ${offset}\n`).join('');
 
 export async function rewindOffsets(cluster: Cluster, step: (text: string) => void): Promise<readonly string[]> {

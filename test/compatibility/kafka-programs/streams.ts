@@ -15,7 +15,7 @@ const PAUSE_MS = 100;
 const LIMIT_MS = 90_000;
 const QUIET_MS = 5_000;
 
-/** `protocol`: streams for members to whom the coordinator assigns tasks, classic for those that assign themselves. */
+/** `protocol`: "streams" for server-side task assignment, or "classic" for client-side assignment. */
 export async function countWords(
   cluster: Cluster,
   guarantee: 'at_least_once' | 'exactly_once_v2',
@@ -58,7 +58,7 @@ export async function countWords(
   }
 }
 
-/** What is wrong with the counts, once each word has its last and nothing more comes, or the time is over. */
+/** Returns the errors in the counts, once every word has its final count or the time is up. */
 async function judge({ client }: Cluster, application: string, isExact: boolean): Promise<readonly string[]> {
   const topic = `${application}-out`;
   const consumer = client.consumer({ isolationLevel: 'read_committed' });
@@ -81,7 +81,7 @@ async function judge({ client }: Cluster, application: string, isExact: boolean)
   }
   if (!isDone()) return [`${application}: after ${LIMIT_MS / 1000} s not all words are counted`];
   if (!isExact) return [];
-  // What is worked on twice is counted twice.
+  // A record that is processed twice is counted twice.
   return [...counts].flatMap(([word, all]) => {
     const wrong = all.findIndex((count, index) => count !== index + 1);
     if (wrong >= 0) return [`${application}: output ${wrong + 1} of ${word} is ${all[wrong]}`];

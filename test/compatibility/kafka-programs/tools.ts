@@ -1,10 +1,10 @@
-/** Kafka's own command line tools, each judged by what it prints. */
+/** Runs Kafka's own command-line tools, and checks their output. */
 import fs from 'node:fs';
 import path from 'node:path';
 import type { Cluster } from './cluster.js';
 import { runTool } from './java.js';
 
-/** Runs a tool of org.apache.kafka.tools. One that fails, or does not print what is expected, is added to the problems. */
+/** Runs a tool of org.apache.kafka.tools. A failure or unexpected output is added to the problems. */
 export const toolsAt =
   ({ kafka }: Cluster, problems: string[]) =>
   async (tool: string, words: string, expected: RegExp): Promise<void> => {

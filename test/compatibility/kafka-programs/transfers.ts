@@ -1,6 +1,6 @@
 /**
- * A transactional producer whose gateways restart, in the midst of transactions: it begins none anew, and each record is
- * there once.
+ * Gateways restart in the middle of a producer's transactions. No transaction may be retried, and each record must
+ * appear exactly once.
  */
 import path from 'node:path';
 import type { Cluster } from './cluster.js';

@@ -1,4 +1,4 @@
-/** The programs of Kafka's own system tests, and what they print: a line of JSON for each thing that happens. */
+/** Wraps the programs of Kafka's system tests, which print one line of JSON per event. */
 import fs from 'node:fs';
 import path from 'node:path';
 import type { Cluster } from './cluster.js';
@@ -19,7 +19,7 @@ interface Line {
 }
 
 abstract class Verifiable {
-  /** What the program should not have met. */
+  /** Unexpected errors that the program reported. */
   readonly problems: string[] = [];
   readonly ended: Promise<number | null>;
   readonly #program: JavaProgram;
@@ -31,7 +31,7 @@ abstract class Verifiable {
     this.ended = this.#program.ended;
   }
 
-  /** How many records it has done. Takes in what it has printed since the last call. */
+  /** Parses new output, and returns the number of records processed so far. */
   progress(): number {
     for (const line of this.#program.lines.splice(0)) this.take(JSON.parse(line) as Line);
     return this.count();
@@ -71,7 +71,7 @@ export class VerifiableProducer extends Verifiable {
 export class VerifiableConsumer extends Verifiable {
   readonly events: ConsumerEvent[] = [];
   readonly records: Placed[] = [];
-  /** Partitions in which it has come to END. */
+  /** The partitions in which it has reached END. */
   readonly finished = new Set<number>();
 
   constructor({ kafka, directory }: Cluster, topic: string, group: string, protocol: 'classic' | 'consumer') {

@@ -1,24 +1,24 @@
-/** What monitors of Kafka are shown: a topic and a group that lags, with all brokers, without one, and with it back. */
+/** A fixture for Kafka monitoring tools: a topic and a lagging group, with all brokers, one down, and after recovery. */
 import { Cluster } from './cluster.js';
 
-/** In a sorted list it stands before the internal ones. */
+/** This name sorts before the internal topics. */
 export const TOPIC = '1st-orders';
 export const GROUP = 'billing';
 export const PARTITIONS = [0, 1, 2];
-/** In each partition: the first offset that is not deleted, and that of the group. */
+/** For each partition: the log start offset and the group's committed offset. */
 export const [OLDEST, COMMITTED] = [2, 4];
 const RECORDS_A_STAGE = 5;
 const KILLED = 3;
 
 export interface Stage {
-  /** Those that serve, each with a replica of each partition. */
+  /** The running brokers. Each has a replica of every partition. */
   readonly brokers: readonly number[];
-  /** Of each partition. */
+  /** One entry per partition. */
   readonly end: number;
 }
 
 export interface Monitor {
-  /** Resolves with what it shows wrongly. */
+  /** Resolves with the errors in the tool's output. */
   readonly judge: (stage: Stage) => Promise<readonly string[]>;
   readonly close: () => Promise<void>;
 }

@@ -1,6 +1,6 @@
 /**
- * aiokafka's tests against a broker, of a checkout that AIOKAFKA_CHECKOUT names: its packages carry none. Those with TLS and
- * logins, and those that name other hosts, are left out.
+ * aiokafka's broker tests, from the checkout in AIOKAFKA_CHECKOUT, because its packages omit them. Tests that use TLS,
+ * SASL or other hosts are skipped.
  */
 import fs from 'node:fs';
 import path from 'node:path';

@@ -1,4 +1,4 @@
-/** Suites that no registry has: a variable names the folder of a checkout. */
+/** Locates suites that no registry provides. An environment variable names the checkout. */
 import fs from 'node:fs';
 import path from 'node:path';
 

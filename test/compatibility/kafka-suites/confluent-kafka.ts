@@ -1,6 +1,6 @@
 /**
- * The tests of confluent-kafka, which is librdkafka in Python, against brokers and the registry of schemas, of a checkout that
- * CONFLUENT_KAFKA_CHECKOUT names: its packages carry none. Those with logins are left out.
+ * The broker and schema registry tests of confluent-kafka (librdkafka for Python), from the checkout in
+ * CONFLUENT_KAFKA_CHECKOUT, because its packages omit them. Tests that use SASL are skipped.
  */
 import fs from 'node:fs';
 import path from 'node:path';
@@ -21,7 +21,7 @@ const suite: PythonSuite = {
   },
 };
 
-/** With logins; and for asyncio, what is there without it too. */
+/** Tests that use SASL, and asyncio duplicates of other tests. */
 const LEFT_OUT = ['share_consumer_oauth', 'share_consumer_sasl', 'schema_registry/_async'];
 
 const SHARES = 'tests/integration/share_consumer/test_share_consumer';

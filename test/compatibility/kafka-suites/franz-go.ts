@@ -1,4 +1,4 @@
-/** The tests of franz-go's client that need brokers: its Go module carries them. Needs Go. */
+/** franz-go's broker tests, from its Go module. Needs Go. */
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -11,9 +11,9 @@ const folder = path.join(repository, '.cache/kafka-suites/franz-go');
 const program = path.join(folder, 'v1.22.4.test');
 /** The files whose tests talk to brokers. */
 const FILES = ['client', 'consumer', 'group', 'produce_request', 'share', 'txn'];
-/** What each pipeline moves; their own default takes hours on a small machine. */
+/** Records per pipeline. The suite's default takes hours on a small machine. */
 const RECORDS = 6_000;
-/** A test that hangs ends the run, and is told. */
+/** A test that hangs ends the run, and is reported. */
 const LIMIT = '40m';
 
 const sources = path.join(folder, 'sources/pkg/kgo');

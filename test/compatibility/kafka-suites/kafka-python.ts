@@ -1,4 +1,4 @@
-/** kafka-python's tests against a broker: its source package has them. Those that start one, with TLS or logins, are left out. */
+/** kafka-python's broker tests, from its source package. Tests that start their own TLS or SASL broker are skipped. */
 import fs from 'node:fs';
 import path from 'node:path';
 import { installPython, plugins, runPytest, unpackSources } from './python.js';
@@ -14,7 +14,7 @@ const suite: PythonSuite = {
   ],
   fetch: (folder, python) => {
     unpackSources('kafka-python', VERSION, folder, python);
-    // Without it `test` is a package of Python's own.
+    // Without this file, `test` resolves to Python's own package.
     fs.writeFileSync(path.join(folder, 'test/__init__.py'), '');
     fs.copyFileSync(path.join(plugins, 'service.py'), path.join(folder, 'test/service.py'));
   },

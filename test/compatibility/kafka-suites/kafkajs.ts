@@ -1,6 +1,6 @@
 /**
- * The tests of kafkajs that need brokers, of a checkout that KAFKAJS_CHECKOUT names: its package carries none. Those with TLS
- * and logins are left out.
+ * The broker tests of kafkajs, from the checkout in KAFKAJS_CHECKOUT, because its package omits them. Tests that use
+ * TLS or SASL are skipped.
  */
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
@@ -13,7 +13,7 @@ import type { Outcome, Suite } from './suite.js';
 const VARIABLE = 'KAFKAJS_CHECKOUT';
 const folder = path.join(repository, '.cache/kafka-suites/kafkajs');
 const plugins = path.join(repository, 'test/compatibility/kafka-suites/kafkajs');
-/** What the tests need. */
+/** The dependencies of the tests. */
 const PACKAGES = {
   execa: '2.1.0',
   glob: '7.1.6',
@@ -27,7 +27,7 @@ const PACKAGES = {
 const CONFIG = {
   moduleNameMapper: { '^testHelpers$': '<rootDir>/helpers.cjs' },
   setupFilesAfterEnv: ['<rootDir>/testHelpers/setup.js'],
-  // As snapshots were written.
+  // The format in which the snapshots were written.
   snapshotFormat: { escapeString: true, printBasicPrototype: true },
   testEnvironment: 'node',
   testRegex: '\\.spec\\.js$',
@@ -61,7 +61,7 @@ function testFiles(): readonly string[] {
   return specs.filter((name) => NEEDS_BROKERS.test(fs.readFileSync(path.join(folder, name), 'utf8')));
 }
 
-/** As Jest writes it. */
+/** Jest's JSON report. */
 interface Report {
   readonly testResults: readonly {
     readonly name: string;
@@ -77,7 +77,7 @@ interface Report {
 function outcomesOf({ testResults }: Report): readonly Outcome[] {
   return testResults.flatMap(({ name, message, assertionResults }) => {
     const file = path.relative(folder, name);
-    // It could not be loaded.
+    // The test file failed to load.
     if (assertionResults.length === 0) return { test: file, result: 'failed' as const, message };
     return assertionResults.map(({ fullName, status, failureMessages }) => ({
       test: `${file}: ${fullName}`,
@@ -89,7 +89,7 @@ function outcomesOf({ testResults }: Report): readonly Outcome[] {
 
 const [ADMIN, BROKER, CONSUMER] = ['admin', 'broker', 'consumer'].map((name) => `src/${name}/__tests__`);
 const EVENTS = `${CONSUMER}/instrumentationEvents.spec.js: Consumer > Instrumentation Events`;
-/** By their names: they need certificates and users. */
+/** Excluded by name, because they need certificates and users. */
 const WITHOUT_LOGINS = '^((?!SSL|SASL|SCRAM|PLAIN is|mechanism).)*$';
 
 export const kafkajs: Suite = {

@@ -1,6 +1,6 @@
 /**
- * The tests of librdkafka that need brokers. The package of its makers for Node carries them with the sources, which are built
- * here. Needs a compiler for C++, make, and the headers of OpenSSL and zlib.
+ * librdkafka's broker tests, built from the sources in Confluent's package for Node. Needs a C++ compiler, make, and
+ * the OpenSSL and zlib headers.
  */
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
@@ -14,7 +14,7 @@ const folder = path.join(repository, '.cache/kafka-suites/librdkafka');
 const tests = path.join(folder, 'tests');
 const program = path.join(tests, 'test-runner');
 const LIBRARIES = ['src', 'src-cpp'].map((name) => path.join(folder, name)).join(':');
-/** Of a test that does not end by itself. */
+/** The time limit for one test. */
 const LIMIT_MS = 600_000;
 const AT_ONCE = 2;
 
@@ -32,7 +32,7 @@ function install(): void {
   run('make', '-j2', '-C', 'tests', 'test-runner');
 }
 
-/** By their numbers: `0001`. Those that need no brokers, or a person, are left out. */
+/** Test numbers such as `0001`, without the local and interactive tests. */
 function numbersOfTests(): readonly string[] {
   const list = fs.readFileSync(path.join(tests, 'test.c'), 'utf8');
   const found = [...list.matchAll(/^ +_TEST\((\d+)_\w+,\s*([^,)]+)/gm)];
@@ -42,12 +42,12 @@ function numbersOfTests(): readonly string[] {
 
 const RESULTS: Readonly<Record<string, Outcome['result']>> = { PASSED: 'passed', SKIPPED: 'skipped' };
 
-/** Those of the same number that need no brokers. */
+/** Local tests that share a number with a broker test. */
 const IS_FILTERED = /negative test flags/;
 
 /** From the summary that the program prints. */
 function outcomesOf(number: string, text: string): readonly Outcome[] {
-  // Without its colours.
+  // Strips the colour codes.
   const lines = text.replaceAll(/\u001B\[[\d;]*m/g, '').split('\n');
   const found = lines.flatMap((line) => /^\| (\d+_\w+) +\| +(\w+) \| +[\d.]+s +\| ?(.*)$/.exec(line) ?? []);
   const rows = Array.from({ length: found.length / 4 }, (_, at) => found.slice(at * 4, at * 4 + 4));
@@ -67,16 +67,16 @@ export const librdkafka: Suite = {
     const place = path.join(directory, 'librdkafka');
     fs.mkdirSync(place);
     const conf = path.join(place, 'test.conf');
-    // Of tests that wait for so long, on a machine that is busy with three brokers too.
+    // Scales the tests' timeouts, because the machine also runs three brokers.
     fs.writeFileSync(conf, `bootstrap.servers=${kafka}\ntest.timeout.multiplier=3\n`);
     const left = only?.split(',') ?? [...numbersOfTests()];
     const outcomes: Outcome[] = [];
-    // Each in a process of its own, so that one that crashes takes no others along.
+    // Each test runs in its own process, so that a crash does not affect the others.
     const work = async (): Promise<void> => {
       for (let number = left.shift(); number !== undefined; number = left.shift()) {
         const log = path.join(place, `${number}.log`);
         const env = { TESTS: number, TEST_KAFKA_VERSION: '4.4.0', RDKAFKA_TEST_CONF: conf, LD_LIBRARY_PATH: LIBRARIES };
-        // Line by line: what it has not written is lost when it breaks off after a failure.
+        // Line-buffered, because buffered output is lost when a failure aborts the process.
         await runProgram('stdbuf', ['-oL', program, '-L', '-Q', '-p1'], { cwd: place, env, log, limitMs: LIMIT_MS });
         outcomes.push(...outcomesOf(number, fs.readFileSync(log, 'utf8')));
       }

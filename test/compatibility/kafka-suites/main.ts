@@ -1,10 +1,10 @@
 /**
  * `npm run kafka-suites`: the test suites of Kafka's clients, written for Apache Kafka, against a cluster of brokers
- * with Kafka listeners. `-- --suite kafka-python` runs one of them, and `--only NAME` the tests of such a name.
+ * with Kafka listeners. `-- --suite kafka-python` runs one suite, and `--only NAME` the tests that match a name.
  *
  * The suites are fetched into .cache/ from their registries, or taken from checkouts that variables name. They start no
- * containers and connect only to this cluster. A test that fails must stand in the suite's list of differences, with a reason.
- * Exit: 0 all others pass, 1 they do not.
+ * containers and connect only to this cluster. Each failing test must be in the suite's list of known differences.
+ * Exits with status 1 if any other test fails.
  */
 import { parseArgs } from 'node:util';
 import { Cluster } from '../kafka-programs/cluster.js';
@@ -72,7 +72,7 @@ async function main(): Promise<number> {
     if (isLeftOut) console.log(`${name}: left out, since ${variable} names no checkout`);
     return isLeftOut ? [] : { name, suite };
   });
-  // Clusters are in this process, which installing blocks.
+  // Installs first, because installing blocks the process in which the clusters run.
   for (const { suite } of chosen) suite.install();
   let failures = 0;
   for (const { name, suite } of chosen) failures += await runSuite(name, suite, values.only);
@@ -80,6 +80,6 @@ async function main(): Promise<number> {
   return failures === 0 ? 0 : 1;
 }
 
-// What it has started ends with it.
+// Child processes exit with this one.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1));
 void main().then((code) => process.exit(code));

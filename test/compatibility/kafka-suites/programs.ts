@@ -1,19 +1,19 @@
-/** Starts what a suite runs. */
+/** Runs the child processes of a suite. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
 
 export interface ProgramOptions {
   readonly cwd: string;
-  /** Beside the environment of this process. */
+  /** Added to the environment of this process. */
   readonly env: NodeJS.ProcessEnv;
-  /** What it prints. */
+  /** The file for its output. */
   readonly log: string;
-  /** After so long it is ended. */
+  /** The program is killed after this time. */
   readonly limitMs?: number;
 }
 
-/** Resolves with its exit code; null: it was ended. It does not outlive this process. */
+/** Resolves with the exit status, or null if the program was killed. It does not outlive this process. */
 export async function runProgram(
   program: string,
   args: readonly string[],

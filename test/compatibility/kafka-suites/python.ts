@@ -1,6 +1,6 @@
 /**
- * Suites that pytest runs. Each has an environment of its own under .cache/. The plugin python/outcomes.py tells what becomes
- * of each test, and keeps the tests on this machine.
+ * Suites that run under pytest, each in its own environment under .cache/. The plugin python/outcomes.py reports the
+ * result of each test, and blocks connections to other machines.
  */
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
@@ -13,7 +13,7 @@ export const plugins = path.join(repository, 'test/compatibility/kafka-suites/py
 
 export interface PythonSuite {
   readonly name: string;
-  /** With their versions: the client, and what its tests need. */
+  /** The client and its test dependencies, with versions. */
   readonly packages: readonly string[];
   /** Puts the tests into an empty folder, from which they run. */
   readonly fetch: (folder: string, python: string) => void;
@@ -25,7 +25,7 @@ function placeOf({ name }: PythonSuite): { readonly python: string; readonly sou
   return { python: path.join(cache, name, 'environment/bin/python'), sources: path.join(cache, name, 'sources') };
 }
 
-/** Once; again when the list of packages changes. */
+/** Installs once, and again whenever the package list changes. */
 export function installPython(suite: PythonSuite): void {
   const { name, packages, fetch } = suite;
   const [folder, { python, sources }] = [path.join(cache, name), placeOf(suite)];
@@ -43,10 +43,10 @@ export function installPython(suite: PythonSuite): void {
 const run = (folder: string, program: string, ...args: readonly string[]) =>
   execFileSync(program, args, { cwd: folder, stdio: ['ignore', 'inherit', 'inherit'] });
 
-/** The source package that PyPI has. */
+/** Downloads the source package from PyPI. */
 export function unpackSources(name: string, version: string, folder: string, python: string): void {
   const archives = fs.mkdtempSync(path.join(folder, 'archive-'));
-  // Only this package as sources: what it is built with comes as it is.
+  // Only this package is fetched as source. Its build dependencies may be binary.
   run(archives, python, '-m', 'pip', 'download', '--quiet', '--no-deps', '--no-binary', name, `${name}==${version}`);
   const [archive] = fs.readdirSync(archives);
   if (archive === undefined) throw new Error(`PyPI has no source package of ${name} ${version}`);
@@ -54,7 +54,7 @@ export function unpackSources(name: string, version: string, folder: string, pyt
   fs.rmSync(archives, { recursive: true });
 }
 
-/** What is told of a test, or that it begins. */
+/** An event that reports the start or the result of a test. */
 type Line = Outcome | { readonly begins: string };
 
 export async function runPytest(

@@ -1,22 +1,22 @@
-/** What a test suite of a Kafka client is here, and how its outcome is judged. */
+/** The interface of a Kafka client's test suite, and the evaluation of its results. */
 import type { ClusterOptions } from '../kafka-programs/cluster.js';
 
-/** One test, as its runner tells of it. */
+/** The result of one test, as its runner reports it. */
 export interface Outcome {
   readonly test: string;
   readonly result: 'passed' | 'failed' | 'skipped';
-  /** Why it has failed or was left out. */
+  /** Why it failed or was skipped. */
   readonly message: string;
 }
 
-/** Tests that fail, and the reason, which a user of Kafka can accept. */
+/** Known failures, with a reason that is acceptable to a Kafka user. */
 export interface Difference {
-  /** Names, or what they begin with where the last character is `*`. */
+  /** Test names. A trailing `*` matches any suffix. */
   readonly tests: readonly string[];
   readonly reason: string;
-  /** Failures that say something else are no known ones. */
+  /** A failure with a different message does not count as known. */
   readonly message?: RegExp;
-  /** They pass most of the time. */
+  /** The tests are flaky, and usually pass. */
   readonly isRare?: boolean;
 }
 
@@ -25,34 +25,34 @@ export interface RunOptions {
   readonly kafka: string;
   /** The address that each broker advertises, if the suite has set any. */
   readonly advertised: readonly string[];
-  /** The URL of a registry of schemas. */
+  /** The URL of a schema registry. */
   readonly schemas: string;
-  /** Of the run: for logs. */
+  /** The run's directory, for logs. */
   readonly directory: string;
-  /** Only tests with this in their names, in the words of the suite's runner. */
+  /** A test name filter, in the syntax of the suite's runner. */
   readonly only: string | undefined;
 }
 
 export interface Suite {
-  /** Names a checkout that it needs. Without one it is left out, unless it is asked for. */
+  /** The variable that names a required checkout. If it is unset, the suite is skipped unless requested. */
   readonly variable?: string;
-  /** Fetches and builds it, once. Blocks, so it comes before the cluster. Throws where something is missing. */
+  /** Downloads and builds the suite once. Blocks, so it runs before the cluster starts. Throws if a tool is missing. */
   readonly install: () => void;
   readonly run: (options: RunOptions) => Promise<readonly Outcome[]>;
-  /** Where its tests expect the brokers, to which it leads them itself. */
+  /** The broker addresses that the tests expect. The suite redirects them itself. */
   readonly advertised?: readonly string[];
   /** Overrides the default cluster: three brokers with IDs from 0. */
   readonly layout?: () => Promise<Omit<ClusterOptions, 'config'>>;
-  /** Of the cluster, as the suite sets up its own. */
+  /** Cluster configuration that matches the suite's own setup. */
   readonly config?: Readonly<Record<string, unknown>>;
   readonly differences: readonly Difference[];
 }
 
 export interface Verdict {
-  /** Failures for which there is no reason. */
+  /** Failures that are not listed as known. */
   readonly problems: readonly Outcome[];
   readonly known: readonly { readonly outcome: Outcome; readonly reason: string }[];
-  /** In the list, but they pass: the list is to be cut. */
+  /** Listed as known failures but passing, so they should be removed from the list. */
   readonly mended: readonly string[];
 }
 

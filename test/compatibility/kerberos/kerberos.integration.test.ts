@@ -1,6 +1,6 @@
 /**
- * Logging in with a ticket of a real Kerberos: MIT's KDC on a port of this machine, a node, the barnabas command, and
- * librdkafka at the port for Kafka's clients. `npm run suite -- kerberos` gets the packages that this needs.
+ * Authentication with real Kerberos tickets: a local MIT KDC, a node, the barnabas command, and librdkafka on the Kafka
+ * listener. `npm run suite -- kerberos` installs the required packages.
  */
 import { execFile, spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
@@ -26,13 +26,13 @@ const missing = [...needed, path.join(modules, 'kerberos')].filter((file) => !ex
 const ifInstalled = missing.length === 0 ? test : test.skip;
 
 const SERVICE = 'barnabas/castle.example';
-/** As clients make it of the address that they are told. */
+/** Clients derive this name from the advertised address. */
 const KAFKA_SERVICE = 'barnabas/127.0.0.1';
 const REALM = 'CASTLE.EXAMPLE';
 let directory: string;
 let kdc: ChildProcess | undefined;
 let server: Server | undefined;
-/** Of all programs here: without it they would use the machine's own realm. */
+/** The environment for all programs, which would otherwise use the machine's own realm. */
 let variables: Record<string, string> = {};
 
 afterEach(async () => {
@@ -96,7 +96,7 @@ async function startKdc(): Promise<void> {
     stdio: ['ignore', 'ignore', 'pipe'],
     env: { ...process.env, ...variables },
   });
-  // It says so once it listens.
+  // The KDC logs this once it is listening.
   if (kdc.stderr !== null) await once(kdc.stderr, 'data');
 }
 
@@ -106,7 +106,7 @@ async function logIn(user: string): Promise<void> {
   await kinit;
 }
 
-/** What the command prints, or why it failed. */
+/** The command's output, or its error. */
 const barnabas = (...args: readonly string[]): Promise<string> =>
   run(process.execPath, [program, '--profile', path.join(directory, 'client.properties'), ...args]).then(
     ({ stdout }) => stdout,

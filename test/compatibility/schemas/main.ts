@@ -1,7 +1,7 @@
 /**
- * `npm run suite -- schemas`: Confluent's serializers for Python against the registry of a gateway and its port for Kafka clients,
- * each way with the TypeScript client. Needs Python 3 with venv, and installs its packages once. Exit: 0 all is right, 1 it
- * is not.
+ * `npm run suite -- schemas`: Confluent's Python serializers against a gateway's schema registry and Kafka listener,
+ * exchanging records with the TypeScript client in both directions. Needs Python 3 with venv, and installs its packages
+ * once. Exits with status 1 on failure.
  */
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
@@ -29,7 +29,7 @@ function python(): string {
   return program;
 }
 
-/** A gateway does not print its port for Kafka clients, so one is chosen here. */
+/** A gateway does not print its Kafka port, so the port is chosen here. */
 async function main(): Promise<number> {
   const program = python();
   const dataDir = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-schemas-'));

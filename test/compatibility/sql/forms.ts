@@ -37,7 +37,7 @@ const ANY: readonly Kind[] = ['whole', 'double', 'exact', 'text', 'boolean', 'ti
 const ofAll = (kinds: readonly Kind[], ...forms: readonly string[]): readonly string[] =>
   kinds.flatMap((kind) => forms.map((form) => form.replaceAll('{any}', `{${kind}}`)));
 
-/** Forms whose value is of the same kind as what they are made of. */
+/** Forms whose result has the same type as their operands. */
 const same = (kind: Kind): readonly string[] =>
   ofAll(
     [kind],
@@ -277,7 +277,7 @@ export const FORMS: Readonly<Record<Kind, readonly string[]>> = {
   list: [...same('list'), "string_to_array({text}, 'a')", 'ARRAY[{text}, {text}]', '\'{a,NULL,"b c"}\'::text[]'],
 };
 
-/** What aggregates take and give, for GROUP BY and OVER. */
+/** Aggregate forms by result type, for GROUP BY and OVER. */
 export const AGGREGATES: readonly string[] = [
   'count(*)',
   ...ofAll(ANY, 'count({any})'),

@@ -1,4 +1,4 @@
-/** The same statements here, over the port for PostgreSQL's clients, and in PostgreSQL: texts of all values must be equal. */
+/** Runs the same statements on the PostgreSQL listener and in PostgreSQL. All values must have the same text. */
 import type { BarnabasClient } from '@barnabas/client';
 import { stringifyJson, parseJson } from '@barnabas/protocol';
 import type { Client } from 'pg';
@@ -12,7 +12,7 @@ const MIXED_TOPICS = 3;
 const DIGITS = 9;
 
 export interface Comparison {
-  /** Statements that PostgreSQL has answered: what it refuses is not compared. */
+  /** Statements that PostgreSQL accepted. Those that it rejects are not compared. */
   readonly compared: number;
   readonly differences: readonly string[];
 }
@@ -63,10 +63,10 @@ async function fillMixed(
   ]);
 }
 
-/** What is left of a difference between equal doubles. */
+/** The rounding error left by subtracting equal doubles. */
 const NOISE = 1e-12;
 
-/** Numbers by their value, and JSON without regard to blanks. */
+/** Compares numbers by value, and JSON ignoring whitespace. */
 function plain(value: string | null): string | null {
   if (value === null || /^(NaN|-?Infinity)$/.test(value)) return value;
   if (/^-?\d+(\.\d+)?(e[+-]\d+)?$/.test(value)) {

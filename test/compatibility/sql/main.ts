@@ -1,8 +1,8 @@
 /**
- * `npm run sql -- [--queries 3000] [--seed 1] [--kills 5] [--show 20]`: each form of an expression, and random statements,
- * here and in PostgreSQL, which must give the same rows, also in other time zones. Then real data tools read a topic
- * (`--no-tools` skips them). Last, a table that is kept while its node is killed, compared with
- * one that is computed in one go. Installs PostgreSQL from Debian's packages if need be. Exit: 0 all is right, 1 it is not.
+ * `npm run sql -- [--queries 3000] [--seed 1] [--kills 5] [--show 20]`: runs every expression form and random
+ * statements in Barnabas and PostgreSQL, in several time zones, and compares the rows. Then real data tools read a
+ * topic (`--no-tools` skips them). Finally, a table that is maintained across kills is compared with a one-off query.
+ * Installs PostgreSQL from Debian's packages if necessary. Exits with status 1 on any difference.
  */
 import fs from 'node:fs';
 import os from 'node:os';

@@ -1,10 +1,10 @@
-/** Random statements that PostgreSQL understands as well, from a seed: what they give must be the same there. */
+/** Generates seeded random statements that must return the same rows in PostgreSQL. */
 import { SeededRandom } from '@barnabas/common';
 import { AGGREGATES, COLUMNS, FORMS, LITERALS, OFFSET_CHANGES, ZONED, ZONED_QUERIES, ZONES } from './forms.js';
 import type { Kind } from './forms.js';
 
 const KINDS = Object.keys(FORMS) as readonly Kind[];
-/** Whose values can be grouped and sorted in the same way. */
+/** The types that both systems group and sort identically. */
 const PLAIN: readonly Kind[] = ['whole', 'exact', 'text', 'boolean', 'time', 'date'];
 const KEYS = ["'a'", "'b'", "'none'"];
 const LATEST = Date.UTC(2025, 0);
@@ -132,7 +132,7 @@ export class RandomQueries {
     return `SELECT n, min(g) AS g, max(m) AS m, count(*) AS c FROM (${inner}) AS found GROUP BY n`;
   }
 
-  /** Forms of whole queries that people and programs write. */
+  /** Templates of typical whole queries. */
   #shaped(): string {
     const where = this.expression('boolean', 1);
     return this.#one([
@@ -161,7 +161,7 @@ export class RandomQueries {
     ]);
   }
 
-  /** Queries of the same columns, which are here and there of one type. */
+  /** Queries with the same columns, which have the same types in both systems. */
   #union(): string {
     const kinds = Array.from({ length: 1 + this.#below(2) }, () => this.#one(PLAIN));
     const part = (): string => {
@@ -192,7 +192,7 @@ export class RandomQueries {
     return `SELECT id, ${this.#one(functions)} OVER (${partition}ORDER BY ${order}) AS v FROM facts`;
   }
 
-  /** The first rows in an order that leaves none of them open. */
+  /** Selects the first rows under a total order. */
   #first(): string {
     const by = this.#one(['a', 's', 'f', 'b DESC', 'at DESC NULLS LAST', 's NULLS FIRST', 'x DESC']);
     const distinct = this.#below(4) === 0;

@@ -1,6 +1,6 @@
 /**
  * Topologies described as data, which both @barnabas/streams and Apache Kafka's own library can run (oracle/Oracle.java
- * reads the same form): random ones, and what ours gives for them.
+ * reads the same format). Generates random topologies, and runs them with our library.
  */
 import { SeededRandom } from '@barnabas/common';
 import {
@@ -24,7 +24,7 @@ export interface Step {
 export type InputRow = readonly [topic: string, key: string | null, value: string | null, timestamp: number];
 export type OutputRow = readonly [key: string | null, value: string | null, timestamp: number];
 
-/** What is read of a store behind the last record. Windows and sessions are read for one key, or (`all`) for every key. */
+/** A store query after the last record. Windows and sessions are read for one key, or (`all`) for every key. */
 export interface Read {
   readonly store: string;
   readonly kind: 'key-value' | 'window' | 'session';
@@ -41,7 +41,7 @@ export interface Case {
   readonly records: readonly InputRow[];
   readonly outputs: readonly string[];
   readonly reads?: readonly Read[];
-  /** Ours is told no serdes but for named stores of topics. */
+  /** Our library gets explicit serdes only for named stores of topics. */
   readonly isByDefault?: boolean;
   /** With the optimizations that both libraries have. */
   readonly isOptimized?: boolean;
@@ -60,7 +60,7 @@ type Stream = KStream<string | null, string | null>;
 type Table = KTable<string, string>;
 
 const TEXT = { key: Serdes.string, value: Serdes.string };
-/** What is said of serdes: they are text by default. */
+/** Serde options. The default is text. */
 type Text = Partial<typeof TEXT>;
 const join = (a: string | null, b: string | null) => `(${a},${b})`;
 const first = (value: string | null) => (value === null || value === '' ? null : value.slice(0, 1));
@@ -237,7 +237,7 @@ function make(builder: StreamsBuilder, step: Step, made: readonly unknown[], tex
   }
 }
 
-/** Under a name, where the case reads the store. */
+/** Names the store if the case reads it. */
 const stored = ({ store, retention }: Step, text: Text) => ({
   ...text,
   ...(store === undefined ? {} : { name: String(store) }),
@@ -292,7 +292,7 @@ function windows(grouped: KGroupedStream<string, string>, step: Step, text: Text
   } else if (step.kind === 'unlimited') {
     const windowed = grouped.windowedBy(UnlimitedWindows.of().startOn(size));
     table = isReduced ? windowed.reduce(add, kept) : windowed.aggregate(() => '<', sum, kept);
-    // The last moment of time is another number in Java.
+    // The maximum timestamp is a different number in Java.
     return table.toStream(({ key, window }) => `${key}@${window.start}`) as never;
   } else {
     const kind =
@@ -313,7 +313,7 @@ export function randomCase(seed: number): Case {
   const steps: Step[] = [];
   const streams: number[] = [];
   const tables: number[] = [];
-  // Tables that hold several updates of a key back. Of these the two libraries tell other old values: docs/streams.md.
+  // Tables that buffer several updates of a key. The libraries emit different old values for them (docs/streams.md).
   const held: number[] = [];
   const add = (step: Step, kind: number[] | undefined): number => {
     kind?.push(steps.push(step) - 1);
@@ -407,7 +407,7 @@ export function randomCase(seed: number): Case {
     () => add({ op: 'regroup', from: pick(tables), how: pick(['count', 'reduce']) }, tables),
     () => {
       const from = pick(tables);
-      // Of a table that is joined with itself, the two libraries tell other old values: docs/streams.md.
+      // The libraries emit different old values for a table that is joined with itself (docs/streams.md).
       const other = pick(tables.filter((at) => at !== from));
       const kind = pick(['inner', 'left', 'outer']);
       add({ op: 'joinTables', from, other, kind, stored: random.below(2) === 0 }, tables);

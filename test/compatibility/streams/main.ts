@@ -3,8 +3,8 @@
  *
  *   npm run suite -- streams:oracle --cases 2000 --seed 1 [--record 60]
  *
- * Needs Java 17 and Maven. `--record N` writes the first N cases with Kafka's answers to test/compatibility/streams/vectors.json,
- * which `npm test` compares with. Exit: 0 all equal, 1 some differ.
+ * Needs Java 17 and Maven. `--record N` writes the first N cases with Kafka's results to vectors.json in this folder,
+ * which `npm test` uses. Exits with status 1 if any case differs.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import fs from 'node:fs';

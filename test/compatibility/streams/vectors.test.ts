@@ -1,4 +1,4 @@
-// What Apache Kafka's TopologyTestDriver gave for random topologies, recorded by `npm run suite -- streams:oracle --record`.
+// Results of Kafka's TopologyTestDriver for random topologies, recorded by `npm run suite -- streams:oracle --record`.
 import fs from 'node:fs';
 import path from 'node:path';
 import { runOurs } from './cases.js';

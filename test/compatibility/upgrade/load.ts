@@ -1,4 +1,4 @@
-/** A program of the old release that goes on while its cluster is upgraded: each number is written once, and read once. */
+/** A client of the old release that runs throughout the upgrade. Each number must be written once and read once. */
 import type { BarnabasClient } from '@barnabas/client';
 
 export const TOPIC = 'upgrade';
@@ -24,7 +24,7 @@ export class Load {
     this.#reading = this.#readAll().catch((error: unknown) => void this.errors.push(`read: ${String(error)}`));
   }
 
-  /** Resolves with what is wrong, when all that was written is read. */
+  /** Resolves with the problems found, once every written record has been read. */
   async finish(patienceMs: number): Promise<readonly string[]> {
     this.#isWriting = false;
     await this.#writing;

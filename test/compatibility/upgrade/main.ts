@@ -1,7 +1,7 @@
 /**
- * `npm run suite -- upgrade`: a cluster of the last release before transactions is upgraded node by node while a program of that
- * release writes and reads. Transactions cannot be turned on before every node knows them, and work afterwards. Ends with
- * 1 if anything else happens. `--old FOLDER` takes a build of the old release that is there.
+ * `npm run suite -- upgrade`: a rolling upgrade from the last release without transactions, while a client of that
+ * release writes and reads. Transactions cannot be enabled until every node supports them, and work afterwards. Exits
+ * with status 1 on failure. `--old FOLDER` uses an existing build of the old release.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import os from 'node:os';
@@ -17,7 +17,7 @@ import { oldRelease } from './old-release.js';
 
 const SHAPE = { controllers: 3, brokers: 3, gateways: 1 };
 const TRANSACTIONS = { name: 'transaction.version', level: 2 };
-/** How long the load may stand still when a node is back. */
+/** How long the load may stall after a node has restarted. */
 const PATIENCE_MS = 120_000;
 const PROGRESS = 20;
 

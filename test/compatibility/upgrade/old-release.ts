@@ -9,13 +9,13 @@ import { repository } from '../../support/node-process.js';
 const COMMIT = '7e85dcc';
 
 export interface OldRelease {
-  /** What starts a node. */
+  /** The program that starts a node. */
   readonly program: string;
-  /** Its own client. */
+  /** The release's own client library. */
   readonly BarnabasClient: typeof Client.BarnabasClient;
 }
 
-/** `folder`: where it is built already. Otherwise it is built once, which takes minutes. */
+/** `folder` is an existing build. Otherwise the release is built once, which takes minutes. */
 export function oldRelease(folder = path.join(repository, '.cache', 'upgrade', COMMIT)): OldRelease {
   // That release has no role folders in packages/.
   const program = path.join(folder, 'packages', 'cli', 'dist', 'bin.js');

@@ -1,4 +1,4 @@
-/** Access rules on a node whose clients log in with passwords: what is denied, what is hidden, and that rules act at once. */
+/** ACLs on a node with password authentication: denied calls, hidden resources, and immediate effect of changes. */
 import { ruleKey } from '@barnabas/broker';
 import type { AccessRule } from '@barnabas/broker';
 import { BarnabasClient } from '@barnabas/client';
@@ -33,7 +33,7 @@ function as(user: string, password: string): BarnabasClient {
   return client;
 }
 
-/** READ on the topic `open` for ann, unless something else is given. */
+/** Default: READ on the topic `open` for ann. */
 function rule(admin: BarnabasClient, given: Partial<AccessRule>, op: Partial<AlterConfigOp> = { value: 'ALLOW' }) {
   const key = ruleKey({
     resourceType: 'TOPIC',

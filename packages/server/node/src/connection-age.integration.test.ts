@@ -1,4 +1,4 @@
-/** Connections that end by age, under a producer and a consumer: nothing acknowledged is lost, doubled or out of order. */
+/** Connections reach their maximum age under load. No acknowledged record is lost, duplicated or reordered. */
 import { BarnabasClient } from '@barnabas/client';
 import { startTestNode } from '../../../../test/support/test-node.js';
 
@@ -27,7 +27,7 @@ test.each(['bootstrap', 'leaders'] as const)(
         }
       })();
       const sent = ['0'];
-      // Each connection ends at least twice meanwhile.
+      // Each connection expires at least twice during this time.
       for (const until = performance.now() + 2.5 * AGE_MS; performance.now() < until; ) {
         const values = Array.from({ length: 10 }, (_, index) => String(sent.length + index));
         await Promise.all(values.map((value) => producer.send({ topic: 'moves', value })));

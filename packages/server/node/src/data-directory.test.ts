@@ -78,8 +78,8 @@ test('takes over the lock of a dead process, even if its pid has been reused', (
 const onLinux = existsSync('/proc/self/stat') ? test : test.skip;
 
 onLinux('takes over the lock of a killed process that is not yet reaped', async () => {
-  // The shell's child ends when it is told to, and stays a zombie: the program that has taken the shell's place by then
-  // never asks for it.
+  // The shell's child exits on request and stays a zombie, because the program that has replaced the shell by then
+  // never waits for it.
   const stdio = ['ignore', 'pipe', 'ignore', 'pipe'] as const;
   const parent = spawn('sh', ['-c', 'read line <&3 & echo $!; exec sleep 60'], { stdio: [...stdio] });
   const turn = () => new Promise((resolve) => setImmediate(resolve));

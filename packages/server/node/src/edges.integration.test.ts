@@ -1,4 +1,4 @@
-/** Edges can be left out: the log, and the other edges, need none. */
+/** Each edge can be omitted: neither the log nor another edge depends on it. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -10,7 +10,7 @@ import type { RunningNode } from './start-node.js';
 const directory = mkdtempSync(path.join(tmpdir(), 'barnabas-edges-'));
 afterAll(() => rmSync(directory, { recursive: true }));
 
-/** What answers over HTTP where the edge is there, and only there. */
+/** For each edge, an HTTP path that responds only if the edge is loaded. */
 const SITES: Readonly<Record<string, string>> = {
   console: '/console/',
   'http-api': '/v1/topics/hooks/records',

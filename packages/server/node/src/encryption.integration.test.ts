@@ -1,4 +1,4 @@
-/** A real node whose files are read from outside it: encrypted from the beginning, or from its second start on. */
+/** Inspects the files of a real node that is encrypted from its first start, or from its second. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -34,7 +34,7 @@ async function stop(): Promise<void> {
   node = undefined;
 }
 
-/** Resolves when the node serves; `renewed` once all of its databases have its current key. */
+/** Resolves when the node is ready. `renewed` resolves once all of its databases use the current key. */
 async function start(keys?: string): Promise<{ readonly renewed: Promise<void> }> {
   const file = path.join(root, 'keys');
   if (keys !== undefined) writeFileSync(file, keys);
@@ -61,7 +61,7 @@ async function withClient<T>(use: (client: BarnabasClient) => Promise<T>): Promi
   }
 }
 
-/** Records, a position of a group with its metadata, and a setting. */
+/** Writes records, a committed offset with metadata, and a configuration value. */
 async function fill(text: string): Promise<void> {
   await withClient(async (client) => {
     const admin = client.admin();

@@ -1,4 +1,4 @@
-/** HTTP over TLS: who is let in, by what, and that certificates are renewed under open connections. */
+/** HTTPS: authentication of callers, and certificate renewal while connections are open. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { request as plainRequest } from 'node:http';
 import { Agent, request } from 'node:https';
@@ -127,11 +127,11 @@ test('authenticates HTTPS callers by password or certificate', async () => {
     const { socket, status } = await ask(port, '/metrics', { minVersion: version, maxVersion: version });
     expect([status, socket.getProtocol()]).toEqual([200, version]);
   }
-  // A page of http:// on the same host is another site.
+  // An http:// page on the same host is a different origin.
   const host = `127.0.0.1:${port}`;
   const from = (origin: string) => ask(port, '/console/api/me', { headers: { ...login, origin, host } });
   expect([(await from(`http://${host}`)).status, (await from(`https://${host}`)).status]).toEqual([403, 200]);
-  // Names in the certificate are the gateway's own; below a wildcard there may be others.
+  // The certificate's names belong to the gateway, but names under a wildcard may belong to other hosts.
   const anyName = { checkServerIdentity: () => undefined };
   for (const [name, status] of Object.entries({ 'Castle.example:443': 200, 'a.wild.example': 403, node: 403 })) {
     const named = { host: name, ...login };
@@ -147,7 +147,7 @@ test('a controller that requires client certificates serves only probes without 
     const refused = { status: 403, body: expect.stringContaining('client certificate') };
     expect(await ask(port, '/metrics', options)).toMatchObject(refused);
   }
-  // A session that is resumed brings no certificate of its own.
+  // A resumed TLS session presents no certificate of its own.
   const agent = new Agent({ maxCachedSessions: 10 });
   const resumed = [await ask(port, '/readyz', { agent }), await ask(port, '/metrics', { agent })];
   expect(resumed.map(({ status }) => status)).toEqual([200, 403]);
@@ -187,7 +187,7 @@ test('renewed certificates apply to new connections, and open connections contin
     },
   });
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
-  // A connection that says nothing does not hold up the end.
+  // An idle connection does not delay shutdown.
   const silent = connect(http.port, '127.0.0.1');
   const silentEnds = new Promise((resolve) => silent.once('close', resolve).on('error', () => undefined));
   try {

@@ -1,4 +1,4 @@
-/** Brokers with ports for clients of Apache Kafka: such a client finds the cluster's brokers, and goes to leaders itself. */
+/** Brokers with Kafka listeners: a Kafka client discovers the brokers and connects directly to the leaders. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -29,7 +29,7 @@ async function start(id: number, { config, ...rest }: Pick<NodeOptions, 'roles' 
   return node;
 }
 
-/** Brokers 1 and 2 have ports for Kafka's clients, broker 3 has none. */
+/** Brokers 1 and 2 have Kafka listeners, and broker 3 has none. */
 beforeAll(async () => {
   const [first = 0, second = 0, ...internalPorts] = await reservePorts(5);
   ports = [first, second];
@@ -38,7 +38,7 @@ beforeAll(async () => {
   const brokers = [1, 2, 3].map((id) => {
     const listener = ports[id - 1];
     const own = listener === undefined ? {} : { 'kafka.listener': `127.0.0.1:${listener}` };
-    // Each is reached by the listener that is named for brokers, and by no other.
+    // Brokers reach each other only through the inter-broker listener.
     const among = `REPLICATION://127.0.0.1:${internalPorts[id - 1]}`;
     const listeners = {
       listeners: `CLIENT://127.0.0.1:0,${among}`,
@@ -69,7 +69,7 @@ test('a Kafka client discovers brokers, leaders and replicas, produces to each, 
   await admin.createTopics({ topics: [{ topic: 'placed', replicaAssignment }] });
   const { topics } = await admin.fetchTopicMetadata({ topics: ['placed'] });
   const placed = topics[0]?.partitions.toSorted((a, b) => a.partitionId - b.partitionId) ?? [];
-  // Nobody reaches broker 3 by Kafka's protocol: another passes on to it.
+  // Broker 3 has no Kafka listener, so another broker forwards its requests.
   expect(placed.map(({ leader, replicas }) => [leader, replicas])).toEqual([
     [1, [1, 2]],
     [2, [2, 3]],
@@ -108,7 +108,7 @@ test('a client that keeps its producer epoch across transactions can write them 
   const written: string[] = [];
   for (let round = 0; round < 5; round++) {
     const transaction = await producer.transaction();
-    // Each time others of the partitions are the first.
+    // Each transaction starts with different partitions.
     const partitions = [round % 3, (round + 1) % 3].slice(0, 1 + (round % 2));
     for (const partition of partitions) {
       await transaction.send({ topic: 'accounts', messages: [{ partition, value: `${round}/${partition}` }] });

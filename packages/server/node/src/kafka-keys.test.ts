@@ -1,4 +1,4 @@
-/** Whatever stands in a server.properties, it works or is refused with what to do about it. */
+/** Every key of a Kafka server.properties either works or is rejected with a remedy. */
 import { unknownKey } from '@barnabas/common/config';
 import { KAFKA_BROKER_KEYS } from './test-kit/kafka-broker-keys.js';
 import { KNOWN_KEYS } from './node-config.js';

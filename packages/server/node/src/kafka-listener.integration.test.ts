@@ -1,4 +1,4 @@
-/** Clients of Apache Kafka at a gateway, as kafkajs is one. */
+/** A Kafka client (kafkajs) against the Kafka listener of a gateway. */
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { ruleKey } from '@barnabas/broker';
@@ -74,7 +74,7 @@ function kafka(username = 'admin', password = 'a'): Kafka {
 const producerOf = (of: Kafka) =>
   of.producer({ createPartitioner: Partitioners.DefaultPartitioner, retry: { retries: 0 } });
 
-/** Resolves with so many records, by partition and offset. */
+/** Resolves with the given number of records, sorted by partition and offset. */
 function take(consumer: Consumer, count: number): Promise<string[]> {
   return new Promise((resolve, reject) => {
     const seen: string[] = [];
@@ -122,7 +122,7 @@ test('Kafka and gRPC clients share the partitions of one group', async () => {
   const [partition] = await one;
   const [group] = await client.admin().describeGroups(['mixed']);
   expect(group?.members).toHaveLength(2);
-  // Each member learns of its share by a heartbeat of its own.
+  // Each member learns its assignment from its own heartbeat.
   await until(() => ours.assignment().length === 1);
   expect(ours.assignment()).toEqual([{ topic: 'orders', partition: 1 - (partition ?? 0) }]);
   await theirs.disconnect();
@@ -130,7 +130,7 @@ test('Kafka and gRPC clients share the partitions of one group', async () => {
   await reading;
 });
 
-/** Gives each member the partitions whose number its client id has; the rest stay unassigned. */
+/** Assigns each member the partitions whose number is in its client id. The rest stay unassigned. */
 const byClientId: PartitionAssigner = ({ cluster }) => ({
   name: 'by-client-id',
   version: 1,
@@ -290,7 +290,7 @@ test('a Kafka client describes and alters configs by Kafka’s names', async () 
   const configEntries = [{ name: 'retention.ms', value: '5000' }];
   await admin.alterConfigs({ validateOnly: false, resources: [{ type: TOPIC, name: 'orders', configEntries }] });
   expect(await ask(TOPIC, 'orders', 'retention.ms')).toEqual([['retention.ms', '5000', 1]]);
-  // What is not named is taken back.
+  // Keys that the request omits are reset.
   await admin.alterConfigs({ validateOnly: false, resources: [{ type: TOPIC, name: 'orders', configEntries: [] }] });
   expect(await ask(TOPIC, 'orders', 'retention.ms')).toEqual([['retention.ms', '604800000', 5]]);
   const { brokers } = await admin.describeCluster();
@@ -309,7 +309,7 @@ test('a Kafka client administers groups, partitions, records and ACLs', async ()
   await producer.connect();
   await producer.send({ topic: 'grown', messages: ['a', 'b', 'c'].map((value) => ({ value, partition: 2 })) });
   await producer.disconnect();
-  // The client learns by it who leads.
+  // This refreshes the client's view of the leaders.
   await admin.fetchTopicOffsets('grown');
   await admin.deleteTopicRecords({ topic: 'grown', partitions: [{ partition: 2, offset: '2' }] });
   const offsets = await admin.fetchTopicOffsets('grown');
@@ -343,7 +343,7 @@ test('a Kafka client administers groups, partitions, records and ACLs', async ()
   await admin.disconnect();
 });
 
-/** A client of Apache Kafka that has logged in by PLAIN, and sends what no client in JavaScript has a call for. */
+/** A raw Kafka client, authenticated by PLAIN, for requests that no JavaScript client supports. */
 async function loggedIn(user: string, password: string) {
   const socket = connect(port, '127.0.0.1');
   await once(socket, 'connect');

@@ -1,6 +1,6 @@
 /**
- * Each version of each request that ApiVersions names is answered as Kafka's client reads it: requests, and the forms of
- * their answers, are made by that client (test/compatibility/kafka-programs/java/MakeRequests.java).
+ * Every request version in ApiVersions gets a response that Kafka's client can parse. That client generated the
+ * requests and response schemas (test/compatibility/kafka-programs/java/MakeRequests.java).
  */
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -13,7 +13,7 @@ import { startTestNode } from '../../../../test/support/test-node.js';
 import type { RunningNode } from './start-node.js';
 
 const API_VERSIONS = 18;
-/** They need what others have made, and end it. */
+/** These requests delete state that the others create. */
 const LAST = [20, 21, 42, 47];
 const vectors = path.join(__dirname, 'kafka-requests.vec');
 const JOIN_GROUP = 11;
@@ -37,7 +37,7 @@ afterAll(async () => {
   await node.stop(2_000);
 });
 
-/** The answer behind its correlation id, over a connection of its own. */
+/** Sends a request on a new connection, and returns the response after its correlation id. */
 async function ask(frame: Buffer): Promise<Buffer> {
   const socket = connect(port, '127.0.0.1');
   await once(socket, 'connect');
@@ -51,7 +51,7 @@ async function ask(frame: Buffer): Promise<Buffer> {
   return heard.subarray(8);
 }
 
-/** Reads fields of this form. Throws where one may not be null, and is. */
+/** Reads the fields of a response schema. Throws if a non-nullable field is null. */
 function read(answer: KafkaReader, form: string): void {
   for (let at = 0; at < form.length; at++) {
     const kind = form.charAt(at);
@@ -79,7 +79,7 @@ function read(answer: KafkaReader, form: string): void {
   }
 }
 
-/** What is between the bracket at `start` and the one that closes it. */
+/** The text between the bracket at `start` and its closing bracket. */
 function insideOf(form: string, start: number): string {
   let depth = 0;
   for (let at = start; at < form.length; at++) {
@@ -89,7 +89,7 @@ function insideOf(form: string, start: number): string {
   throw new Error(`${form} is no form`);
 }
 
-/** Before Kafka 0.11: no transactional id, and messages one by one. */
+/** Before Kafka 0.11: no transactional id, and message sets instead of record batches. */
 function oldProduce(version: number): readonly [frame: Buffer, form: string] {
   const frame = new KafkaWriter().int16(0).int16(version).int32(7).string('test').int16(1).int32(10_000);
   const message = new KafkaWriter().int64(0).int32(14).int32(0).int8(0).int8(0).int32(-1).int32(-1).build();
@@ -116,7 +116,7 @@ test('every advertised version of every Kafka request gets a well-formed respons
       const [frame, form] = known.get(`${key}/${version}`) ?? [];
       try {
         if (frame === undefined || form === undefined) throw new Error("Kafka's client does not know it");
-        // Each member begins a group: it waits for no other.
+        // Each member joins a new group, so it waits for no other member.
         if (key === JOIN_GROUP) frame.write(`gr-${version}`, frame.indexOf('case'));
         const answer = await ask(frame);
         const reader = new KafkaReader(answer);

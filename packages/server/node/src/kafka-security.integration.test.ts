@@ -1,4 +1,4 @@
-/** Clients of Apache Kafka that prove who they are, as kafkajs is one: by certificates and by logins, over TLS. */
+/** A Kafka client (kafkajs) authenticates over TLS, with certificates and with SASL. */
 import { generateKeyPairSync, sign } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -95,7 +95,7 @@ test.each(['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const)('%s authenticates the use
   };
   const kafka = login('sue', 'secret').admin();
   await kafka.connect();
-  // Its time is so short that the client logs in again before each request.
+  // The session lifetime is so short that the client re-authenticates before each request.
   for (const _ of [1, 2]) expect(await kafka.listTopics()).toEqual([]);
   const refusals = [login('sue', 'guess'), login('nobody', 'secret')].map((one) => topicsSeenBy(one));
   const [wrong, unknown] = await Promise.all(refusals.map((one) => one.catch((error: unknown) => String(error))));

@@ -1,4 +1,4 @@
-/** Clients of PostgreSQL at a gateway, as `pg` is one. */
+/** A PostgreSQL client (`pg`) against a gateway. */
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { ruleKey } from '@barnabas/broker';
@@ -118,7 +118,7 @@ test('a PostgreSQL client has the same permissions as over gRPC', async () => {
   expect((await ann.query('SELECT ms FROM clicks')).rowCount).toBe(3);
   await expect(ann.query('SELECT * FROM secret')).rejects.toMatchObject({ code: '42P01' });
   await expect(login('ann', 'guess')).rejects.toMatchObject({ code: '28P01', severity: 'FATAL' });
-  // Passwords that are no SCRAM-SHA-256 need TLS.
+  // Password methods other than SCRAM-SHA-256 require TLS.
   await expect(login('root', 'r')).rejects.toMatchObject({ code: '28P01' });
 });
 
@@ -134,7 +134,7 @@ test('a streaming query returns rows until it is cancelled', async () => {
   for (const [at, value] of [16, 80_877_102, processID, secretKey].entries()) request.writeInt32BE(value, 4 * at);
   let isOver = false;
   const ended = waiting.catch((error: unknown) => error).finally(() => (isOver = true));
-  // A request that comes before the statement cancels nothing.
+  // A cancel request that arrives before the statement has no effect.
   while (!isOver) {
     const socket = connect(node.postgres?.port ?? 0, '127.0.0.1').resume();
     socket.end(request);
@@ -152,7 +152,7 @@ test('a malformed message closes only its own connection', async () => {
   startUp.writeInt32BE(startUp.length);
   for (let round = 0; round < 100; round++) {
     const bytes = Buffer.from(Array.from({ length: 1 + random.below(200) }, () => random.below(256)));
-    // Half of them look like messages, and some come where a login is wanted.
+    // Half of them look like messages, and some arrive during authentication.
     if (round % 2 === 0 && bytes.length > 8) bytes.writeInt32BE(bytes.length, round % 4 === 0 ? 0 : 1);
     const socket = connect(node.postgres?.port ?? 0, '127.0.0.1');
     const closed = once(socket.on('error', () => undefined).resume(), 'close');
@@ -164,7 +164,7 @@ test('a malformed message closes only its own connection', async () => {
 
 test('clients find tables and columns in the system catalog', async () => {
   const ann = await login('ann', 'secret');
-  // As psql asks for \dt, and \d after it has the number of the table.
+  // The queries that psql sends for \dt, and for \d once it has the table's OID.
   const tables = `SELECT n.nspname as "Schema", c.relname as "Name",
       CASE c.relkind WHEN 'r' THEN 'table' WHEN 'v' THEN 'view' END as "Type", pg_catalog.pg_get_userbyid(c.relowner) as "Owner"
     FROM pg_catalog.pg_class c LEFT JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace

@@ -1,4 +1,4 @@
-/** Clients of PostgreSQL at a listener with TLS, as `pg` is one. */
+/** A PostgreSQL client (`pg`) against a TLS listener. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';

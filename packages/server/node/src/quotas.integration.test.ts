@@ -1,4 +1,4 @@
-/** Two tenants of one gateway: one over its quota is slowed down and told so, the other is not, and no broker counts again. */
+/** Two tenants on one gateway: only the one over its quota is throttled, and brokers do not count its traffic again. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -65,7 +65,7 @@ function as(user: string, password: string): BarnabasClient {
   return client;
 }
 
-/** By which quotas callers were held, and how many milliseconds in all. */
+/** The quotas that throttled callers, and the total throttle time in milliseconds. */
 async function throttled(metrics: PrometheusMetrics): Promise<Record<string, number>> {
   const lines = (await metrics.expose()).matchAll(
     /^barnabas_quota_throttle_ms_total\{quota="(\w+)",entity="(.+)"\} (\d+)/gm,
@@ -73,7 +73,7 @@ async function throttled(metrics: PrometheusMetrics): Promise<Record<string, num
   return Object.fromEntries(Array.from(lines, ([, quota, entity, ms]) => [`${entity} ${quota}`, Number(ms)]));
 }
 
-/** Waits until callers were held by this quota. */
+/** Waits until this quota has throttled a caller. */
 async function holds(quota: string, metrics = gatewayMetrics): Promise<void> {
   await until(async () => quota in (await throttled(metrics)));
 }
@@ -86,7 +86,7 @@ test('throttles a tenant until its quota is raised, without affecting another te
   await admin.createTopics([{ name: 'shared', partitions: 1 }]);
   await setQuotas('ann', 1_000);
   await setQuotas('bob', 1e9);
-  // What a broker would count the gateway by.
+  // The quota that a broker would apply to the gateway.
   await setQuotas(null, 1);
 
   const produce = async (client: BarnabasClient) => {

@@ -1,6 +1,6 @@
 /**
- * Every RPC of every listener, called without credentials, with wrong ones, without a rule, with exactly the rules that it
- * needs, with each of them denied by a pattern, and by a super user. Listeners say by their health what they serve.
+ * Calls every RPC of every listener without credentials, with wrong ones, without ACLs, with exactly the required ACLs,
+ * with each of them denied by a pattern, and as a super user. Health checks reveal which services a listener serves.
  */
 import { CLUSTER_NAME, ruleKey } from '@barnabas/broker';
 import type { AccessRule } from '@barnabas/broker';
@@ -26,13 +26,13 @@ const METHODS = SERVICES.flatMap((service) =>
   })),
 );
 const connector = createConnector();
-/** `role service` of all that is served. */
+/** A `role service` entry for every service that is served. */
 const served = new Set<string>();
 let node: RunningNode;
 
 const methodOf = (name: string) => METHODS.find((one) => one.name === name.split(' ')[0]);
 
-/** One user for each row, and one for each of its needs, who is denied just that. */
+/** One user for each row, and one for each required permission, who is denied only that permission. */
 const allowedUser = (name: string) => name.replaceAll(/\W+/g, '.');
 const deniedUsers = (name: string, { needs }: Row) => needs.map((_, index) => `${allowedUser(name)}-${index}`);
 
@@ -40,7 +40,7 @@ beforeAll(async () => {
   const users = [...RPCS].flatMap(([name, row]) => [allowedUser(name), ...deniedUsers(name, row)]);
   node = await startTestNode({
     config: {
-      // Nodes come by the first, as they are told of no other. It serves clients too.
+      // Nodes use the first listener, because no other is configured for them. It also serves clients.
       listeners: 'CLIENT://127.0.0.1:0,OTHER://127.0.0.1:0',
       'gateway.listeners': 'GATE://127.0.0.1:0',
       'listener.security.protocol.map':
@@ -48,7 +48,7 @@ beforeAll(async () => {
       'sasl.jaas.config':
         'org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="x" user_admin="x";',
       'barnabas.sasl.plain.users': ['stranger', ...users].map((user) => `${user}:x`).join(','),
-      // Only nodes may log in there: controllers have no rules.
+      // Only nodes may authenticate there, because controllers have no ACLs.
       'listener.name.controller.barnabas.sasl.plain.users': 'admin:x',
       'authorizer.class.name': 'StandardAuthorizer',
       'super.users': 'User:admin',
@@ -65,7 +65,7 @@ beforeAll(async () => {
     }
   }
   await addRules();
-  // What lists must hide.
+  // Resources that listings must hide.
   for (const name of [
     'AdminService/createTopics',
     'GroupService/commitOffsets',
@@ -124,7 +124,7 @@ async function addRules(): Promise<void> {
   expect(results).toMatchObject([{ error: undefined }, { error: undefined }]);
 }
 
-/** Makes the topic part of what groups and transactions tell of themselves. */
+/** Makes the topic appear in the descriptions of groups and transactions. */
 async function useTopic(): Promise<void> {
   const gateway = connector.channel(addressOf('gateway'));
   const options = { headers: credentials('admin') };
@@ -151,7 +151,7 @@ async function useTopic(): Promise<void> {
 
 type Outcome = 'unauthenticated' | 'refused' | 'hidden' | 'answered' | 'tells too much' | 'no answer';
 
-/** Calls with the row's request. A typed error that is not about access is an answer. */
+/** Sends the row's request. A typed error that is unrelated to access counts as a response. */
 async function call(role: RoleName, name: string, user?: string, password?: string): Promise<Outcome> {
   const { service, key, method } = present(methodOf(name), 'a method', { name });
   const { request, lists, needs } = present(RPCS.get(name), 'a row', { name });
@@ -164,7 +164,7 @@ async function call(role: RoleName, name: string, user?: string, password?: stri
     else if (method.responseStream) response = await firstOf(open(request, options) as MessageStream<unknown, unknown>);
     else response = await open(request, options);
     const text = JSON.stringify(response ?? {});
-    // Only who may see the topic, or the cluster, is told of it.
+    // The name appears only for callers that may describe the topic or the cluster.
     const seesTopics = user === 'admin' || needs.some((need) => / (TOPIC|CLUSTER)$/.test(need));
     if (!seesTopics && text.includes(TOPIC)) return 'tells too much';
     return lists === undefined || text.includes(lists) ? 'answered' : 'hidden';
@@ -176,7 +176,7 @@ async function call(role: RoleName, name: string, user?: string, password?: stri
   }
 }
 
-/** The first message, or undefined if the stream ends in good order without one. */
+/** The first message, or undefined if the stream ends cleanly without one. */
 function firstOf(stream: MessageStream<unknown, unknown>, request?: object): Promise<unknown> {
   return new Promise((resolve, reject) => {
     stream.handle({

@@ -1,6 +1,6 @@
 /**
- * Consumers of Kafka's classic protocol with a group.instance.id, to whom the coordinator assigns: by requests that are
- * written here, since kafkajs knows no static members.
+ * Static members (group.instance.id) of Kafka's classic protocol, with server-side assignment. The requests are encoded
+ * here, because kafkajs does not support static membership.
  */
 import { connect } from 'node:net';
 import type { Socket } from 'node:net';
@@ -34,10 +34,10 @@ afterAll(async () => {
   await node.stop(2_000);
 });
 
-/** A connection: each member has one, since a request waits for the answer to the one before. */
+/** Each member has its own connection, because a request waits for the response to the previous one. */
 class Line {
   readonly #socket: Socket = connect(port, '127.0.0.1');
-  /** For the answers, which come in order. */
+  /** Callbacks for the responses, which arrive in order. */
   readonly #waiting: ((answer: KafkaReader) => void)[] = [];
 
   constructor() {
@@ -66,7 +66,7 @@ class Line {
   }
 }
 
-/** One life of a member: it ends without a word. */
+/** One incarnation of a member. It exits without leaving the group. */
 class Member {
   id = '';
   generation = -1;
@@ -116,7 +116,7 @@ class Member {
     });
   }
 
-  /** Joins again for as long as it is told to. */
+  /** Rejoins for as long as the coordinator requests it. */
   async has(count: number): Promise<void> {
     await until(async () => {
       if ((await this.beat()) === ErrorCode.REBALANCE_IN_PROGRESS) await this.join();
@@ -128,7 +128,7 @@ class Member {
 test('a restarted static member gets its partitions back immediately, without a rebalance', async () => {
   const [ann, bob] = [new Member('ann'), new Member('bob')];
   expect(await ann.join()).toBe(0);
-  // Bob has joined when ann has given up what he is to have.
+  // Bob's join completes once ann has revoked his partitions.
   expect((await Promise.all([bob.join(), ann.has(1)]))[0]).toBe(0);
   await bob.has(1);
   expect([await ann.beat(), await bob.beat()]).toEqual([0, 0]);
@@ -137,11 +137,11 @@ test('a restarted static member gets its partitions back immediately, without a 
   expect(await next.join()).toBe(0);
   expect([next.partitions, next.id === ann.id]).toEqual([ann.partitions, false]);
   expect([await next.beat(), await bob.beat()]).toEqual([0, 0]);
-  // The one before has not ended after all.
+  // The previous incarnation is still running.
   expect([await ann.beat(), await ann.join()]).toEqual([ErrorCode.FENCED_INSTANCE_ID, ErrorCode.FENCED_INSTANCE_ID]);
   expect([await next.beat(), await bob.beat()]).toEqual([0, 0]);
 
-  // As administrators remove a member that stays away.
+  // An administrator removes a member that does not return.
   const left = await new Line().ask(13, 3, (body) => body.int32(1).string('').string('bob'));
   left.int32();
   expect([left.int16(), left.int32(), left.string(), left.string(), left.int16()]).toEqual([0, 1, '', 'bob', 0]);

@@ -1,4 +1,4 @@
-/** Nodes that speak TLS with each other and with clients, each listener in its own way. */
+/** Nodes that use TLS with each other and with clients, with different settings per listener. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -71,7 +71,7 @@ test('a cluster runs with TLS on every connection, and replicates only on the in
       .produce(v1.ProduceRequest.create({ entries: [entry] }));
     expect(results).toMatchObject([{ baseOffset: 0, error: undefined }]);
 
-    // Clients are told where their own listener is, and find no replication there.
+    // Clients get the addresses of their own listener, which does not serve replication.
     const clients = formatAddress(broker.addresses.get('broker') ?? { host: '', port: 0 });
     const cluster = await connector.channel(clients).client(v1.MetadataServiceDefinition).describeCluster({});
     expect(cluster.brokers.map(formatAddress)).toEqual([clients]);
@@ -79,7 +79,7 @@ test('a cluster runs with TLS on every connection, and replicates only on the in
     const refused = new Promise((resolve) => replication.handle({ onMessage() {}, onClose: resolve }));
     expect(await refused).toMatchObject({ errorName: 'UNSUPPORTED_VERSION' });
 
-    // Without a certificate the internal listener refuses clients.
+    // The internal listener rejects clients without a certificate.
     const inner = connector.channel(`127.0.0.1:${internalPort}`).client(v1.MetadataServiceDefinition);
     await expect(inner.describeCluster({})).rejects.toMatchObject({ errorName: 'NETWORK_EXCEPTION' });
   } finally {
@@ -87,7 +87,7 @@ test('a cluster runs with TLS on every connection, and replicates only on the in
     certificates.close();
   }
 
-  // The same authority signs clients' certificates: they are none of a node.
+  // The same CA signs client certificates, but they do not authenticate as a node.
   const { key, certificate } = makeCertificate({ commonName: 'ann', days: 2 }, authority);
   const ann = new CertificateStore({
     name: 'ann',

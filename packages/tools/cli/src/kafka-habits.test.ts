@@ -22,7 +22,7 @@ function commandOf(words: string): Command | undefined {
     .reduce<Command | undefined>((group, word) => group?.commands.find((one) => one.name() === word), program);
 }
 
-/** Without `kafka-`. */
+/** Names without the `kafka-` prefix. */
 const TOOLS = `topics configs consumer-groups share-groups reassign-partitions leader-election dump-log metadata-quorum
   metadata-shell features storage cluster log-dirs get-offsets delete-records transactions acls delegation-tokens
   client-metrics broker-api-versions producer-perf-test consumer-perf-test e2e-latency verifiable-producer

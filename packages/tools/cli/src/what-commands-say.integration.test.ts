@@ -1,6 +1,6 @@
 /**
- * What a person reads who gets it wrong for the first time: with a wrong address, a name that does not exist, a refused
- * login, and where there is nothing to show yet. Each line names what is wrong, and a command that helps.
+ * The messages for common first mistakes: a wrong address, an unknown name, failed authentication, and empty listings.
+ * Each message names the problem and a command that helps.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -13,7 +13,7 @@ import { run } from './test-kit/captured-terminal.js';
 
 const directory = mkdtempSync(path.join(tmpdir(), 'barnabas-says-'));
 let node: RunningNode;
-/** Without logins. */
+/** A listener without authentication. */
 let open: string;
 
 beforeAll(async () => {
@@ -35,7 +35,7 @@ afterAll(async () => {
 
 const words = (line: string): string[] => line.split(' ');
 
-/** Of each kind of command: those that ask a node, leaders, coordinators or controllers. */
+/** Commands of each kind: those that call any node, leaders, coordinators or controllers. */
 const COMMANDS = [
   ...['topics list', 'topics describe t', 'topics create t', 'topics delete t', 'topics copy t u', 'consume t'],
   ...[

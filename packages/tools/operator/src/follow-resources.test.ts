@@ -1,4 +1,4 @@
-/** Lists and watches against an API that answers as the test says. */
+/** Lists and watches against a scripted API. */
 import { silentLogger } from '@barnabas/common';
 import { followResources } from './follow-resources.js';
 import { KubernetesError } from './kubernetes-api.js';
@@ -6,7 +6,7 @@ import type { KubernetesApi, WatchEvent } from './kubernetes-api.js';
 
 const named = (name: string, resourceVersion: string) => ({ metadata: { name, resourceVersion } });
 
-/** Takes lists and watches one after another; the last watch lasts until the end. */
+/** Serves the given lists and watches in order. The last watch stays open until the test ends. */
 async function follow(
   lists: readonly (readonly string[])[],
   watches: readonly (readonly WatchEvent[] | Error)[],

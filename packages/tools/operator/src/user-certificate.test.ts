@@ -1,4 +1,4 @@
-/** Certificates of users over the years, with an API that keeps Secrets and a clock that the test moves. */
+/** User certificates over several years, with an in-memory Secret store and a manual clock. */
 import { X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 import { makeAuthority } from '@barnabas/auth';
@@ -49,7 +49,7 @@ test('renews a certificate and its keystore after two thirds of its lifetime', a
   const first = await issue();
   const { validTo, subject, keyUsage } = new X509Certificate(first);
   expect([subject, Math.round((Date.parse(validTo) - START) / DAY_MS)]).toEqual(['CN=shop', 90]);
-  // No server can show it: clientAuth alone.
+  // It cannot serve as a server certificate: its only usage is clientAuth.
   expect(keyUsage).toEqual(['1.3.6.1.5.5.7.3.2']);
   now = START + 59 * DAY_MS;
   expect(await issue()).toBe(first);

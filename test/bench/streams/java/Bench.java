@@ -61,7 +61,7 @@ public class Bench {
     }
   }
 
-  /** Records a second, from the first output that is seen to the last. */
+  /** Records per second, from the first observed output to the last. */
   static long rate(Admin admin, String topic, int records) throws Exception {
     var partitions = IntStream.range(0, PARTITIONS).boxed().collect(Collectors.toMap(p -> new TopicPartition(topic, p), p -> OffsetSpec.latest()));
     long first = 0, firstAt = 0;

@@ -63,7 +63,7 @@ for (const [index, batch] of batches.entries())
   deepStrictEqual(JSON.parse(answers[index]), asJava(batch), `batch ${index}`);
 console.log(`Java read ${batches.length} batches as they were built`);
 
-/** A batch in the words of BatchJson.java. */
+/** A batch in the JSON format of BatchJson.java. */
 function asJava(batch) {
   const { baseTimestamp: _notShown, ...header } = protocol.readBatchHeader(batch);
   const records = protocol.decodeRecords(batch).map((record) => ({

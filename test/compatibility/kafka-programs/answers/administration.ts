@@ -1,4 +1,4 @@
-/** Requests that make, change and describe topics and settings. */
+/** Requests that create, alter and describe topics and configs. */
 import { waitFor } from '../../../support/until.js';
 import { UNKNOWN_ID } from './asker.js';
 import type { Asker, Request } from './asker.js';

@@ -1,4 +1,4 @@
-/** One connection over which single requests are sent, and the answers that are kept for comparison. */
+/** Sends single requests over one connection, and records the responses for comparison. */
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import type { Socket } from 'node:net';
@@ -12,7 +12,7 @@ export type Request<N extends Name> = Given<Requests[(typeof KEYS)[N]]>;
 type Response<N extends Name> = Responses[(typeof KEYS)[N]];
 
 export const UNKNOWN_ID = 'AAAAAAAAAAAAAAAAAAAABw';
-/** Of records: both clusters get the same, and keep them. */
+/** The record timestamp: the same for both clusters, and within retention. */
 export const NOW = Date.now();
 const SILENT_MS = 20_000;
 
@@ -27,7 +27,7 @@ export class Asker {
     this.#socket.on('data', (piece: Buffer) => (this.#received = Buffer.concat([this.#received, piece])));
   }
 
-  /** In the newest version unless one is given. */
+  /** Sends a request, by default in its newest version. */
   async ask<N extends Name>(name: N, request: Request<N>, given?: number): Promise<Response<N>> {
     const key = KEYS[name];
     const version = given ?? factsOf(key)?.versions[1] ?? 0;
@@ -45,14 +45,14 @@ export class Asker {
     return readResponse(key, version, new KafkaReader(answer));
   }
 
-  /** Asks, and keeps the answer under the title. */
+  /** Sends a request, and records the response under the title. */
   async keep<N extends Name>(title: string, name: N, request: Request<N>, version?: number): Promise<Response<N>> {
     const answer = await this.ask(name, request, version);
     this.kept.set(`${name} ${title}`, answer);
     return answer;
   }
 
-  /** Returns its id, once its partitions have leaders. */
+  /** Returns the topic id once its partitions have leaders. */
   async topic(name: string, numPartitions: number, settings: Readonly<Record<string, string>> = {}): Promise<string> {
     const configs = Object.entries(settings).map(([key, value]) => ({ name: key, value }));
     const topics = [{ name, numPartitions, replicationFactor: 1, configs }];
@@ -75,7 +75,7 @@ export class Asker {
 
 type BatchFields = NonNullable<Parameters<BatchBuilder['build']>[0]>;
 
-/** A record of each of these sizes. */
+/** A batch with one record of each size. */
 export function batchOf(sizes: readonly number[], fields: Partial<BatchFields> = {}, timestamp = NOW): Buffer {
   const builder = new BatchBuilder({ maxBytes: Infinity, maxBatchBytes: Infinity });
   for (const size of sizes) builder.tryAppend({ key: null, value: Buffer.alloc(size), headers: [], timestamp });

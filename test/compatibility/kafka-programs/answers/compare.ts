@@ -1,6 +1,6 @@
 /**
- * The same single requests go to a broker of Apache Kafka and to one of Barnabas, and each field of the answers is compared.
- * What differs must stand in the list, with the reason why no client minds.
+ * Sends the same requests to an Apache Kafka broker and a Barnabas broker, and compares every response field.
+ * Each difference must be listed, with the reason why it does not affect clients.
  */
 import { installPeers } from '../../../bench/kafka/peers.js';
 import { KafkaServer } from '../../../bench/kafka/servers.js';
@@ -12,10 +12,10 @@ import { askOfLogs } from './logs.js';
 import { askAsProducers } from './producers.js';
 import { askOfShareState } from './share-state.js';
 
-/** Fields that are each cluster's own. */
+/** Fields that always differ between clusters. */
 const OWN = /(Message|[tT]opicId|[mM]emberId|producerId|clusterId|\.port|\.leader|StartTimeMs|throttleTimeMs)$/;
 
-/** By a request's name and title, and the field. */
+/** Keyed by request name, title and field. */
 const KNOWN: readonly (readonly [RegExp, string])[] = [
   [/^fetch .*abortedTransactions/, 'null and an empty list say the same'],
   [/^fetch \d+ diverged:.*(Offset|highWatermark)$/, 'the client reads nothing of an answer with a diverging epoch'],
@@ -71,7 +71,7 @@ async function answersAt(address: string) {
 /** A batch's offset and length. */
 const BEFORE_BATCH = 12;
 
-/** Each value by its path; of records, the offsets of their whole batches. */
+/** Flattens a response to values by path. Records are represented by the offsets of their complete batches. */
 function fieldsOf(path: string, value: unknown): (readonly [string, string])[] {
   if (Buffer.isBuffer(value)) {
     const offsets: number[] = [];

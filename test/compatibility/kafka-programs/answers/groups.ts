@@ -1,9 +1,9 @@
-/** Requests about offsets, and those of a member of the classic protocol that assigns for itself. */
+/** Offset requests, and the requests of a classic-protocol member with client-side assignment. */
 import { waitFor } from '../../../support/until.js';
 import type { Asker, Request } from './asker.js';
 
 const TOPIC = 'read';
-/** The last version with names of topics. */
+/** The last version that uses topic names. */
 const BY_NAME = 9;
 const NOTHING = Buffer.alloc(0);
 
@@ -54,7 +54,7 @@ async function keepOffsets(asker: Asker, groupId: string): Promise<void> {
 async function join(asker: Asker, groupId: string): Promise<void> {
   const protocols = [{ name: 'p', metadata: NOTHING }];
   const joining = { groupId, sessionTimeoutMs: 30_000, rebalanceTimeoutMs: 5_000, protocolType: 'own', protocols };
-  // In this version a member gets its id and its place at once.
+  // In this version a member gets its id and joins in one request.
   const enter = (title: string, terms: Request<'joinGroup'>) =>
     asker.keep(title, 'joinGroup', { ...joining, ...terms }, 3);
   await enter('no group', { groupId: '' });

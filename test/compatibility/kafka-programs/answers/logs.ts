@@ -1,9 +1,9 @@
-/** Requests that write, read and search partitions, at the edges of what they allow. */
+/** Edge cases of the requests that write, read and search partitions. */
 import { batchOf, NOW, toWrite, UNKNOWN_ID } from './asker.js';
 import type { Asker, Request } from './asker.js';
 
 const TOPIC = 'log';
-/** The last version of Produce with names of topics. */
+/** The last version of Produce that uses topic names. */
 const BY_NAME = 12;
 
 /** Partitions 0 and 1 get four batches of two records and about 1,080 bytes; 2 stays empty. */

@@ -4,7 +4,7 @@ import { UNKNOWN_ID } from './asker.js';
 import type { Asker } from './asker.js';
 
 const SHARE_COORDINATOR = 2;
-/** It loads, is not available, or is another broker. */
+/** The coordinator is loading, unavailable, or on another broker. */
 const COORDINATOR_ERRORS = [14, 15, 16];
 const [AVAILABLE, ACKNOWLEDGED] = [0, 2];
 

@@ -1,5 +1,5 @@
 /**
- * `Counts BOOTSTRAP APPLICATION GUARANTEE STATE-DIR [PROTOCOL]`: counts the values of APPLICATION-in, and tells each count to
+ * `Counts BOOTSTRAP APPLICATION GUARANTEE STATE-DIR [PROTOCOL]`: counts the values of APPLICATION-in, and writes each count to
  * APPLICATION-out.
  */
 import java.util.Properties;
@@ -32,7 +32,7 @@ public class Counts {
     config.put("commit.interval.ms", 1000);
     config.put("statestore.cache.max.bytes", 0);
     if (args.length > 4 && args[4].equals("streams")) {
-      // The brokers say how long members may be silent.
+      // The brokers set the session timeout.
       config.put("group.protocol", "streams");
     } else {
       config.put("session.timeout.ms", 6000);

@@ -1,5 +1,5 @@
 /**
- * `Member BOOTSTRAP GROUP TOPICS [CONFIG=VALUE …]`: a member of a group that tells what it is assigned and what it reads, and
+ * `Member BOOTSTRAP GROUP TOPICS [CONFIG=VALUE …]`: a group member that prints its assignments and records, and
  * commits after each poll. TOPICS are names, or `~` and a regular expression for the coordinator.
  */
 import java.time.Duration;

@@ -1,6 +1,6 @@
 /**
- * `Transfers BOOTSTRAP TOPIC TRANSACTIONS`: writes so many transactions of ten records, with a pause in the midst of each. Tells
- * of each that it is committed, and ends with the first that is not.
+ * `Transfers BOOTSTRAP TOPIC TRANSACTIONS`: writes N transactions of ten records, pausing in the middle of each. Prints
+ * each commit, and exits at the first transaction that fails.
  */
 import java.util.Map;
 import org.apache.kafka.clients.producer.KafkaProducer;

@@ -1,8 +1,8 @@
-/** Takes the place of the helpers of kafkajs's tests, where these need Kafka in Docker or brokers with logins. */
+/** Replaces the kafkajs test helpers that need Kafka in Docker or brokers with SASL. */
 const { Kafka } = require('./index');
 const helpers = require('./testHelpers');
 
-// Jest takes no function any more that has a callback and returns a promise too.
+// Jest no longer accepts a test that both takes a callback and returns a promise.
 const { beforeEach } = global;
 global.beforeEach = (work, ...limit) => beforeEach(work.length === 0 ? work : (done) => void work(done), ...limit);
 

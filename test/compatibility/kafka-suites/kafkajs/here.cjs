@@ -1,6 +1,6 @@
 /**
- * Loaded first into each process of kafkajs's tests: the ports at which they expect Kafka lead to the brokers that $KAFKA
- * lists, and no others can be reached.
+ * Preloaded into each kafkajs test process. Redirects the ports where the tests expect Kafka to the brokers in $KAFKA,
+ * and blocks all others.
  */
 const net = require('node:net');
 
@@ -9,7 +9,7 @@ const brokers = process.env.KAFKA.split(',').map((broker) => Number(broker.split
 
 const { connect } = net.Socket.prototype;
 net.Socket.prototype.connect = function keepHere(...args) {
-  // As net.connect and tls.connect pass them on.
+  // The arguments in the form that net.connect and tls.connect pass.
   const [options] = Array.isArray(args[0]) ? args[0] : args;
   if (options.path) return connect.apply(this, args);
   const { host, port } = options;

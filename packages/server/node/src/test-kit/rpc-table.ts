@@ -1,9 +1,9 @@
 /**
- * Every RPC with a request, and what its caller needs for it, after Kafka's table of operations. It is written apart from
- * what nodes go by (../access/required-permissions.ts), so that a test can compare the two. The compiler asks for a
- * row for each method of a service, the test for each service.
+ * Every RPC with a sample request and its required permissions, following Kafka's table of operations. It is written
+ * independently of ../access/required-permissions.ts, so that a test can compare the two. The compiler requires a row
+ * for each method of a service, and the test requires rows for each service.
  *
- * All resources are called `secret-…`. Requests are harmless: most name what is not there.
+ * All resources are called `secret-…`. Requests are harmless: most name resources that do not exist.
  */
 import { internal, keda, otlp, v1 } from '@barnabas/protocol';
 import type { ServiceDefinition } from '@barnabas/rpc';
@@ -34,7 +34,7 @@ function rows<S extends Described>(service: S, given: RowsOf<S>): readonly (read
   return special(service, '', given);
 }
 
-/** Requests of the same methods that need something else. */
+/** Variants of the same methods that require other permissions. */
 function special<S extends Described>(
   { fullName, methods }: S,
   what: string,
@@ -69,10 +69,10 @@ const configs = (type: v1.ConfigResourceType) => ({ resources: [{ type }] });
 const alterConfigs = (type: v1.ConfigResourceType) => ({ resources: [{ resource: { type } }] });
 const transaction = { transactionalId: GONE, producerId: NODE };
 const scaled = { scalerMetadata: { consumerGroup: GROUP, topic } };
-/** One item of nothing, which all three services take. Their topics are configured: TOPIC. */
+/** One empty item, which all three services accept. Their topic is configured as TOPIC. */
 const telemetry = { resources: [Buffer.from([0x12, 2, 0x12, 0])] };
 
-/** By the service's full name and the method's key, `barnabas.v1.LogService/produce`, and what is special of the request. */
+/** Keyed by service and method, such as `barnabas.v1.LogService/produce`, plus the request's variant. */
 export const RPCS: ReadonlyMap<string, Row> = new Map([
   ...rows(v1.LogServiceDefinition, {
     produce: [produce, 'WRITE TOPIC'],
@@ -311,7 +311,7 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
   ),
 ]);
 
-/** All that the descriptors name. */
+/** Every method in the service descriptors. */
 export const SERVICES: readonly ServiceDefinition[] = [v1, internal, keda, otlp].flatMap((messages) =>
   Object.entries(messages).flatMap(([name, value]) =>
     /(Service|Scaler)Definition$/.test(name) ? [value as unknown as ServiceDefinition] : [],

@@ -1,4 +1,4 @@
-/** Declared state against a real node, whose clients log in with passwords. */
+/** `barnabas apply` against a real node whose clients authenticate with passwords. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -41,7 +41,7 @@ const profileOf = (user: string, password: string): string =>
 
 const barnabas = (argv: readonly string[], options: RunOptions = {}) => run([...argv, '--profile', admin], options);
 
-/** A directory with these files. */
+/** Creates a directory with these files. */
 function documents(name: string, files: Readonly<Record<string, string>>): string {
   const target = path.join(directory, name);
   rmSync(target, { recursive: true, force: true });
@@ -55,7 +55,7 @@ const document = (kind: string, name: string, spec: object): string =>
 
 test('apply creates the declared objects, is idempotent, and reverts manual changes', async () => {
   const files = documents('shop', {
-    // The user stands before what it may write to.
+    // The user is declared before the topic that it may write to.
     'a-user.yaml': document('User', 'shop', {
       password: { env: 'SHOP_PASSWORD' },
       quotas: { producer_byte_rate: 1_000_000 },
@@ -170,14 +170,14 @@ test('--prune deletes objects that apply created, and needs extra consent to del
 
 test('apply creates quotas, groups, mirror links and connectors once, and prunes them', async () => {
   const connectors = new Map<string, unknown>();
-  /** As much of a Connect worker as is asked. */
+  /** A stub with just the Connect REST calls that apply makes. */
   const worker = createServer((request, response) => {
     const [, kind, name = '', what] = (request.url ?? '').split('/');
     const isConnector = kind === 'connectors';
     void text(request).then((body) => {
       if (request.method === 'PUT' && isConnector && what === 'config') connectors.set(name, JSON.parse(body));
       if (request.method === 'DELETE') connectors.delete(name);
-      // A connector that has just been made has no status yet.
+      // A newly created connector has no status yet.
       if (what === 'status') response.statusCode = 404;
       const isList = request.url === '/connectors';
       response.end(

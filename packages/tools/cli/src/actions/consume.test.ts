@@ -9,7 +9,7 @@ import type { RunOptions } from '../test-kit/captured-terminal.js';
 
 let cluster: FakeCluster;
 beforeEach(() => {
-  // With timers members hear at once of what moves.
+  // With timers, members are notified of assignment changes immediately.
   cluster = new FakeCluster({ brokers: 2, topics: { t: 1, three: 3, empty: 2 }, timers: systemTimers });
 });
 afterEach(() => cluster.close());
@@ -157,7 +157,7 @@ test('without --from-beginning, consume prints only new records until it is inte
   void printed.then(() => {
     isOver = true;
   });
-  // Until the consumer has its place, records come too early for it: "latest" is when it is there.
+  // "latest" is resolved when the consumer starts, so records produced before that are skipped.
   while (!isOver) await fill('t', ['new']);
   interruption.abort();
   const { code, err } = await running;

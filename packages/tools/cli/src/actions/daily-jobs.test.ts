@@ -1,4 +1,4 @@
-/** What people do every day takes one command. */
+/** Commands for everyday tasks: tailing, searching and copying a topic, and explaining lag. */
 import { FakeClusterCli } from '../test-kit/fake-cluster-cli.js';
 
 let cli: FakeClusterCli;

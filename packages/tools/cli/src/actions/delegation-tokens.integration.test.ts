@@ -1,4 +1,4 @@
-/** Delegation tokens of a real node: a process logs in by one as its owner, and no longer than it holds. */
+/** Delegation tokens on a real node: a client authenticates as the token's owner until the token expires. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -49,7 +49,7 @@ test.each(['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'])(
   async (mechanism) => {
     const { tokenId, hmac } = await tokens(as('ann', 'a')).create();
     const process = as(tokenId, hmac, mechanism);
-    // Only a super user may.
+    // Only a super user may do this.
     await process.admin().createTopics([{ name: `made-by-${mechanism}` }]);
     await expect(tokens(process).create()).rejects.toEqual(refused('DELEGATION_TOKEN_REQUEST_NOT_ALLOWED'));
     await expect(as(tokenId, 'wrong', mechanism).admin().listTopics()).rejects.toEqual(

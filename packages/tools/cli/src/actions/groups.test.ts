@@ -24,7 +24,7 @@ const json = (...argv: string[]) => cli.json(['groups', ...argv]);
 const committed = (topic: string, partition: number, groupId = 'g') =>
   cli.cluster.groups.committed(groupId, topic, partition);
 
-/** Records of which the first is so old, each a second younger than the one before. */
+/** Writes records one second apart, the first of which has the given age. */
 async function produce(topic: string, partition: number, count: number, ageMs: number): Promise<void> {
   const client = cli.client();
   const producer = client.producer({ lingerMs: 0 });
@@ -45,7 +45,7 @@ async function commit(offsets: Readonly<Record<string, number>>, groupId = 'g'):
   await client.close();
 }
 
-/** A member that owns all of clicks. */
+/** A member that owns every partition of clicks. */
 function join(groupId = 'g'): void {
   const heartbeat = v1.ConsumerGroupHeartbeatRequest.create({
     groupId,

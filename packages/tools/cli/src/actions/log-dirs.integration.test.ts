@@ -6,7 +6,7 @@ import type { RunningNode } from '@barnabas/node';
 import { startTestNode } from '../../../../../test/support/test-node.js';
 import { run } from '../test-kit/captured-terminal.js';
 
-/** Their keys are in both partitions. */
+/** The keys cover both partitions. */
 const VALUES = Array.from({ length: 20 }, (_, n) => `v${n}`);
 
 let root: string;

@@ -1,6 +1,6 @@
 /**
- * Certificates of users, in the order that Kubernetes starts things: the operator makes the authority, a node that trusts it
- * starts, and then users log in with their Secrets, where others need a password.
+ * User certificates, in Kubernetes' startup order: the operator creates the CA, a node that trusts it starts, and then
+ * users authenticate with their Secrets on a listener that otherwise requires a password.
  */
 import { X509Certificate } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -42,7 +42,7 @@ beforeAll(async () => {
   kafkaPort = kafka;
   kubernetes = new SmallKubernetes(own);
   const ca = file('ca.crt', authority.certificate);
-  // The node's own certificate goes along, as in the chart's pods: it logs no one in.
+  // The node's own certificate is included, as in the chart's pods. It does not authenticate a user.
   const admin = [
     ...[`bootstrap.servers=127.0.0.1:${gateway}`, 'security.protocol=SASL_SSL', `ssl.truststore.location=${ca}`],
     ...[`ssl.keystore.location=${file('node.pem', own.key + own.certificate)}`, 'sasl.username=admin'],
@@ -87,7 +87,7 @@ afterAll(async () => {
 
 const spec = { authentication: { type: 'tls' }, acls: [{ topic: 'orders', operation: 'read,write' }] };
 
-/** With the client.properties of the Secret. */
+/** Uses the client.properties of the Secret. */
 async function describes(topic: string, secret: string): Promise<boolean> {
   const profile = file(`${secret}.properties`, valueOf(secret, 'client.properties'));
   return (await run(['topics', 'describe', topic, '--profile', profile])).code === 0;
@@ -102,7 +102,7 @@ test('a user authenticates with its certificate and is authorized by its ACLs', 
   const nobody = `bootstrap.servers=${node.bootstrap}\nsecurity.protocol=SSL\nssl.truststore.location=${root}/ca.crt\n`;
   const stranger = await run(['topics', 'list', '--profile', file('nobody.properties', nobody)]);
   expect(stranger.err).toContain('SASL_AUTHENTICATION_FAILED');
-  // As trusted by nodes, and not at listeners for clients.
+  // Trusted between nodes, but not on client listeners.
   const asNode = `${nobody}ssl.keystore.location=${root}/node.pem\n`;
   expect((await run(['topics', 'list', '--profile', file('as-node.properties', asNode)])).err).toContain(
     'SASL_AUTHENTICATION_FAILED',

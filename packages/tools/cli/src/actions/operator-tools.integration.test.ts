@@ -1,4 +1,4 @@
-/** What operators of Kafka ask for each day, against a real node: rules of a principal, patterns, producers, log levels. */
+/** Everyday administration against a real node: ACLs of a principal, topic patterns, producers and log levels. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';

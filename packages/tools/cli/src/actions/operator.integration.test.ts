@@ -1,4 +1,4 @@
-/** `barnabas operator` between a small API server of Kubernetes, a node, and workers that tell what the test has them tell. */
+/** `barnabas operator` with a fake Kubernetes API server, a real node, and a scripted Connect worker. */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -24,7 +24,7 @@ let kubernetes: SmallKubernetes;
 let workers: Server;
 let ended: ReturnType<typeof run>;
 
-/** As a worker answers, for the connector `files` alone. */
+/** Responds like a Connect worker, for the connector `files` only. */
 function answer(method: string, url: string, body: string): unknown {
   if (method === 'PUT' && url.endsWith('/config')) config = JSON.parse(body) as object;
   else if (method === 'PUT') told.push(url);

@@ -1,4 +1,4 @@
-/** Commands against a real node in this process: gRPC, LevelDB and all. */
+/** Commands against a real in-process node, with gRPC and LevelDB. */
 import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -335,7 +335,7 @@ describe('log dump', () => {
   });
 });
 
-/** Copies a log through the store, with one byte of the batch that holds `text` changed: LevelDB's own checksums stay good. */
+/** Copies a log through the store, changing one byte of the batch with `text`. LevelDB's own checksums stay valid. */
 const corrupt = (from: string, to: string, text: string) => copyLog(from, to, text);
 
 async function copyLog(from: string, to: string, text?: string): Promise<void> {
@@ -461,7 +461,7 @@ test('share-groups consume prints records and accepts, releases or rejects them'
   client = new BarnabasClient({ bootstrap: node.bootstrap ?? '' });
   const queue = client.queue('letters', { deliveryCountLimit: 7, retryBackoffMs: 0 });
   for (const value of ['a', 'b', 'c']) await queue.send({ key: 'k', value });
-  // Its first consumer gives the group its settings.
+  // The first consumer determines the group's settings.
   const consumer = queue.consumer({ maxRecords: 1 });
   await consumer[Symbol.asyncIterator]().next();
   await consumer.close();
@@ -504,7 +504,7 @@ test('registers a schema, produces and consumes JSON with it, and rejects record
   const produced = await barnabas(['produce', 'typed', '--value-schema', 'typed-value'], { stdin: lines });
   expect(produced.code).toBe(1);
   expect(produced.err).toContain('line 2 does not match version 1 of schema typed-value: field id must be an integer');
-  // Beside a record that has no schema, and one whose schema is not there.
+  // Also a record without a schema, and one whose schema is not registered.
   for (const value of ['plain', '\0\0\0\x01\0x']) await barnabas(['produce', 'typed'], { stdin: [Buffer.from(value)] });
   const consumed = await barnabas(['consume', 'typed', '--from-beginning', '--exit-at-end', '--decode']);
   expect(consumed).toMatchObject({ code: 0, out: '{"id":9007199254740993,"ratio":0.5}\nplain\n\0\0\0\x01\0x\n' });
@@ -541,7 +541,7 @@ test('an administrator can remove group members and fence transactional producer
   while (seen.at(-1) !== 'two') seen.push(String((await records.next()).value?.value));
   await consumer.close();
 
-  // Members that assign the work themselves.
+  // Members that use client-side assignment.
   const [groupId, name] = ['removals-classic', 'own'];
   await client.router.callAnyNode((channel, call) => {
     const member = { groupId, memberId: 'm', begins: true, protocolType: 'consumer', sessionTimeoutMs: 60_000 };

@@ -1,4 +1,4 @@
-/** SQL at a node whose clients log in with passwords: what statements answer, what queries keep, and who may do what. */
+/** SQL on a node with password authentication: query results, persistent queries and authorization. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -225,7 +225,7 @@ test('writes records with registered schemas that are derived from the columns',
   await expect(rowsOf(admin, json)).rejects.toThrow('tags has type JSON');
   await rowsOf(admin, 'DROP STREAM named DELETE TOPIC');
 
-  // A schema of others, with their names of fields and types.
+  // A schema registered by another client, with its own field names and types.
   const fields = [
     { name: 'Id', type: 'int' },
     { name: 'note', type: 'string', default: '-' },
@@ -287,7 +287,7 @@ test('a materialized table stays up to date across a restart until it is dropped
   await until(async () => JSON.stringify(await totals()).startsWith('[{"user":"ann","n":5,"most":100}'));
   expect(await rowsOf(admin, "SELECT n FROM totals WHERE user = 'bob'")).toEqual([{ n: 2 }]);
   expect(await rowsOf(admin, "SELECT n FROM totals WHERE user = 'nobody'")).toEqual([]);
-  // Of what the table has now, each aggregate is possible.
+  // Every aggregate is allowed over the current contents of the table.
   expect(await rowsOf(admin, 'SELECT count(*) AS users, max(n) AS most, min(user) AS first FROM totals')).toEqual([
     { users: 4, most: 5, first: 'ann' },
   ]);
@@ -298,7 +298,7 @@ test('a materialized table stays up to date across a restart until it is dropped
   const other = 'CREATE OR REPLACE STREAM clicks WITH (topic=secret)';
   await expect(rowsOf(admin, other)).rejects.toThrow('is read by totals');
   await rowsOf(admin, 'DROP TABLE totals DELETE TOPIC; DROP STREAM clicks');
-  // What the query had for itself goes too.
+  // The query's internal resources are deleted too.
   const names = async () => (await admin.admin().listTopics()).map(({ name }) => name);
   await until(async () => !(await names()).some((name) => name.includes('totals')));
 });

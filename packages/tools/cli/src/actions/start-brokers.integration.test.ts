@@ -29,7 +29,7 @@ const argv = (...more: readonly string[]) => [
   ...more,
 ];
 
-/** A free port that is followed by another. */
+/** Returns the first of two consecutive free ports. */
 async function twoFreePorts(): Promise<number> {
   for (;;) {
     const port = await reservePort();
@@ -69,7 +69,7 @@ test('a node runs two brokers as one machine, restarts a killed one, and stops b
   expect(brokers.map(({ leaders }) => leaders)).toEqual([1, 1]);
   expect(brokers.map(({ machine }) => machine)).toEqual([hostname(), hostname()]);
 
-  // Kafka's clients find both by the port of either.
+  // Kafka clients discover both brokers through either port.
   const kafka = new Kafka({ brokers: [`127.0.0.1:${port}`], logLevel: logLevel.NOTHING }).admin();
   await kafka.connect();
   await until(async () => (await kafka.describeCluster()).brokers.length === 2);

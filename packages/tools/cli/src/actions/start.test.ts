@@ -20,7 +20,7 @@ interface Ready {
   readonly clusterId: string;
 }
 
-/** Starts a node on free ports and resolves when it has said that it serves. */
+/** Starts a node on free ports, and resolves when it reports that it is ready. */
 async function start(argv: readonly string[], options: RunOptions = {}) {
   const stdout = new PassThrough();
   const free = ['port', 'http-port', 'broker-port', 'controller-port'].flatMap((name) => [`--${name}`, '0']);

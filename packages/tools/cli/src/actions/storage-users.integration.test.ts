@@ -1,4 +1,4 @@
-/** `storage format --add-scram`: a new cluster that only lets people in who log in has its first user at once. */
+/** `storage format --add-scram`: a new cluster that requires authentication has its first user from the start. */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';

@@ -12,7 +12,7 @@ beforeEach(() => {
 });
 afterEach(() => cli.close());
 
-/** What is printed, as lines of words. */
+/** The output, split into lines and words. */
 async function lines(...argv: string[]): Promise<string[][]> {
   const { code, out } = await cli.run(['topics', 'describe', ...argv]);
   expect(code).toBe(0);

@@ -1,4 +1,4 @@
-/** Users of a real node: added, let in, and removed. */
+/** Adding, authenticating and removing users on a real node. */
 import { BarnabasClient } from '@barnabas/client';
 import type { RunningNode } from '@barnabas/node';
 import { reservePort } from '../../../../../test/support/ports.js';

@@ -9,7 +9,7 @@ afterEach(() => cli.close());
 
 type Event = Readonly<Record<string, unknown>> & { readonly name: string };
 
-/** Events without their times, and without what one of them measures. */
+/** Events without their timestamps and measurements. */
 async function events(...argv: readonly string[]): Promise<readonly [code: number, ...events: Event[]]> {
   const { code, out } = await cli.run(['verifiable', ...argv]);
   const told = out

@@ -1,4 +1,4 @@
-/** --config and --set are one option: whoever knows one of them need not learn the other. */
+/** --config and --set are synonyms in every command. */
 import { FakeClusterCli } from '../test-kit/fake-cluster-cli.js';
 
 let cli: FakeClusterCli;

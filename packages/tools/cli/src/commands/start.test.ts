@@ -5,7 +5,7 @@ import { createProgram } from '../program.js';
 const run = () => async () => {};
 const program = createProgram({ version: '0', run, writeOut() {}, writeError() {}, json: false });
 
-/** Variables that stand for an option of any command. */
+/** Environment variables that set an option of any command. */
 const variablesOf = (command: Command): string[] => [
   ...command.options.flatMap(({ envVar }) => envVar ?? []),
   ...command.commands.flatMap(variablesOf),
@@ -32,7 +32,7 @@ test('--set and --config accept values with units, and --config also accepts a f
 test('a node starts even if client environment variables are set', () => {
   const variables = [...variablesOf(program), 'BARNABAS_PROFILE', 'BARNABAS_CA', 'BARNABAS_LOGIN'];
   expect(variables).toEqual(expect.arrayContaining(['BARNABAS_BOOTSTRAP', 'BARNABAS_CONNECT_URL']));
-  // Commands that read a node's files take its keys from where the node does.
+  // Commands that read a node's files take the encryption keys from the same source as the node.
   const ofNodes = 'BARNABAS_ENCRYPTION_KEYS_LOCATION';
   const environment = Object.fromEntries(variables.filter((name) => name !== ofNodes).map((name) => [name, 'x']));
   const found = layersOf({ dataDir: 'data' }, environment).find(({ source }) => source === 'environment');

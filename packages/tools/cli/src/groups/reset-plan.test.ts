@@ -18,7 +18,7 @@ const reset: fc.Arbitrary<Reset> = fc.oneof(
   fc.integer({ min: -1_500, max: 1_500 }).map((by): Reset => ({ to: 'shift', by })),
 );
 
-/** The middle one of three: written differently than the code under test. */
+/** The median of three values: deliberately implemented differently from the code under test. */
 const nearest = (wanted: number, { logStartOffset, logEndOffset }: PartitionFacts) =>
   [wanted, logStartOffset, logEndOffset].sort((one, other) => one - other)[1];
 

@@ -1,4 +1,4 @@
-/** What holds of every balance (BA1 to BA5 of balancer.ts), over seeded clusters, and a few that people know. */
+/** The invariants BA1 to BA5 of balancer.ts on seeded clusters, and a few typical scenarios. */
 import { SeededRandom, machineOf } from '@barnabas/common';
 import { balance } from './balancer.js';
 import type { BalancedBroker, BalanceOptions, Load, PartitionLoad } from './balancer.js';
@@ -25,7 +25,7 @@ const options = (brokers: readonly BalancedBroker[], more: Partial<BalanceOption
   ...more,
 });
 
-/** The farthest that any broker is from the mean, by kind of load. */
+/** The largest deviation of any broker from the mean, by kind of load. */
 function deviations(loads: ReadonlyMap<number, Load>): number[] {
   return [0, 1, 2, 3, 4].map((kind) => {
     const all = [...loads.values()].map((load) => load[kind] ?? 0);

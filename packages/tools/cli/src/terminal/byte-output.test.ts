@@ -2,7 +2,7 @@ import { PassThrough, Writable } from 'node:stream';
 import fc from 'fast-check';
 import { ByteOutput } from './byte-output.js';
 
-/** Remembers what was written; takes it only when told to. */
+/** Records writes, and completes them only on request. */
 class SlowWritable extends Writable {
   readonly written: Buffer[] = [];
   #pending: (() => void)[] = [];
@@ -19,7 +19,7 @@ class SlowWritable extends Writable {
       this.written.push(Buffer.from(chunk));
       done();
     };
-    // As late as a stream may: what it was given must still be there.
+    // Reads the chunk as late as a stream may: its bytes must still be intact.
     if (this.isSlow) this.#pending.push(take);
     else take();
   }

@@ -1,4 +1,4 @@
-/** What destroys something asks a person at a terminal, and nobody else. */
+/** Destructive commands ask for confirmation only on an interactive terminal. */
 import { FakeClusterCli } from '../test-kit/fake-cluster-cli.js';
 
 let cli: FakeClusterCli;

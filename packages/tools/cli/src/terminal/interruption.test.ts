@@ -10,7 +10,7 @@ afterEach(() => cli.close());
 
 const never = new Promise<void>(() => undefined);
 
-/** Ends the command when it asks for something that is never answered. */
+/** Interrupts the command when it sends a request that never gets a response. */
 async function interruptedAt(method: string, argv: readonly string[]): Promise<readonly [number, string]> {
   const interruption = new AbortController();
   const hold = onMethod(method, { kind: 'hold', until: never });
@@ -30,7 +30,7 @@ const UNDONE = 'barnabas: Interrupted before completion\n';
 test.each([
   ['GetMetadata', ['topics', 'list'], UNDONE],
   ['DescribeCluster', ['cluster', 'health'], UNDONE],
-  // Following a topic has no end: it is stopped, not cut short.
+  // Following a topic never finishes, so an interrupt is a normal stop.
   ['ListOffsets', ['consume', 't', '--from-beginning'], ''],
   ['CreateTopics', ['topics', 'create', 'new'], UNDONE],
 ])(

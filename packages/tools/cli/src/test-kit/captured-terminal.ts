@@ -28,17 +28,17 @@ export interface RunOptions extends Omit<MainDependencies, 'terminal'> {
   readonly stdin?: Iterable<Buffer> | Readable;
   readonly environment?: Readonly<Record<string, string>>;
   readonly interrupted?: AbortSignal;
-  /** A person types standard input. */
+  /** Standard input is a terminal. */
   readonly stdinIsTerminal?: boolean;
-  /** A person watches standard output. */
+  /** Standard output is a terminal. */
   readonly stdoutIsTerminal?: boolean;
-  /** A person watches standard error. */
+  /** Standard error is a terminal. */
   readonly stderrIsTerminal?: boolean;
-  /** Takes standard output instead of the capture. */
+  /** Receives standard output instead of the capture. */
   readonly stdout?: Writable;
 }
 
-/** Runs a command line to its end. */
+/** Runs a command line to completion. */
 export async function run(argv: readonly string[], options: RunOptions = {}): Promise<Ran> {
   const stdout = new Capture();
   const stderr = new Capture();
@@ -58,7 +58,7 @@ export async function run(argv: readonly string[], options: RunOptions = {}): Pr
   return { code, out: stdout.bytes.toString(), bytes: stdout.bytes, err: stderr.bytes.toString() };
 }
 
-/** Standard input that stays open until it is told otherwise. */
+/** Standard input that stays open until it is closed explicitly. */
 export function openInput(): PassThrough {
   return new PassThrough();
 }

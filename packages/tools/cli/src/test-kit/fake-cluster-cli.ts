@@ -15,7 +15,7 @@ export class FakeClusterCli {
     this.cluster = new FakeCluster(options);
   }
 
-  /** Runs a command line to its end. */
+  /** Runs a command line to completion. */
   run(argv: readonly string[], options: RunOptions = {}): Promise<Ran> {
     return run(argv, { connect: (given) => this.client(given.environment), ...options });
   }
@@ -27,7 +27,7 @@ export class FakeClusterCli {
     return client;
   }
 
-  /** The same, with what it printed as JSON. */
+  /** Runs a command line and parses its output as JSON. */
   async json(argv: readonly string[], options: RunOptions = {}): Promise<unknown> {
     return JSON.parse((await this.run([...argv, '--json'], options)).out);
   }
@@ -36,7 +36,7 @@ export class FakeClusterCli {
     return this.cluster.partition(topic, partition);
   }
 
-  /** Gives a partition its replicas; the first leads. */
+  /** Sets the replicas of a partition. The first is the leader. */
   place(topic: string, partition: number, replicas: readonly number[], isr = replicas): void {
     const placed = this.partition(topic, partition);
     this.cluster.replicas.set(placed, replicas, isr);

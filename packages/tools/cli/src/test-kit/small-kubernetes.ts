@@ -80,7 +80,7 @@ export class SmallKubernetes {
     this.#put(path, { ...changed, metadata: { ...changed.metadata, generation } }, 'MODIFIED');
   }
 
-  /** What has finalizers stays until they are taken away. */
+  /** An object with finalizers stays until they are removed. */
   delete(path: string): void {
     this.patch(path, { metadata: { deletionTimestamp: '2026-01-02' } });
   }

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { InputError, InputLines } from './input-lines.js';
 
-/** Lines of the input, cut into chunks at some places. */
+/** The lines of the input, fed in chunks that end at the given positions. */
 function linesOf(input: Buffer, encoding = 'auto', cuts: readonly number[] = []): string[] {
   const lines = new InputLines(encoding, 1000);
   const places = [0, ...cuts.map((cut) => Math.min(cut, input.length)), input.length].sort((one, other) => one - other);

@@ -11,7 +11,7 @@ function splitAll(chunks: readonly Buffer[], maxLineBytes = 1 << 20): Buffer[] {
   return lines;
 }
 
-/** Any bytes, newlines often. */
+/** Arbitrary bytes with frequent newlines. */
 const arbitraryInput = fc
   .array(fc.oneof(fc.constant(0x0a), fc.integer({ min: 0, max: 255 })), { maxLength: 300 })
   .map((bytes) => Buffer.from(bytes));
@@ -23,7 +23,7 @@ test('yields the same lines, without losing bytes, however the input is chunked'
       const chunks = places.slice(1).map((place, index) => Buffer.from(input.subarray(places[index], place)));
       const lines = splitAll(chunks);
 
-      // What the lines must be, by the definition: bytes between newlines, nothing after a final one.
+      // The expected lines: the bytes between newlines, with no empty line after a final newline.
       const text = input.toString('latin1');
       const expected = text === '' ? [] : (text.endsWith('\n') ? text.slice(0, -1) : text).split('\n');
       expect(lines.map((line) => line.toString('latin1'))).toEqual(expected);

@@ -1,4 +1,4 @@
-/** Retention settings are echoed in words, and a person at a terminal is asked before they delete records. */
+/** Retention settings are echoed in words, and need confirmation on a terminal if they delete records. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';

@@ -105,7 +105,7 @@ describe('user plan', () => {
       'producer_byte_rate default → 7, consumer_byte_rate 5 → default',
       'may not WRITE TOPIC c…, may not DESCRIBE_CONFIGS TOPIC c…, revoked: may READ TOPIC b',
     ]);
-    // A rule that allowed and now denies is one change, not two rules.
+    // An ACL that changes from allow to deny is one change, not two ACLs.
     const denied = planUser(
       'ann',
       { acls: [{ topic: 'a', operation: 'read', deny: true }] },

@@ -5,7 +5,7 @@ import type { PartitionReplicas, PlannedBroker } from './replica-planner.js';
 
 const RUNS = { numRuns: 300 };
 
-/** A cluster with racks or none, brokers alone on their machines or not, partitions anywhere on brokers that may be gone, and a replication factor. */
+/** Random clusters: optional racks and shared machines, replicas on current or removed brokers, and a target factor. */
 const clusters = fc
   .record({ brokers: fc.integer({ min: 1, max: 8 }), racks: fc.integer({ min: 1, max: 4 }) })
   .chain(({ brokers, racks }) =>
@@ -21,7 +21,7 @@ const clusters = fc
             return { id: index + 1, rack: racks === 1 ? '' : `r${rack}`, ...name };
           }),
         ),
-      // Ids above the brokers' are of brokers that are to be emptied.
+      // Ids above those of the listed brokers belong to brokers that are being drained.
       replicaLists: fc.array(
         fc.uniqueArray(fc.integer({ min: 1, max: brokers + 3 }), { minLength: 1, maxLength: brokers }),
         { minLength: 1, maxLength: 30 },
@@ -38,7 +38,7 @@ function toPartitions(lists: readonly (readonly number[])[]): readonly Partition
 const loadsOf = (plan: readonly PartitionReplicas[], brokers: readonly PlannedBroker[]) =>
   new Map(brokers.map(({ id }) => [id, plan.filter(({ replicas }) => replicas.includes(id)).length]));
 
-/** How many go where if `wanted` are given out one by one, always to the emptiest: written apart from the planner. */
+/** Distributes `wanted` items one by one to the emptiest place. Implemented independently of the planner. */
 function dealt(sizes: ReadonlyMap<string, number>, wanted: number): ReadonlyMap<string, number> {
   const given = new Map([...sizes.keys()].map((home) => [home, 0]));
   for (let placed = 0; placed < wanted; placed++) {
@@ -53,7 +53,7 @@ function dealt(sizes: ReadonlyMap<string, number>, wanted: number): ReadonlyMap<
 const sizesOf = (homes: readonly string[]): ReadonlyMap<string, number> =>
   new Map(homes.map((home) => [home, homes.filter((other) => other === home).length]));
 
-/** The fewest that the fullest machine can do with, and with no more than that on a machine the fullest rack. */
+/** The lowest possible replica count on the fullest machine and, under that limit, on the fullest rack. */
 function fullest(
   brokers: readonly PlannedBroker[],
   wanted: number,

@@ -1,4 +1,4 @@
-/** Resources in the shapes of Strimzi's quick start, which differ in apiVersion and kind alone. */
+/** The resources of Strimzi's quick start, with only apiVersion and kind changed. */
 import { readDocuments } from '../documents/read-documents.js';
 
 const read = (kind: string, ...lines: readonly string[]) => {

@@ -1,4 +1,4 @@
-/** What makes a resource Ready beside being as declared. */
+/** The conditions for a resource to be Ready, in addition to matching its declaration. */
 import { connectorWorks, mirrorWorks, planConnector, topicWorks } from './index.js';
 
 const runs = (...states: readonly string[]) => states.map((state, id) => ({ id, state, worker_id: 'w:1' }));

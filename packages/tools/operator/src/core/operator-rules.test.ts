@@ -1,4 +1,4 @@
-/** The pure rules of the operator: leases, and what a status says. */
+/** The operator's pure logic: leases and resource status. */
 import { customResources, isNews, mayTake, nextStatus, oldestOf, seeLease, takenLease } from './index.js';
 import type { Resource } from './index.js';
 

@@ -24,7 +24,7 @@ import org.apache.kafka.common.record.MutableRecordBatch;
 import org.apache.kafka.common.record.RecordBatch;
 import org.apache.kafka.common.record.TimestampType;
 
-/** Writes batches built by Kafka's Java client, with what its own reader says about each. */
+/** Writes batches built by Kafka's Java client, each with the result of parsing it with that client. */
 public final class MakeVectors {
     private static final long NOW = 1_700_000_000_000L;
     private static final Header[] NONE = {};
@@ -112,7 +112,7 @@ public final class MakeVectors {
     }
 
     private static void largeValue(MemoryRecordsBuilder builder) {
-        // Larger than a block of snappy's or LZ4's framing, and neither noise nor one run.
+        // Larger than a snappy or LZ4 block, and neither random nor constant.
         byte[] value = new byte[70_000];
         Random random = new Random(1);
         for (int index = 0; index < value.length; index++) value[index] = (byte) (index % 1000 < 3 ? random.nextInt(256) : index / 1000);
