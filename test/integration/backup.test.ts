@@ -1,6 +1,6 @@
 /**
- * A copy of a running cluster, restored into an empty one: records at their offsets, groups that go on where they were,
- * settings, users and access rules. As an operator does it, with the command line.
+ * Backs up a running cluster and restores it into an empty one with the command line: records at their offsets,
+ * committed group offsets, configuration, users and ACLs.
  */
 import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -51,7 +51,7 @@ test('restores a cluster from its backup', async () => {
   const shares = client.admin().shareGroups();
   await shares.alterConfig('packers', { deliveryCountLimit: 3 });
   await shares.alterOffsets('packers', [{ topic: 'orders', partition: 1, startOffset: 20 }]);
-  // Behind the start it is done with records 21 and 22, and has tried 24.
+  // After its start offset, the group has completed records 21 and 22, and has attempted 24.
   const tries = [{ index: 24, deliveries: 2, dueMs: 0, deadReason: '' }];
   const packed = { startOffset: 20, pages: [{ page: 0, finished: Buffer.from([0, 0, 0b0110_0000]), tries }] };
   const packers = await readShareGroupState(client.admin(), 'packers');
@@ -65,7 +65,7 @@ test('restores a cluster from its backup', async () => {
   expect(await run(from, 'backup', 'create', directory)).toMatch(/2 topics, 2 groups, 1 user, 1 ACL$/m);
   expect(statSync(path.join(directory, 'backup.json')).mode & 0o077).toBe(0);
 
-  // Again, with what has come and gone since, and encrypted from now on.
+  // A second backup, which includes the changes since the first and is encrypted.
   const keys = path.join(nodes.root, 'keys');
   writeFileSync(keys, `2026=${Buffer.alloc(32, 1).toString('base64')}\n`);
   await run(from, 'topics', 'delete', 'nothing');
@@ -77,7 +77,7 @@ test('restores a cluster from its backup', async () => {
   await client.close(1_000);
   await nodes.stop('old');
 
-  // It may have the id of the old one, as a release of the chart does.
+  // The new cluster may have the old one's id, as happens with a Helm release.
   const fresh = await nodes.start({ name: 'fresh', config: { ...CONFIG, 'cluster.id': old.clusterId } });
   const to = fresh.bootstrap ?? '';
   const unread = await command(['backup', 'restore', directory], { bootstrap: to });
@@ -106,7 +106,7 @@ test('restores a cluster from its backup', async () => {
   ]);
   expect(await run(to, 'configs', 'describe', '--group', 'billing')).toContain('50000');
   expect(await admin.listClientMetricsResources()).toEqual(['lag']);
-  // Producers go on behind the last record.
+  // Producers continue after the last record.
   await send(restored, 120, 122);
   expect((await admin.describeMirrors()).links).toEqual([]);
 

@@ -1,6 +1,6 @@
 /**
- * What broken, hostile and careless clients send, over real sockets, to a gateway and to a broker:
- * each is told by name what was wrong, and the node serves on as if nothing had been.
+ * Sends malformed and invalid requests over real sockets to a gateway and a broker. Each gets a named error, and the
+ * node keeps serving other clients.
  */
 import { connect } from 'node:net';
 import { once } from 'node:events';
@@ -41,7 +41,7 @@ const batchEntry = (batch: Buffer, topic = 'good', partition: number | undefined
 
 const produceRequest = (...entries: v1.ProduceEntry[]) => v1.ProduceRequest.create({ entries });
 
-/** A flipped bit behind the header: the CRC no longer holds. */
+/** Flips a bit after the header, which invalidates the CRC. */
 function corrupted(batch: Buffer): Buffer {
   const copy = Buffer.from(batch);
   const at = copy.length - 2;
@@ -49,7 +49,7 @@ function corrupted(batch: Buffer): Buffer {
   return copy;
 }
 
-/** The int64 2^60, which is no safe integer, as protobuf writes it. */
+/** The protobuf encoding of the int64 2^60, which is not a safe integer. */
 const HUGE_VARINT = Buffer.from([0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x10]);
 
 describe.each(['gateway', 'broker'] as const)('invalid input to a %s', (role) => {
@@ -70,7 +70,7 @@ describe.each(['gateway', 'broker'] as const)('invalid input to a %s', (role) =>
     return v1.ProduceResponse.decode(outcome.messages[0] ?? Buffer.alloc(0)).results;
   }
 
-  /** The only entry's error, by name. */
+  /** The error name of the only entry. */
   async function produceError(entry: v1.ProduceEntry): Promise<{ name: ErrorName | undefined; text: string }> {
     const [result] = await produce(entry);
     const name = (Object.keys(ERRORS) as ErrorName[]).find((one) => ERRORS[one].code === result?.error?.code);
@@ -78,7 +78,7 @@ describe.each(['gateway', 'broker'] as const)('invalid input to a %s', (role) =>
     return { name, text: result?.error?.message ?? '' };
   }
 
-  /** A new client is served: it writes, and reads what it wrote. */
+  /** Checks that a new client can still write and read. */
   async function serves(): Promise<void> {
     const client = new Wire(addressOf(node, role));
     const body = v1.ProduceRequest.encode(produceRequest(batchEntry(batchOf('good'), 'good', 1))).finish();
@@ -197,7 +197,7 @@ describe.each(['gateway', 'broker'] as const)('invalid input to a %s', (role) =>
     }
   });
 
-  /** What a fetch stream with these messages brings, until the server ends it or a subscription ends. */
+  /** The responses of a fetch stream with these messages, until the stream or a subscription ends. */
   async function fetch(...requests: v1.FetchRequest['request'][]): Promise<Outcome & { ended: v1.FetchResponse[] }> {
     const frames = requests.map((request) => framed(v1.FetchRequest.encode({ request }).finish()));
     const outcome = await wire.call(`${LOG}/Fetch`, Buffer.concat(frames));
@@ -256,7 +256,7 @@ describe.each(['gateway', 'broker'] as const)('invalid input to a %s', (role) =>
       const client = new Wire(addressOf(node, role));
       const stream = client.open(`${LOG}/ProduceStream`);
       stream.write(message);
-      // Answered: the stream is known to the server. Then part of the next one, and gone.
+      // The response shows that the server knows the stream. Then sends part of a message and disconnects.
       await once(stream, 'data');
       await new Promise((written) => stream.write(message.subarray(0, cut), written));
       await client.destroy();

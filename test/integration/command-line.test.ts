@@ -1,4 +1,4 @@
-/** The command as a shell runs it, against a real node: bytes through pipes, exit codes, messages. */
+/** Runs the command as a child process against a real node: pipes, exit statuses and error messages. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';

@@ -1,6 +1,6 @@
 /**
- * Appends on a condition, and histories of keys, as clients meet them: directly, through a gateway, in transactions,
- * and while leaders change.
+ * Conditional appends and key histories from a client's view: directly, through a gateway, in transactions, and
+ * during leader changes.
  */
 import { conflictOf } from '@barnabas/client';
 import type { BarnabasClient, Producer } from '@barnabas/client';
@@ -19,7 +19,7 @@ async function historyOf(client: BarnabasClient, topic: string, key: string): Pr
   return found;
 }
 
-/** What stood in the way. */
+/** The conflicting offset that the error reports. */
 async function conflictIn(appending: Promise<unknown>): Promise<number | undefined> {
   const error: unknown = await appending.then(
     () => new Error('it was appended'),
@@ -144,7 +144,7 @@ test('no update is lost during leader changes', async () => {
   const configs = { ...INDEXED, 'min.insync.replicas': '2' };
   await client.admin().createTopics([{ name: 'counters', partitions: 1, replicationFactor: 3, configs }]);
   const rounds = 10;
-  /** Reads, adds one, and writes only if nothing has come meanwhile. */
+  /** Reads the value, adds one, and writes it back only if there was no write in between. */
   const count = async (producer: Producer): Promise<void> => {
     for (let done = 0; done < rounds; ) {
       let last = { value: 0, offset: -1 };

@@ -1,4 +1,4 @@
-/** examples/log-aggregation and examples/website-activity: what their pages promise, without the programs around. */
+/** Checks the documented behaviour of examples/log-aggregation and examples/website-activity, without their scripts. */
 import fs from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import path from 'node:path';
@@ -31,7 +31,7 @@ afterAll(async () => {
   await nodes.close();
 }, 180_000);
 
-/** Creates the connector of an example's file; its files end soon. */
+/** Creates the connector from an example's file, with a short rotation interval for its output files. */
 async function connect(file: string): Promise<void> {
   const text = fs
     .readFileSync(path.join(__dirname, '../../examples', file), 'utf8')

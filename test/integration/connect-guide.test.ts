@@ -1,6 +1,6 @@
 /**
- * The guide of docs/connect.md by itself: its package is written to a folder outside of the repository, and a worker in a
- * process of its own runs it, each task in a thread.
+ * Follows the guide in docs/connect.md: writes its package to a directory outside the repository, and runs it in a
+ * separate worker process with one thread per task.
  */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,4 @@
-/** Three controllers over real gRPC and LevelDB: the cluster goes on when the active one stops. */
+/** Three controllers over real gRPC and LevelDB: the cluster keeps working when the active one stops. */
 import { reservePorts, Nodes, readAll } from '../support/nodes';
 
 let nodes: Nodes;

@@ -1,4 +1,4 @@
-/** Bytes that rot on the disk: found, named, never served; everything beside them is. */
+/** Bit rot on disk is detected and reported. The corrupt batch is never served, but all others are. */
 import { execFile } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import path from 'node:path';
@@ -25,7 +25,7 @@ function barnabas(...args: readonly string[]): Promise<{ code: number; out: stri
   });
 }
 
-/** What a thin client is given of the partition, its first record or an error. */
+/** The first record or the error that a thin client receives from the partition. */
 async function consume(node: RunningNode, role: RoleName, partition: number) {
   const wire = new Wire(addressOf(node, role));
   const request = v1.ConsumeRequest.create({
@@ -43,7 +43,7 @@ async function consume(node: RunningNode, role: RoleName, partition: number) {
   return { error, text, values: records.map(({ value }) => Buffer.from(value ?? []).toString()) };
 }
 
-/** Where the rotten record stands among ten. */
+/** The position of the corrupt record among ten. */
 test.each([
   ['the last batch', 9],
   ['a batch in the middle', 4],
@@ -54,7 +54,7 @@ test.each([
   const producer = client.producer({ lingerMs: 0 });
   for (let n = 0; n < 10; n++) {
     const value = n === at ? SPECIMEN : `sound ${n}`;
-    // One by one: a batch each.
+    // Sends the records one by one, so that each has its own batch.
     expect((await producer.send({ topic: 'rot', partition: 0, value })).offset).toBe(n);
   }
   await producer.send({ topic: 'rot', partition: 1, value: 'beside' });

@@ -1,4 +1,4 @@
-/** Disks that have lost writes: nothing short is served, no offset is given out twice, and an operator decides. */
+/** Disks that lost writes: no truncated log is served and no offset is reused until an operator accepts the loss. */
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { RunningNode } from '@barnabas/node';
@@ -59,7 +59,7 @@ test('a partition with a flipped bit stays offline until the loss is accepted, t
     errorName: 'KAFKA_STORAGE_ERROR',
     message: expect.stringContaining('records from offset 7 to 8 are lost') as string,
   });
-  // Neither does a restart make it whole.
+  // A restart does not repair it either.
   await nodes.stop('node');
   node = await start();
   await expect(values(node)).rejects.toMatchObject({ errorName: 'KAFKA_STORAGE_ERROR' });
@@ -93,7 +93,7 @@ test('a broker with a wiped disk does not lead its unreplicated partitions until
     });
     if (time === 0) await nodes.stop('node');
   }
-  // What is new is not concerned.
+  // New data is not affected.
   await nodes
     .client(node)
     .admin()

@@ -1,4 +1,4 @@
-/** examples/event-sourcing: what its page promises. */
+/** Checks the documented behaviour of examples/event-sourcing. */
 import type { BarnabasClient } from '@barnabas/client';
 import { pick, receive } from '../../examples/event-sourcing/item';
 import { buildReport } from '../../examples/event-sourcing/report';
@@ -25,7 +25,7 @@ test('concurrent orders never exceed the stock, and the report agrees', async ()
   const outcomes = await Promise.all(orders);
   expect(outcomes.filter((outcome) => outcome === 'served')).toHaveLength(10);
   expect(new Set(outcomes)).toEqual(new Set(['served', 'one requests 1, but the stock is 0']));
-  // From a snapshot by now: few events are read after it.
+  // The state now loads from a snapshot, so only a few events are read.
   const { item, events } = await (await Warehouse.open(client)).load('bolt');
   expect(item).toEqual({ quantity: 0 });
   expect(events).toBeLessThan(10);

@@ -1,4 +1,4 @@
-/** Disks without room: who leads meanwhile, and afterwards. A disk is full here for a broker that holds back all of it. */
+/** Leadership while a disk is full, and afterwards. A full disk is simulated by a reserve that covers the whole disk. */
 import type { RunningNode } from '@barnabas/node';
 import { Nodes, addressOf, readAll, until } from '../support/nodes';
 
@@ -34,7 +34,7 @@ test('a leader with a full disk gives up leadership, and leads again once it has
   const leader = async () => (await admin.describeTopics(['t']))[0]?.partitions[0]?.leader;
   await admin.createTopics([{ name: 't', assignments: [[2, 3, 1]] }]);
   const producer = client.producer({ lingerMs: 0, requestTimeoutMs: 10_000, deliveryTimeoutMs: 25_000 });
-  // Neither does the replica without room hold it up for replica.lag.time.max.ms.
+  // The full replica does not delay writes for replica.lag.time.max.ms either.
   await producer.send({ topic: 't', value: 'while broker 2 is full' });
   expect(await leader()).toBe(3);
   await expect(admin.electLeaders('preferred', { topics: [{ topic: 't' }] })).rejects.toThrow(/full disk/);

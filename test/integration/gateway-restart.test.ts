@@ -1,6 +1,6 @@
 /**
- * Gateways restart one after another behind a balancer that learns of it as Kubernetes' does, by their readiness. Clients
- * that connect anew for each call, and one that keeps its connection, must not notice.
+ * Gateways restart in turn behind a load balancer that follows their readiness, as in Kubernetes. Neither clients that
+ * reconnect for each call nor a client that keeps its connection may see an error.
  */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -26,7 +26,7 @@ const balancer = createServer((socket) => {
   const { host = '', port = 0 } = next?.addresses.get('gateway') ?? {};
   const other = connect(port, host);
   for (const one of [socket, other]) sockets.add(one.once('close', () => sockets.delete(one)));
-  // What breaks off on one side does so on the other.
+  // Closing either side closes the other.
   other.on('error', () => socket.destroy()).on('close', () => socket.destroy());
   socket.on('error', () => other.destroy()).on('close', () => other.destroy());
   socket.pipe(other).pipe(socket);
@@ -90,7 +90,7 @@ test('no client call fails while gateways are replaced', async () => {
       await call(client).finally(() => (client === kept ? undefined : client.close()));
     }
   };
-  /** Each client has begun and ended a call. */
+  /** Each client has completed a call. */
   const allHaveCalled = async (): Promise<void> => {
     const before = [...calls];
     while (!calls.every((count, index) => count >= (before[index] ?? 0) + 2)) {
@@ -101,12 +101,12 @@ test('no client call fails while gateways are replaced', async () => {
     for (const old of [first, second]) {
       await startGateway();
       old.drain();
-      // Connections still come, since nobody has looked yet.
+      // Connections still arrive, because the balancer has not checked readiness yet.
       await allHaveCalled();
       const { host = '', port = 0 } = old.http ?? {};
       expect((await fetch(`http://${host}:${port}/readyz`)).status).toBe(503);
       endpoints.delete(old);
-      // Those that were on their way have come.
+      // The connections in flight have arrived.
       await allHaveCalled();
       await old.stop(10_000);
     }

@@ -1,6 +1,6 @@
 /**
- * Groups as an administrator has them: real brokers, coordinators over __consumer_offsets, members, and the
- * command line, at a gateway and at brokers. The section of docs/operations.md is run as it stands.
+ * Group administration with real brokers, coordinators and members, through the command line at a gateway and at
+ * brokers. Also runs the commands of docs/operations.md verbatim.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -38,7 +38,7 @@ beforeEach(async () => {
 });
 afterEach(() => nodes?.close());
 
-/** Ten records in each partition, an hour between one and the next, the last one of now. */
+/** Ten records in each partition, an hour apart. The last has the current time. */
 async function produce(): Promise<void> {
   const producer = client.producer();
   const now = Date.now();
@@ -52,7 +52,7 @@ async function produce(): Promise<void> {
   await producer.close();
 }
 
-/** A member that owns all of clicks. */
+/** A member that owns every partition of clicks. */
 async function join(groupId: string): Promise<Membership> {
   const owned: GroupTopicPartition[] = [];
   const membership: Membership = new Membership(
@@ -118,7 +118,7 @@ describe.each([
       partitions: [{ committedOffset: 9, logEndOffset: 10 }, { committedOffset: 8 }],
     });
     expect(busy.members[0]?.clientHost).toContain('127.0.0.1');
-    // The last record is of now, the one before it is an hour old.
+    // The last record has the current time, and the previous one is an hour old.
     expect(busy.partitions[0]?.lagMs).toBeLessThan(HOUR_MS / 2);
     expect(busy.partitions[1]?.lagMs).toBeGreaterThan(HOUR_MS * 0.99);
     expect((await groups('list', '--state', 'Stable')).out).toMatch(/billing +Stable +1/);

@@ -1,6 +1,6 @@
 /**
- * Group coordinators on three real brokers, by their unary calls: made once, found from anywhere, moved by
- * a death, a stop and a restart, with everything that was committed still there.
+ * Group coordinators on three real brokers, through their unary calls: creation of the offsets topic, discovery, and
+ * failover after a crash, a stop and a restart, without losing committed offsets.
  */
 import type { RunningNode } from '@barnabas/node';
 import { CONSUMER_OFFSETS_TOPIC, coordinatorPartition, errorFromProto, v1 } from '@barnabas/protocol';
@@ -63,7 +63,7 @@ function any<S extends typeof v1.AdminServiceDefinition | typeof v1.MetadataServ
   return at(id, definition) as ServiceClient<S>;
 }
 
-/** Asks brokers as a client does: the one that an error names, until one answers. */
+/** Follows redirects as a client does: calls the broker that an error names, until one succeeds. */
 async function ask<R extends { error?: ErrorMessage | undefined }>(
   call: (client: ServiceClient<typeof v1.GroupServiceDefinition>) => Promise<R>,
 ): Promise<R> {
@@ -125,7 +125,7 @@ async function coordinatorOf(groupId: string): Promise<number> {
   return partitions[coordinatorPartition(groupId, partitions.length)]?.leader ?? -1;
 }
 
-/** All replicas of all partitions are in sync: a death loses nothing and stops no client. */
+/** Waits until all replicas are in sync, so that a crash loses nothing and blocks no client. */
 const inSync = () =>
   until(async () => (await offsetsTopic()).partitions.every(({ isr, replicas }) => isr.length === replicas.length));
 
@@ -157,7 +157,7 @@ test('committed offsets survive a coordinator crash, and groups continue', async
   for (const [index, groupId] of GROUPS.entries()) {
     expect(await committed(groupId)).toEqual([index * 10, index * 10 + 1, index * 10 + 2]);
   }
-  // The member lives on as if nothing had been, and its coordinator is another.
+  // The member is unaffected, and has a new coordinator.
   const owned = { appliedVersion: assignment?.version ?? 0, partitions: assignment?.partitions ?? [] };
   const again = await beat({ groupId: 'members', memberId: 'one', memberEpoch, incarnation: 1, owned });
   expect(again).toMatchObject({ memberEpoch, assignment: undefined });

@@ -1,7 +1,7 @@
 /**
- * Consumers of TypeScript in groups, against real coordinators: they share partitions, one leaves, one dies, the
- * coordinator dies, a handler is slow, an application does not come back. Every record is handled at least once,
- * in order in each partition but for what is done again after a loss.
+ * TypeScript group consumers against real coordinators: sharing partitions, a member that leaves or dies, a coordinator
+ * crash, and slow or stuck handlers. Every record is handled at least once, and in order within its partition except
+ * for redelivery after a failure.
  */
 import type { BarnabasClient, Consumer, ConsumerOptions, ConsumerRecord } from '@barnabas/client';
 import { CONSUMER_OFFSETS_TOPIC, coordinatorPartition } from '@barnabas/protocol';
@@ -15,7 +15,7 @@ const GROUP = 'g';
 
 let nodes: Nodes;
 let clients: BarnabasClient[];
-/** Closing it cuts its clients off from one moment to the next, as when their process is killed. */
+/** Closing it disconnects its clients abruptly, as if their process were killed. */
 let cuttable: Connector;
 let quorum: Readonly<Record<string, unknown>>;
 
@@ -60,7 +60,7 @@ function client(index: number): BarnabasClient {
   return clients[index] as BarnabasClient;
 }
 
-/** Handles records in a run, and writes down what it was told and what it handled. */
+/** Runs a handler, and records the assignment changes and the handled records. */
 class Worker {
   readonly handled: { partition: number; offset: number }[] = [];
   readonly told: string[] = [];
@@ -101,7 +101,7 @@ class Worker {
   }
 }
 
-/** Writes so many records to each partition. */
+/** Writes N records to each partition. */
 async function produce(count: number): Promise<void> {
   const producer = client(0).producer({ acks: 'all' });
   const sent = [];
@@ -128,7 +128,7 @@ function everything(count: number): string[] {
   return Array.from({ length: PARTITIONS }, (_, partition) => offsets.map((offset) => `${partition}/${offset}`)).flat();
 }
 
-/** All of them have been handled. Returns how many were handled more than once. */
+/** Waits until all records are handled. Returns how many were handled more than once. */
 async function allHandled(count: number, ...workers: readonly Worker[]): Promise<number> {
   const all = everything(count);
   await until(() => {
@@ -138,7 +138,7 @@ async function allHandled(count: number, ...workers: readonly Worker[]): Promise
   return handledBy(workers).length - all.length;
 }
 
-/** In each partition a worker goes forward, and back only when it was assigned the partition again. */
+/** A worker's offsets increase within a partition, unless the partition is assigned to it again. */
 function expectOrder(worker: Worker): void {
   const given = worker.told.filter((line) => line.startsWith('+'));
   for (let partition = 0; partition < PARTITIONS; partition++) {
@@ -168,10 +168,10 @@ test('consumers share partitions, with no duplicates when one leaves and no loss
   await three.consumer.close();
   await share(one, two);
   await produce(100);
-  // Joining and leaving in good order costs no record a second handling.
+  // A graceful join and leave cause no redelivery.
   expect(await allHandled(300, one, two, three)).toBe(0);
 
-  // It dies: no commit, no good-bye. The group waits for its session.
+  // The member dies without committing or leaving. The group waits for its session to expire.
   const dies = two;
   dies.handle = () => new Promise(() => undefined);
   await produce(20);
@@ -205,7 +205,7 @@ test('a group keeps its members, offsets and assignment when its coordinator die
 }, 180_000);
 
 test('a slow handler keeps its membership, a stuck one loses it, and no record is missed', async () => {
-  // With room for more handlers it would ask for records, and so join again, before the others are done.
+  // With free handler slots it would poll, and so rejoin, before the others are done.
   const slow = new Worker(client(1), { maxPollIntervalMs: 4 * SESSION_MS }, PARTITIONS / 2);
   const other = new Worker(client(2));
   await share(slow, other);
@@ -220,11 +220,11 @@ test('a slow handler keeps its membership, a stuck one loses it, and no record i
   };
   await produce(10);
   await until(() => Promise.resolve(begunAt > 0));
-  // Well beyond the session timeout it is a member still: heartbeats do not wait for handlers.
+  // It is still a member well after the session timeout, because heartbeats do not wait for handlers.
   const told = slow.told.length;
   await until(() => Promise.resolve(performance.now() - begunAt > 2 * SESSION_MS));
   expect([slow.told.length, slow.owned.length]).toEqual([told, 3]);
-  // Beyond max.poll.interval.ms it is not, and the other one has everything.
+  // After max.poll.interval.ms it is removed, and the other member owns all partitions.
   await until(() => Promise.resolve(other.owned.length === PARTITIONS));
   expect(slow.told.at(-1)).toMatch(/^!/);
   release();

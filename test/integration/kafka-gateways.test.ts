@@ -1,4 +1,4 @@
-/** Gateways with ports for Kafka's clients appear as the brokers of one cluster, and clients go on when one comes or goes. */
+/** Gateways with Kafka listeners appear as the brokers of one cluster. Clients continue when one joins or leaves. */
 import { connect } from 'node:net';
 import type { BarnabasClient } from '@barnabas/client';
 import type { RunningNode } from '@barnabas/node';
@@ -13,7 +13,7 @@ const PRODUCER = { createPartitioner: Partitioners.DefaultPartitioner, idempoten
 const nodes = new Nodes();
 let client: BarnabasClient;
 let voters: string;
-/** What a test has begun, ended in reverse. */
+/** Cleanups, which run in reverse order. */
 const ends: (() => Promise<unknown>)[] = [];
 
 interface Gateway {
@@ -45,7 +45,7 @@ async function connected<One extends Pick<Admin, 'connect' | 'disconnect'>>(one:
   return one;
 }
 
-/** This very gateway answers, whichever the client turns to. */
+/** Sends every request to this gateway, whichever broker the client chooses. */
 async function asked<Answer>(gateway: Pick<Gateway, 'port'>, ask: (admin: Admin) => Promise<Answer>): Promise<Answer> {
   const socketFactory: ISocketFactory = ({ onConnect }) => connect(gateway.port, '127.0.0.1', onConnect);
   const admin = kafkaAt(gateway, { socketFactory }).admin();
@@ -56,13 +56,13 @@ async function asked<Answer>(gateway: Pick<Gateway, 'port'>, ask: (admin: Admin)
 const brokersAt = (gateway: Pick<Gateway, 'port'>) =>
   asked(gateway, async (admin) => (await admin.describeCluster()).brokers);
 
-/** Until each names these, and no other. */
+/** Waits until each gateway advertises exactly these. */
 async function untilNamed(gateways: readonly Pick<Gateway, 'port'>[]): Promise<void> {
   const portsOf = (some: readonly { readonly port: number }[]) => String(some.map(({ port }) => port).toSorted());
   for (const one of gateways) await until(async () => portsOf(await brokersAt(one)) === portsOf(gateways));
 }
 
-/** By partition, the id of its leader. */
+/** The leader id of each partition. */
 async function leadersAt(gateway: Gateway, topic: string): Promise<readonly number[]> {
   const { topics } = await asked(gateway, (admin) => admin.fetchTopicMetadata({ topics: [topic] }));
   return topics[0]?.partitions.toSorted((a, b) => a.partitionId - b.partitionId).map(({ leader }) => leader) ?? [];
@@ -110,7 +110,7 @@ test('gateways divide the partitions, and only those of a joining or leaving gat
   const after = await leadersAt(first, 'spread');
   expect(after.map((id, partition) => (id === nodeId ? before[partition] : id))).toEqual(before);
 
-  // It serves on, and sends its own clients to the others.
+  // The gateway keeps serving, and redirects its own clients to the others.
   third.node.drain();
   await untilNamed([first, second]);
   expect(await leadersAt(third, 'spread')).toEqual(before);
@@ -127,7 +127,7 @@ test('listings across all gateways have no duplicates, and each gateway reports 
   for (const groupId of groupIds) {
     await client.admin().alterGroupOffsets(groupId, [{ topic: 'spread', partition: 0, offset: 0 }]);
   }
-  // Coordinators of other partitions may be loading still.
+  // Coordinators of other partitions may still be loading.
   await until(() => admin.listGroups().then(Boolean, () => false));
   const { groups } = await admin.listGroups();
   expect(groups.map(({ groupId }) => groupId).toSorted()).toEqual(groupIds);
@@ -164,7 +164,7 @@ test('a consumer and a producer continue when their only bootstrap gateway crash
   const [doomed, other] = [await startGateway(), await startGateway()];
   await untilNamed([doomed, other]);
   const producer = await connected(kafkaAt(doomed).producer(PRODUCER));
-  // kafkajs starts a consumer anew after an error, from the addresses that it was given.
+  // After an error, kafkajs restarts a consumer from its bootstrap addresses.
   const kafka = kafkaAt(doomed, { brokers: [doomed, other].map(({ port }) => `127.0.0.1:${port}`) });
   const consumer = await connected(
     kafka.consumer({ groupId: 'killed', maxWaitTimeInMs: 50, sessionTimeout: 6_000, heartbeatInterval: 200 }),
@@ -175,7 +175,7 @@ test('a consumer and a producer continue when their only bootstrap gateway crash
   await producer.send(toAll('killed', 'before'));
   await until(async () => read.size === PARTITIONS);
 
-  // Without grace it tells nobody: its lease has to end.
+  // Without a grace period the gateway does not deregister, so its lease must expire.
   await doomed.stop(0);
   await producer.send(toAll('killed', 'after'));
   await until(async () => read.size === 2 * PARTITIONS);

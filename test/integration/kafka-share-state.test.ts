@@ -1,4 +1,4 @@
-/** The state of a share group, as Kafka's requests 83 to 87 read and write it, is the one that its consumers have. */
+/** Kafka's share state requests (API keys 83 to 87) read and write the same state that the group's consumers use. */
 import type { BarnabasClient, QueueRecord } from '@barnabas/client';
 import { v1 } from '@barnabas/protocol';
 import { Asker } from '../compatibility/kafka-programs/answers/asker.js';

@@ -1,4 +1,4 @@
-/** `npm run suite -- crash` in short: three kills in the middle of a produce with acks=all lose nothing. */
+/** A short version of `npm run suite -- crash`: three kills during an acks=all produce lose nothing. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -25,13 +25,13 @@ test('every acknowledged record survives kill -9, in order and without duplicate
   const workload = new Workload(options);
   workload.start();
   for (let kill = 1; kill <= KILLS; kill++) {
-    // In the middle of it: the producers go on while the process dies.
+    // The producers keep sending while the process is killed.
     await workload.progress(300 * kill);
     const { ports } = server;
     const acknowledged = workload.acknowledged.slice();
     await server.kill();
     server = await Server.start({ dataDir, ports, set: SET });
-    // What is read is taken first: what was sent by then covers it.
+    // Reads the log first, so that the list of sent records covers everything in it.
     const found = await readAll(options);
     expect(found.length).toBeGreaterThanOrEqual(acknowledged.length);
     expect(check({ sent: workload.sent, acknowledged, found })).toEqual([]);

@@ -1,6 +1,6 @@
 /**
- * What clients see of a leader that dies, stops in good order, or is moved: a pause, and no error. Real
- * processes; clients of every kind, straight to the leaders and through a gateway. Needs a build.
+ * Clients see a pause but no error when a leader dies, stops gracefully or is moved. Uses real processes and every kind
+ * of client, both directly and through a gateway. Needs a build.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -71,14 +71,14 @@ test('clients only pause, without errors, when a leader dies, stops or is moved'
   const leader = async () => nodes.broker((await partitions())[0]?.leader ?? -1);
 
   await goesOn();
-  // It dies.
+  // The leader is killed.
   const first = await leader();
   if (first === undefined) throw new Error('there is a leader');
   await nodes.kill(first);
   await goesOn();
   await nodes.startNode(first);
   await inSync();
-  // It stops in good order.
+  // The leader stops gracefully.
   const second = await leader();
   if (second === undefined) throw new Error('there is a leader');
   expect(second).not.toBe(first);
@@ -86,7 +86,7 @@ test('clients only pause, without errors, when a leader dies, stops or is moved'
   await goesOn();
   await nodes.startNode(second);
   await inSync();
-  // It is told to hand over.
+  // Leadership is moved on request.
   await admin.electLeaders('preferred');
   await until(async () => (await partitions()).every(({ leader: now }) => now === replicas[0]));
   await goesOn();

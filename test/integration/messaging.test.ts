@@ -1,4 +1,4 @@
-/** examples/messaging: what its page promises. */
+/** Checks the documented behaviour of examples/messaging. */
 import type { BarnabasClient } from '@barnabas/client';
 import { RejectRecord } from '@barnabas/client';
 import { describeQueue } from '../../examples/messaging/page';

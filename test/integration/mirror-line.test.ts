@@ -1,6 +1,6 @@
 /**
- * A mirror behind a line that is cut and throttled, while its source's topics change: what it says of itself stays true, and
- * it goes on by itself.
+ * A mirror over a link that is cut and throttled while the source topics change. Its reported state stays accurate, and
+ * it resumes automatically.
  */
 import type { BarnabasClient } from '@barnabas/client';
 import { systemClock, systemTimers } from '@barnabas/common/node';
@@ -22,7 +22,7 @@ beforeAll(async () => {
   const started = await Promise.all(['west', 'east'].map((name) => nodes.start({ name, config: CONFIG })));
   [west, east] = started.map((node) => nodes.client(node)) as [BarnabasClient, BarnabasClient];
   const port = await network.open('west', Number(started[0]?.bootstrap?.split(':').at(-1)));
-  // All through the gateway, and so through the line.
+  // Routes everything through the gateway, and therefore through the faulty link.
   await link(east, 'to-west', `127.0.0.1:${port}`, { route: 'bootstrap' });
 }, 180_000);
 afterAll(async () => {
@@ -37,7 +37,7 @@ async function topic(name: string, configs: Readonly<Record<string, string>> = {
 async function send(name: string, values: readonly string[]): Promise<void> {
   const producer = west.producer({ lingerMs: 0, batchSize: 1 });
   const now = Date.now();
-  // Each in a segment of its own where segments are short.
+  // With short segments, each record gets its own segment.
   const records = values.map((value, index) => ({ value, timestamp: now + 10 * index }));
   await Promise.all(records.map((record) => producer.send({ topic: name, partition: 0, key: 'k', ...record })));
   await producer.close();
@@ -52,7 +52,7 @@ test('mirror lag grows during a network partition, and clears when it heals', as
   network.link(...LINE).cut();
   const cutAt = performance.now();
   await send('orders', ['2']);
-  // Nothing ends the connection, and nothing comes: only the questions without an answer tell.
+  // The connection stays open but silent, so only request timeouts reveal the cut.
   await until(async () => ((await progressOf(east, 'orders'))?.lagMs ?? 0) > 1_500);
   expect((await progressOf(east, 'orders'))?.lagMs).toBeLessThan(performance.now() - cutAt + 2_000);
   network.link(...LINE).mend();

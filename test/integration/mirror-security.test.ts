@@ -1,6 +1,6 @@
 /**
- * A mirror between clusters that require TLS and a password, and apply access rules: the link's user has the rights
- * that docs/datacenters.md names, and no others.
+ * A mirror between clusters that require TLS and a password, and enforce ACLs. The link's user has exactly the
+ * permissions listed in docs/datacenters.md.
  */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -57,7 +57,7 @@ beforeAll(async () => {
 }, 180_000);
 afterAll(() => nodes?.close(), 180_000);
 
-/** As an operator of the first cluster types it. */
+/** Runs a command as an operator of the first cluster. */
 async function allow(...words: readonly string[]): Promise<void> {
   const environment = { BARNABAS_PROFILE: fileOf('admin.properties') };
   const { code, err } = await command(['acls', 'add', '--principal', ...words], {

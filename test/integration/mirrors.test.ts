@@ -1,6 +1,6 @@
 /**
- * Clusters in this process that mirror each other: the same batches at the same offsets, groups that go on
- * where they were, promotion, and the way back.
+ * In-process clusters that mirror each other: identical batches and offsets, groups that resume at their committed
+ * offsets, promotion, and failback.
  */
 import { readShareGroupState } from '@barnabas/client';
 import type { BarnabasClient } from '@barnabas/client';
@@ -99,7 +99,7 @@ test('groups resume on a promoted mirror, and the old cluster then mirrors it', 
   const [described] = await east.admin().describeConfigs([{ type: 'topic', name: 'orders' }]);
   expect(described?.entries.find(({ key }) => key === 'retention.ms')?.value).toBe('86400000');
 
-  // What the west takes from now on is never mirrored.
+  // Records written to west from now on are never mirrored.
   await east.admin().alterMirrors('to-west', 'pause');
   await send(west, 'orders', ['lost', 'lost too']);
   await east.admin().alterMirrors('to-west', 'promote');
@@ -107,7 +107,7 @@ test('groups resume on a promoted mirror, and the old cluster then mirrors it', 
   const second = await readAsGroup(east, 'orders', 50 - (first.length - 50));
   expect([...first, ...second].filter((value) => value !== 'never committed')).toEqual(numbers(0, 100));
 
-  // The way back.
+  // Failback.
   await link(west, 'to-east', east);
   await west.admin().alterMirrors('to-east', 'follow', { topics: ['orders'] });
   await caughtUp('orders', east, west);
@@ -142,7 +142,7 @@ test('bidirectional mirrors use topic prefixes, and a mirror follows a truncated
   expect(await readAll(east, 'west.clicks', 1)).toEqual(await readAll(west, 'clicks', 1));
   expect((await readAll(north, 'clicks', 1)).map(({ offset }) => offset)).toEqual([3, 4, 5, 6, 7]);
 
-  // A mirror does not come back to where its records are from, over whichever cluster.
+  // Records are never mirrored back to their origin, even through a third cluster.
   await link(west, 'from-east', east, { ...topics, 'topic.prefix': 'east.' });
   await link(north, 'from-east', east, { ...topics, 'topic.prefix': 'east.' });
   await until(async () => isThere(north, 'east.west.clicks'));
@@ -151,14 +151,14 @@ test('bidirectional mirrors use topic prefixes, and a mirror follows a truncated
   );
   expect((await west.admin().listTopics()).map(({ name }) => name)).not.toContain('east.west.clicks');
 
-  // The west follows the north from here on, and loses what only it and the east have.
+  // West mirrors north from here on, and loses the records that only west and east have.
   await north.admin().alterMirrors('from-west', 'promote');
   await send(west, 'clicks', ['lost', 'lost', 'lost']);
   await until(async () => (await endOf(east, 'west.clicks')) === 11);
   await send(north, 'clicks', ['8']);
   await link(west, 'from-north', north, topics);
   await west.admin().alterMirrors('from-north', 'follow', { topics: ['clicks'] });
-  // A reader that had begun before the cut would wait for records that are gone.
+  // A reader that started before the truncation would wait for records that are gone.
   await until(async () => (await endOf(east, 'west.clicks')) === 9);
   expect(await readAll(east, 'west.clicks', 1)).toEqual(await readAll(north, 'clicks', 1));
 }, 180_000);

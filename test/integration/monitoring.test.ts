@@ -1,6 +1,6 @@
 /**
- * What an operator watches: a node's metrics, how far groups are behind, and that the alerts and dashboards of the
- * chart ask for metrics that exist.
+ * Monitoring: a node's metrics, consumer group lag, and a check that the chart's alerts and dashboards use only
+ * existing metrics.
  */
 import { readFileSync, readdirSync } from 'node:fs';
 import path from 'node:path';

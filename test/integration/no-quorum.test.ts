@@ -1,4 +1,4 @@
-/** What works, and what fails at once, while no controller runs. */
+/** The calls that work, and those that fail immediately, while no controller is running. */
 import path from 'node:path';
 import { command } from '../support/command.js';
 import { addressOf, Nodes, readAll } from '../support/nodes.js';

@@ -1,9 +1,9 @@
 /**
- * docs/operations.md, its sections about controllers and brokers, run as they stand, on the ports and with the
- * files of the page: nodes and plain commands in this process, what needs a shell by one.
+ * Runs the controller and broker sections of docs/operations.md verbatim, with the guide's ports and files. Nodes and
+ * plain commands run in this process, and the rest in a shell.
  *
- * The page's hosts are addresses of this machine, one for each, so that a node that tells others a wrong
- * address is not found by them. Their names are replaced by these, and /var/lib/barnabas by a folder of the host.
+ * Each host in the guide gets its own loopback address, so a node that advertises a wrong address is unreachable.
+ * Host names are replaced by these addresses, and /var/lib/barnabas by a directory per host.
  */
 import { execFile } from 'node:child_process';
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -17,7 +17,7 @@ import { until } from '../support/nodes';
 const shell = promisify(execFile);
 const page = readFileSync(path.join(repository, 'docs/operations.md'), 'utf8');
 const HOST = /\b([bc])([1-5])\b/g;
-/** Of 127.0.0.0/8, and of this process alone. */
+/** A part of 127.0.0.0/8 that belongs to this process. */
 const NETWORK = `127.${1 + ((process.pid >> 8) % 254)}.${process.pid & 255}`;
 const addressOf = (kind: string, number: string) => `${NETWORK}.${(kind === 'c' ? 10 : 20) + Number(number)}`;
 
@@ -41,12 +41,12 @@ beforeEach(() => {
 });
 
 afterEach(async () => {
-  // Brokers first: they say goodbye to the controllers.
+  // Stops brokers first, because their controlled shutdown needs the controllers.
   for (const host of [...running.keys()].sort()) await stop(host);
   rmSync(root, { recursive: true, force: true });
 });
 
-/** The folder of a host, with the page's file for its kind of node. */
+/** The directory of a host, with the guide's configuration file for its role. */
 function folderOf(host: string): string {
   const folder = path.join(root, host);
   if (mkdirSync(folder, { recursive: true }) === undefined) return folder;
@@ -69,7 +69,7 @@ function commands(from: string, to: string): readonly string[] {
   return [...section.matchAll(/```sh\n([\s\S]*?)```/g)].flatMap(([, block = '']) => block.trim().split('\n'));
 }
 
-/** As a person does who has a terminal on each host. */
+/** Runs the commands like an operator with a terminal on each host. */
 async function follow(lines: readonly string[]): Promise<void> {
   let host = 'b1';
   for (const line of lines) {
@@ -83,7 +83,7 @@ async function follow(lines: readonly string[]): Promise<void> {
   }
 }
 
-/** What a shell makes more of than words with spaces between. */
+/** Syntax that needs a real shell. */
 const NEEDS_SHELL = /[$|;>'"]|^(?!barnabas )/;
 
 async function run(host: string, line: string): Promise<string> {
@@ -95,17 +95,17 @@ async function run(host: string, line: string): Promise<string> {
   return out;
 }
 
-/** In this process the command sees the variables that the page exports only as options. */
+/** An in-process command receives the guide's exported variables as options. */
 const options = () => ({ bootstrap: environment['BARNABAS_BOOTSTRAP'] ?? '127.0.0.1:7600', environment });
 
-/** Arguments of the command. This process does not stand in the host's folder, so its files get their whole path. */
+/** The command's arguments, with absolute file paths, because this process is not in the host's directory. */
 const wordsOf = (text: string, folder: string) =>
   text
     .split(' ')
     .slice(1)
     .map((word) => (/^[\w-]+\.(yaml|json)$/.test(word) ? path.join(folder, word) : word));
 
-/** Until it says that it runs. */
+/** Waits until the node reports that it is running. */
 async function start(host: string, line: string): Promise<void> {
   const folder = folderOf(host);
   const interruption = new AbortController();
@@ -141,7 +141,7 @@ const votersOf = async () => (await quorum()).voters.map(({ id }) => id).sort();
 const topics = async () => (await json<{ name: string }[]>('barnabas topics list')).map(({ name }) => name);
 
 const FOUND = commands('Bootstrap a cluster', 'Add controllers');
-// Elsewhere than on Linux only 127.0.0.1 is there.
+// Outside Linux, only 127.0.0.1 is available.
 const onLinux = process.platform === 'linux' ? test : test.skip;
 
 onLinux(

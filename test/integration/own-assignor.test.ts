@@ -1,4 +1,4 @@
-/** An assignor of the operator's own, in a real process that loads it: what examples/assignors says of itself holds. */
+/** Checks the documented behaviour of examples/assignors, with a real process that loads the custom assignor. */
 import { BarnabasClient } from '@barnabas/client';
 import type { Consumer } from '@barnabas/client';
 import { mkdtempSync, rmSync } from 'node:fs';

@@ -1,4 +1,4 @@
-/** Queues as an application has them, through the gateway of one node. */
+/** Queues from an application's view, through the gateway of one node. */
 import { RejectRecord } from '@barnabas/client';
 import type { BarnabasClient } from '@barnabas/client';
 import { deferred } from '@barnabas/common';

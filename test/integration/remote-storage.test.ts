@@ -1,11 +1,11 @@
-/** Older segments are in a store that the brokers share: readers and new leaders notice nothing. */
+/** Older segments move to shared remote storage, transparently to readers and new leaders. */
 import { readdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import type { BarnabasClient } from '@barnabas/client';
 import { addressOf, metric, Nodes, readAll, until } from '../support/nodes';
 
 const TOPIC = { topic: 'history', partition: 0 };
-/** Of 64 KiB each: some segments of a mebibyte. */
+/** Records of 64 KiB each, which fill several 1 MiB segments. */
 const RECORDS = 80;
 const valueOf = (n: number) => `${n}`.padEnd(64 * 1024, '.');
 
@@ -37,7 +37,7 @@ function objects() {
     const names = readdirSync(nodes.directory('remote'), { recursive: true, encoding: 'utf8' });
     return names.filter((name) => name.endsWith('.segment'));
   } catch (error) {
-    // A folder has gone since it was listed.
+    // A directory was removed after it was listed.
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return objects();
     throw error;
   }
@@ -84,7 +84,7 @@ it('a tiered log stays readable after a leader change and a lost disk, and is de
   const readRemotely = async (node: typeof lead) => metric(node, 'barnabas_remote_fetch_bytes_total');
   await until(async () => (await values()).length === RECORDS && (await readRemotely(lead)) > 0);
   expect(await values()).toEqual(all);
-  // Where the log parts between disk and store; segments may move between two looks.
+  // The boundary between local and remote storage. Segments may move between two reads.
   await until(async () => {
     const specs = ['earliest', 'earliest-local', 'latest-tiered', 'earliest-pending-upload'] as const;
     const found = await client.admin().listOffsets(specs.map((spec) => ({ ...TOPIC, spec })));
@@ -96,7 +96,7 @@ it('a tiered log stays readable after a leader change and a lost disk, and is de
   await until(async () => (await leaderOf()) === 3 - leader);
   expect(await values()).toEqual(all);
 
-  // The former leader comes back with nothing, and is given what the other has in the remote store.
+  // The former leader returns with an empty disk, and takes over the remote segments from the new leader.
   rmSync(path.join(nodes.directory(`broker-${leader}`), 'broker'), { recursive: true });
   await startBroker(leader);
   await until(async () => {
@@ -105,7 +105,7 @@ it('a tiered log stays readable after a leader change and a lost disk, and is de
   });
   expect(await values()).toEqual(all);
 
-  // What is on the disks stays, the rest goes.
+  // Local segments stay, and remote ones are deleted.
   const off = { 'remote.storage.enable': 'false', 'remote.log.delete.on.disable': 'true' };
   const ops = Object.entries(off).map(([key, value]) => ({ key, value }));
   await client.admin().incrementalAlterConfigs([{ resource: { type: 'topic', name: TOPIC.topic }, ops }]);

@@ -1,4 +1,4 @@
-/** Replicas moved by commands between real brokers: a plan, a throttle, a broker that is emptied and forgotten. */
+/** Moves replicas between real brokers with the command line: a plan, a throttle, and a decommissioned broker. */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { Readable } from 'node:stream';
@@ -87,7 +87,7 @@ test('a broker is decommissioned, stopped and unregistered without stalling clie
   const running = await barnabas(['brokers', 'unregister', '3']);
   expect([running.code, running.err]).toEqual([1, expect.stringContaining('[INVALID_REQUEST]') as string]);
   await nodes.stop('broker-3');
-  // It counts as running until its session is over, however well it has stopped.
+  // A broker counts as running until its session expires, even after a clean stop.
   await until(async () => (await barnabas(['brokers', 'unregister', '3'])).code === 0);
   expect(await succeed('brokers', 'list', '--json')).not.toContain('"id":3');
   expect(await readAll(nodes.client(first), 't', 3)).toHaveLength(3);

@@ -1,4 +1,4 @@
-/** Three brokers, three replicas: what was acknowledged survives its leader, and followers catch up. */
+/** Three brokers with three replicas: acknowledged records survive the loss of their leader, and followers catch up. */
 import { readdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import type { BarnabasClient } from '@barnabas/client';
@@ -68,7 +68,7 @@ async function produce(topic: string, from: number, to: number, prefix = ''): Pr
   await producer.close();
 }
 
-/** Flips a bit of a record on the disk of a broker that does not run. */
+/** Flips a bit of a record on the disk of a stopped broker. */
 async function rot(brokerId: number, topic: string, value: string): Promise<void> {
   const logs = path.join(nodes.directory(`broker-${brokerId}`), 'broker');
   const directory = path.join(logs, readdirSync(logs).find((name) => name.startsWith(`${topic}-0.`)) ?? 'missing');
@@ -95,7 +95,7 @@ test('no acknowledged record is lost when the leader dies, and it later rejoins 
   await isrIs('orders', BROKERS);
   await produce('orders', 1000, 1500);
 
-  // Each of them has everything: any broker that is left can lead.
+  // Every replica has all records, so any remaining broker can lead.
   for (const id of others) {
     await nodes.stop(`broker-${id}`, 0);
     await until(async () => !(await partitionOf('orders')).isr.includes(id));
@@ -136,7 +136,7 @@ test('a replica that lost its files is not treated as having their records', asy
   await client.admin().createTopics([{ name: 'robbed', partitions: 1, replicationFactor: 2 }]);
   await produce('robbed', 0, 200);
   const [leader, robbed] = (await partitionOf('robbed')).replicas as [number, number];
-  // Long enough for the checkpoint, which is what is left to tell of the loss.
+  // Waits for the checkpoint, which is the only remaining evidence of the loss.
   await nodes.stop(`broker-${robbed}`, 5_000);
   const logs = path.join(nodes.directory(`broker-${robbed}`), 'broker');
   for (const name of readdirSync(logs).filter((one) => one.startsWith('robbed-0.'))) {
@@ -149,7 +149,7 @@ test('a replica that lost its files is not treated as having their records', asy
   expect((await readAll(client, 'robbed', 1)).map(({ value }) => value)).toEqual(numbers(200));
 }, 180_000);
 
-/** The first thing that a broker says to a reader in a rack that is worth saying. */
+/** The first meaningful fetch response that a broker sends to a consumer in a rack. */
 async function read(broker: number, topic: string, rack: string | undefined): Promise<v1.FetchResponse> {
   const node = brokers[broker - 1];
   if (node === undefined) throw new Error(`there is no broker ${broker}`);
@@ -181,7 +181,7 @@ test('a consumer fetches from the replica in its rack, and deleted records leave
   expect(sent).toMatchObject({ ended: true, error: undefined, preferredReadReplica: near });
   const local = await read(leader, 'near', `rack-${leader}`);
   expect(local.batches.length).toBeGreaterThan(0);
-  // It hears of the watermark without asking.
+  // The follower learns the high watermark without requesting it.
   await until(async () => (await read(near, 'near', `rack-${near}`)).batches.length > 0);
   const refused = await read(near, 'near', undefined);
   expect(refused.error?.code).toBe(v1.ErrorCode.NOT_LEADER_OR_FOLLOWER);

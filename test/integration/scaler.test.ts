@@ -1,4 +1,4 @@
-/** KEDA's questions, as it asks them: about a consumer group and a share group that begin, fall behind and catch up. */
+/** KEDA's external scaler calls, for a consumer group and a share group that start, fall behind and catch up. */
 import type { BarnabasClient } from '@barnabas/client';
 import { keda } from '@barnabas/protocol';
 import { createConnector } from '@barnabas/rpc';
@@ -26,7 +26,7 @@ const scaler = () => connector.channel(bootstrap).client(keda.ExternalScalerDefi
 const scaled = (scalerMetadata: Record<string, string>) =>
   keda.ScaledObjectRef.create({ name: 'workers', namespace: 'shop', scalerMetadata });
 
-/** The metric's target and value, and whether there is work: what KEDA asks in one round. */
+/** One KEDA polling round: the metric's target and value, and whether there is work. */
 async function ask(metadata: Record<string, string>): Promise<readonly [number, number, boolean]> {
   const ref = scaled(metadata);
   const { metricSpecs } = await scaler().getMetricSpec(ref);
@@ -46,7 +46,7 @@ async function fill(topic: string, values: number): Promise<void> {
 test('the scaler requests workers while a consumer group lags, and none once it has caught up', async () => {
   await client.admin().createTopics([{ name: 'orders', partitions: 2 }]);
   const metadata = { consumerGroup: 'billing', topic: 'orders', lagThreshold: '4' };
-  // A first worker must come, or the group never begins.
+  // The scaler must request a first worker, or the group would never start.
   expect(await ask(metadata)).toEqual([4, 2, true]);
   await expect(scaler().isActive(scaled({ consumerGroup: 'billing' }))).rejects.toThrow('Set topic');
   await fill('orders', 10);

@@ -1,4 +1,4 @@
-/** One role each: a controller, three brokers, two gateways, every one a node with its own directory. */
+/** One role per node: a controller, three brokers and two gateways, each with its own directory. */
 import { createConnector } from '@barnabas/rpc';
 import type { Connector } from '@barnabas/rpc';
 import type { RunningNode } from '@barnabas/node';
@@ -52,7 +52,7 @@ const thin = (topic: string, partition: number, values: readonly string[]) =>
     },
   });
 
-/** What a thin client is given by Consume, up to the end. */
+/** The records that a thin client receives from Consume, up to the end offset. */
 async function consumeThin(node: RunningNode, topic: string): Promise<string[]> {
   const request = v1.ConsumeRequest.create({
     topic,
@@ -184,7 +184,7 @@ test('an altered batch size limit takes effect, and so does reverting it', async
 
   const resource = { type: 'topic', name: 'limited' } as const;
   await admin.incrementalAlterConfigs([{ resource, ops: [{ key: 'max.message.bytes', value: '1000' }] }]);
-  // The broker follows the metadata log; until it has seen the change it takes what it took before.
+  // The broker applies the old limit until it has seen the change in the metadata log.
   const refused = await until(
     () =>
       produce().then(
@@ -200,7 +200,7 @@ test('an altered batch size limit takes effect, and so does reverting it', async
   await until(produce, { what: 'an accepted write', retryErrors: true });
 });
 
-/** What a stream has delivered, to be waited for. */
+/** Collects the messages of a stream, so that a test can wait for them. */
 class Watched<T> {
   readonly #messages: T[] = [];
   readonly #waiting: (() => void)[] = [];

@@ -1,6 +1,6 @@
 /**
- * A share group over three brokers whose coordinator dies in the midst of its work: every record is processed, and what
- * was accepted is never delivered again.
+ * A share group on three brokers whose coordinator dies under load. Every record is processed, and no accepted record
+ * is redelivered.
  */
 import type { BarnabasClient, QueueConsumer } from '@barnabas/client';
 import { SHARE_GROUP_STATE_TOPIC, coordinatorPartition } from '@barnabas/protocol';
@@ -49,14 +49,14 @@ test('a share group loses no records and redelivers no accepted ones when its co
   const consumers: QueueConsumer[] = [];
   const working: Promise<void>[] = [];
   let killed: Promise<void> | undefined;
-  /** `isFresh`: all that it gets was delivered after the coordinator's death. */
+  /** `isFresh`: all of this consumer's records were delivered after the coordinator died. */
   const work = async (consumer: QueueConsumer, isFresh: boolean): Promise<void> => {
     for await (const record of consumer) {
       const value = String(record.value);
       if (isFresh && accepted.has(value)) faults.push(`${value} was accepted, and is delivered again`);
       const isReleased = Number(value) % 7 === 0 && record.deliveryCount === 1;
       if (!isReleased) asked.add(value);
-      // An answer that is lost leaves open what has come of it.
+      // If the response is lost, the outcome is unknown.
       consumer.acknowledge(record, isReleased ? 'RELEASE' : 'ACCEPT').then(
         () => {
           if (isReleased) return;
@@ -91,7 +91,7 @@ async function killCoordinator(): Promise<void> {
     allowAutoTopicCreation: false,
   });
   const { leader } = topic.partitions[coordinatorPartition('orders', topic.partitions.length)] ?? { leader: -1 };
-  // Without a word to the controller.
+  // Stops without a controlled shutdown.
   await nodes.stop(`broker-${leader}`, 0);
 }
 

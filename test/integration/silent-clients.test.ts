@@ -1,6 +1,6 @@
 /**
- * Members whose machines fall silent: packets vanish, no connection ends. Each is out of its group about a
- * session after it was last heard of, however it is a member: through a node that speaks for it or by itself.
+ * Members whose hosts go silent: packets are dropped, but no connection closes. Each is removed from its group about one
+ * session timeout after its last message, whether a node sends its heartbeats or it sends them itself.
  * Real processes. Needs a build.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -19,7 +19,7 @@ import { until } from '../support/nodes';
 const TOPIC = 'shared';
 const PARTITIONS = 4;
 const SESSION_MS = 5_000;
-/** A busy machine; far less than the 30 s after which a server notices that a connection is dead. */
+/** Slack for a busy machine. Far less than the 30 s that a server needs to detect a dead connection. */
 const SLACK_MS = 10_000;
 const [LOST, HERE] = ['the lost machine', 'here'];
 
@@ -39,7 +39,7 @@ afterEach(async () => {
   rmSync(dataDir, { recursive: true, force: true });
 });
 
-/** Reaches every node through the network that falls silent. */
+/** Connects to every node through the network that will be cut. */
 function lostConnector(ways: ReadonlyMap<string, string>): Connector {
   const inner = createConnector();
   closing.push(() => inner.close());
@@ -49,7 +49,7 @@ function lostConnector(ways: ReadonlyMap<string, string>): Connector {
   };
 }
 
-/** A thin client: its stream is its membership. Reads, and acknowledges. */
+/** A thin client, whose membership is tied to its stream. Reads and acknowledges records. */
 function subscribe(connector: Connector, address: string): () => number {
   const owned = new Set<number>();
   const stream = connector.channel(address).client(v1.GroupServiceDefinition).subscribe();

@@ -1,6 +1,6 @@
 /**
- * Clients that ask for everything and then do not read: a real node holds a bounded part of it for
- * each, and serves everybody else.
+ * Clients request a whole topic and then stop reading. A real node buffers a bounded amount for each, and keeps serving
+ * other clients.
  */
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { once } from 'node:events';
@@ -41,7 +41,7 @@ onLinux('stalled consumers use bounded memory and do not delay other consumers',
   const producer = client.producer({ batchSize: MiB - 1024 });
   const value = Buffer.alloc(VALUE, 'heavy');
   await Promise.all(Array.from({ length: TOTAL / VALUE }, () => producer.send({ topic: 'heavy', value })));
-  // Once through, so that what any reader costs is there already.
+  // Reads everything once, so that the baseline includes the memory that any reader needs.
   expect(await readAll(client, 'heavy', 1)).toHaveLength(TOTAL / VALUE);
   const before = residentBytes(server.pid);
 
@@ -68,7 +68,7 @@ onLinux('stalled consumers use bounded memory and do not delay other consumers',
       await Promise.all([once(fetching, 'response'), once(consuming, 'response')]);
     }
   }
-  // A reader that does read is served to the end meanwhile, and the others have had all the time to pile up.
+  // Meanwhile an active reader is served to the end, which gives the stalled streams time to fill up.
   for (let round = 0; round < 2; round++) {
     expect(await readAll(client, 'heavy', 1)).toHaveLength(TOTAL / VALUE);
   }

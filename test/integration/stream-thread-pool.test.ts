@@ -1,4 +1,4 @@
-/** An instance with several threads, in a process of its own: compiled code, since threads load files. */
+/** A streams instance with several threads. It runs compiled code in its own process, because threads load files. */
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';

@@ -1,4 +1,4 @@
-/** Threads of a built application, which needs no cluster to fail. */
+/** Thread failures in a compiled streams application, without a cluster. */
 import { execFile } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';

@@ -1,4 +1,4 @@
-/** examples/news-pipeline and examples/metrics: what their pages promise, in the test driver. */
+/** Checks the documented behaviour of examples/news-pipeline and examples/metrics in the test driver. */
 import { once } from 'node:events';
 import http from 'node:http';
 import type { IncomingMessage } from 'node:http';
@@ -36,7 +36,7 @@ test('the news example deduplicates articles, converts them to plain text, and r
   const articles = driver.createOutputTopic('articles', { key: Serdes.string, value: Serdes.json<NewsArticle>() });
   await crawl(2);
   await crawl(2);
-  // Pages are fetched side by side: which comes first is open.
+  // Pages are fetched concurrently, so their order is undefined.
   const found = articles.readKeyValuesToList();
   expect(found.toSorted(([a], [b]) => (String(a) < String(b) ? -1 : 1))).toEqual([
     [

@@ -1,6 +1,6 @@
 /**
- * Streams over a real node: an instance is cut off in the middle of its work, as when its process is killed, and
- * another goes on. Exactly once, every record counts once.
+ * Streams on a real node: an instance is disconnected mid-processing, as if it were killed, and another takes over.
+ * With exactly-once semantics, every record is counted once.
  */
 import fs from 'node:fs';
 import os from 'node:os';
@@ -50,7 +50,7 @@ function counting(): Topology {
   return builder.build();
 }
 
-/** The first instance reaches the node through a network that can fall silent. */
+/** The first instance connects through a network that can be cut. */
 async function silenceable(network: FaultyNetwork): Promise<Connector> {
   const way = `127.0.0.1:${await network.open('node', Number(bootstrap.split(':')[1]))}`;
   const inner = createConnector();
@@ -75,7 +75,7 @@ test.each(['dies', 'falls silent, and comes back'])(
     const reader = client.consumer({ isolationLevel: 'read_committed' });
     await reader.assign([{ topic: 'out', partition: 0, position: 'earliest' }]);
     const newest = new Map<string, number>();
-    /** Every update of every key, in order: a count that comes twice, or is left out, shows. */
+    /** Collects every update of every key in order, which reveals duplicated or missing counts. */
     const updates: string[] = [];
     const reading = (async () => {
       for await (const { key, value } of reader) {
@@ -102,7 +102,7 @@ test.each(['dies', 'falls silent, and comes back'])(
     const first = await start('a', await silenceable(network));
     await write(0, RECORDS / 2);
     await until(async () => total() > 0);
-    // From one moment to the next nothing of it reaches the cluster any more.
+    // Abruptly disconnects the instance from the cluster.
     if (how === 'dies') first.connector.close();
     else for (const link of links) link.cut();
     const second = await start('b');

@@ -1,7 +1,7 @@
 /**
- * Members of a group over Subscribe, through gateways and brokers that are killed: a client that loses its
- * node resumes at another, nothing moves, and everything that was produced is read and committed. Real
- * processes. Needs a build.
+ * Group members over Subscribe, while gateways and brokers are killed. A client that loses its node resumes at another
+ * without a rebalance, and every produced record is read and committed. Uses real processes, so it needs a
+ * build.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -40,13 +40,13 @@ afterEach(async () => {
   rmSync(dataDir, { recursive: true, force: true });
 });
 
-/** A client as one would write it in any language: reads, acknowledges, and resumes at the next node when its stream breaks. */
+/** A client as written in any language: reads, acknowledges, and resumes at the next node when its stream breaks. */
 class Reader {
   readonly values = new Set<string>();
   readonly positions = new Map<number, v1.SubscribePosition>();
   readonly errors: (BarnabasError | undefined)[] = [];
   memberId = '';
-  /** How often it was told that what it owns has changed. */
+  /** The number of assignment changes that it has received. */
   moves = 0;
   resumptions = 0;
   #epoch = 0;
@@ -90,7 +90,7 @@ class Reader {
       return;
     }
     this.resumptions += 1;
-    // On to the next node.
+    // Tries the next node.
     this.addresses.push(this.addresses.shift() ?? '');
     setTimeout(() => this.#open(), 20);
   }
@@ -172,7 +172,7 @@ test('subscribers resume elsewhere without a rebalance or loss when their gatewa
   await until(() => Promise.resolve(first.positions.size === 3 && second.positions.size === 3));
   await goesOn();
 
-  // Its gateway is gone from one moment to the next.
+  // Its gateway is killed.
   const moves = first.moves + second.moves;
   const { memberId } = first;
   await nodes.kill(one);
@@ -182,7 +182,7 @@ test('subscribers resume elsewhere without a rebalance or loss when their gatewa
   expect(first.memberId).toBe(memberId);
   expect(first.positions.size).toBe(3);
 
-  // A broker stops that leads partitions, and coordinates groups.
+  // Stops a broker that leads partitions and coordinates groups.
   await nodes.startNode(one);
   await nodes.kill(broker);
   await goesOn();
@@ -190,7 +190,7 @@ test('subscribers resume elsewhere without a rebalance or loss when their gatewa
   await goesOn();
   expect(first.moves + second.moves).toBe(moves);
 
-  // In good order: the client hears at once that it is to go on elsewhere.
+  // After a graceful stop, the client is told immediately to resume elsewhere.
   await nodes.stop(two);
   await until(() => Promise.resolve(first.resumptions > 1 && second.resumptions > 0));
   expect(second.errors[0]?.errorName).toBe('BROKER_NOT_AVAILABLE');

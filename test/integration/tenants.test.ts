@@ -1,4 +1,4 @@
-/** Two teams in one cluster, by the command line: what each may do, how much it may have, and what it is told to use. */
+/** Two tenants in one cluster, managed with the command line: permissions, limits and reported usage. */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { BarnabasClient } from '@barnabas/client';
@@ -36,7 +36,7 @@ beforeAll(async () => {
 }, 60_000);
 afterAll(() => nodes.close(), 60_000);
 
-/** As the administrator. */
+/** Runs a command as the administrator. */
 async function tenants(...words: readonly string[]): Promise<string> {
   const environment = { BARNABAS_PROFILE: path.join(nodes.root, 'admin.properties') };
   const { code, out, err } = await command(['tenants', ...words], { bootstrap, environment });
@@ -73,7 +73,7 @@ test('a tenant has its own namespace, limits and usage, isolated from other tena
   await until(async () => (await uses()).storedBytes > 10_000 && (await uses()).writeRate > 0);
   expect(await tenants('list')).toMatch(/shop +shop\. +ann, bob +1 of 1 +2 +10\.\d kB +\S+ kB\/s +0 B\/s/);
 
-  // Users of a tenant at its limit read and delete, and write again once there is room.
+  // Users of a tenant at its limit can still read and delete, and can write again once space is freed.
   expect(await tenants('alter', 'shop', '--max-stored-bytes', '10000')).toContain('max.stored.bytes');
   await until(() =>
     send().then(

@@ -1,4 +1,4 @@
-/** Traces of a produce request, as a collector gets them: client, gateway, broker, consumer. */
+/** The spans of a produce request that a collector receives: client, gateway, broker and consumer. */
 import { createServer } from 'node:http';
 import type { Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -90,7 +90,7 @@ test('trace context in gRPC metadata propagates through gateway and broker into 
   const entry = v1.ProduceEntry.create({ topic: 'orders', payload: { $case: 'records', records } });
   const request = v1.ProduceRequest.create({ entries: [entry] });
   await service.produce(request, { headers: { traceparent: `00-${TRACE}-b7ad6b7169203331-01` } });
-  // Not traced by its caller, and of others none is: sample.ratio is 0.
+  // The caller sends no trace context, and sample.ratio is 0, so this call is not traced.
   await service.produce(request, { headers: { traceparent: `00-${TRACE.replace('0', '1')}-b7ad6b7169203331-00` } });
   await service.produce(request);
   connector.close();

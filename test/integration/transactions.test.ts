@@ -1,6 +1,6 @@
 /**
- * Transactions of the TypeScript client over three brokers: a pipeline that reads, works and writes, while its
- * coordinator and leaders go away and its work fails now and then. Each input has one committed output.
+ * Transactions of the TypeScript client on three brokers: a consume-transform-produce pipeline, while its coordinator
+ * and leaders stop and its processing sometimes fails. Each input has one committed output.
  */
 import type { BarnabasClient, Consumer } from '@barnabas/client';
 import { addressOf, Nodes } from '../support/nodes';
@@ -36,7 +36,7 @@ beforeEach(async () => {
 }, 180_000);
 afterEach(() => nodes?.close(), 180_000);
 
-/** All that a reader of committed records finds, up to a last record in each partition. */
+/** Reads all committed records, up to a final record in each partition. */
 async function committedIn(topic: string): Promise<string[]> {
   const ends = [0, 1, 2].map((partition) => ({ topic, partition, value: 'the end' }));
   const last = client.producer();

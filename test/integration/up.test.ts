@@ -1,4 +1,4 @@
-/** `barnabas up` with real processes: what it reports, and that nothing outlives it. Needs a build. */
+/** `barnabas up` with real processes: its output, and that no child outlives it. Needs a build. */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -56,7 +56,7 @@ class Up {
   }
 }
 
-/** Whether the process runs; one that has ended and was not waited for does not. */
+/** Whether the process is running. A zombie does not count. */
 async function isGone(pid: number): Promise<void> {
   const stat = `/proc/${pid}/stat`;
   const { readFile } = await import('node:fs/promises');

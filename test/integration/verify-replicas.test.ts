@@ -1,4 +1,4 @@
-/** `barnabas topics verify-replicas` between real brokers: it sees a record that only one replica has changed. */
+/** `barnabas topics verify-replicas` on real brokers detects a record that differs on one replica. */
 import { readdirSync } from 'node:fs';
 import path from 'node:path';
 import { Readable } from 'node:stream';

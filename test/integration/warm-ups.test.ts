@@ -1,4 +1,4 @@
-/** Warm-up replicas over a real node: who works on a task while another instance, which is to have it, reads its state. */
+/** Warm-up replicas on a real node: which instance processes a task while its next owner restores the state. */
 import { deferred } from '@barnabas/common';
 import { MemoryStoreFactory } from '@barnabas/store';
 import { Streams, StreamsBuilder } from '@barnabas/streams';
@@ -6,7 +6,7 @@ import type { StreamsOptions } from '@barnabas/streams';
 import { addressOf, Nodes, until } from '../support/nodes';
 
 const KEYS = 20;
-/** The share of the second instance. */
+/** The tasks assigned to the second instance. */
 const MOVING = 1;
 
 /** Writes nothing until the gate opens. */
@@ -39,7 +39,7 @@ afterEach(async () => {
 
 test.each([
   ['the old owner keeps processing', 5, ['first 2', 'second 3']],
-  // The planted fault: the task moves at once, and stands still until its state is there.
+  // The injected bug: the task moves immediately, and stalls until its state is restored.
   ['processing stalls if any recovery lag is acceptable', Number.MAX_SAFE_INTEGER, ['second 2', 'second 3']],
 ])(
   'while the state of a task is being restored, %s',

@@ -14,12 +14,12 @@ export interface CommandOptions {
   readonly bootstrap: string;
   readonly environment?: NodeJS.ProcessEnv;
   readonly stdin?: Readable;
-  /** Takes standard output, for who wants to see it before the command ends. */
+  /** Receives standard output, for callers that need it before the command exits. */
   readonly stdout?: Captured;
   readonly interrupted?: AbortSignal;
 }
 
-/** Runs a command line to its end. */
+/** Runs a command line to completion. */
 export async function command(argv: readonly string[], options: CommandOptions) {
   const { bootstrap, environment = {}, stdin = Readable.from([]), stdout = new Captured() } = options;
   const { interrupted = new AbortController().signal } = options;

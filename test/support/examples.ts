@@ -15,7 +15,7 @@ const run = promisify(execFile);
 
 export const LANGUAGES = ['python', 'go', 'typescript', 'java', 'rust', 'cpp', 'ruby', 'shell'] as const;
 export type Language = (typeof LANGUAGES)[number];
-/** Those that take minutes to build the first time. */
+/** The languages that take minutes to build the first time. */
 const SLOW_TO_BUILD: readonly Language[] = ['java', 'rust', 'cpp'];
 
 /** How a built example is started; the example's own arguments follow. */
@@ -26,11 +26,11 @@ export interface Program {
 }
 
 interface Toolchain {
-  /** Why it cannot be used here; undefined if it can. */
+  /** Why the toolchain is unusable on this machine, or undefined if it works. */
   readonly problem: () => string | undefined;
   /** Builds in the folder, which has a copy of the example. */
   readonly build: (folder: string) => Promise<void>;
-  /** The program called `name` of what was built. */
+  /** Returns the built program called `name`. */
   readonly program: (folder: string, name: string) => Program;
 }
 
@@ -39,7 +39,7 @@ const cache = path.join(repository, '.cache', 'interop');
 const proto = path.join(repository, 'proto');
 const bin = (name: string) => path.join(repository, 'node_modules', '.bin', name);
 const has = (command: string, ...args: string[]) => spawnSync(command, args).status === 0;
-/** What to say where a command does not work; undefined if it does. */
+/** Returns an explanation if the command does not work, or undefined if it does. */
 export const needs = (what: string, command: string, ...args: string[]) =>
   has(command, ...args) ? undefined : `${what} is not installed`;
 
@@ -55,7 +55,7 @@ const TOOLCHAINS: Readonly<Record<Language, Toolchain>> = {
         await run('python3', ['-m', 'venv', environment]);
         await run(python, ['-m', 'pip', 'install', '--quiet', 'grpcio-tools', 'setuptools>=77']);
       }
-      // What it needs to be built is there: another environment for it would be fetched each time.
+      // The build dependencies are already installed. An isolated build would download them each time.
       const options = ['--quiet', '--no-build-isolation', '--no-deps', '--force-reinstall'];
       await run(python, ['-m', 'pip', 'install', ...options, path.join(repository, 'clients', 'python')]);
     },
@@ -159,14 +159,14 @@ const TOOLCHAINS: Readonly<Record<Language, Toolchain>> = {
   },
 };
 
-/** Why examples of the language cannot be run here; undefined if they can. */
+/** Why the language's examples cannot run on this machine, or undefined if they can. */
 export function whyNot(language: Language): string | undefined {
   return TOOLCHAINS[language].problem();
 }
 
 /**
- * Why the language is left out here and now; undefined if it is not. Those that are slow to build are, unless they are
- * built already or `npm run suite -- interop` asks for them.
+ * Why the language is skipped, or undefined if it is not. Languages that are slow to build are skipped unless they are
+ * already built or `npm run suite -- interop` requests them.
  */
 export function leftOut(language: Language): string | undefined {
   const problem = whyNot(language);
@@ -175,12 +175,12 @@ export function leftOut(language: Language): string | undefined {
   return 'it takes long to build the first time: npm run suite -- interop';
 }
 
-/** Whether it was built before, of the same sources. */
+/** Whether a build of the same sources exists. */
 function isBuilt(language: Language): boolean {
   return fs.existsSync(path.join(folderOf(language), DONE));
 }
 
-/** Builds what is not built yet, and tells how to start the example called `name`. */
+/** Builds the examples if necessary, and returns how to start the one called `name`. */
 export async function example(language: Language, name: string): Promise<Program> {
   const folder = folderOf(language);
   await withBuildLock(language, async () => {
@@ -195,7 +195,7 @@ export async function example(language: Language, name: string): Promise<Program
   return TOOLCHAINS[language].program(folder, name);
 }
 
-/** Test files run side by side, and several need the same build. A lock of a process that is gone counts for nothing. */
+/** Test files run concurrently, and several need the same build. The lock of a dead process is ignored. */
 export async function withBuildLock<T>(language: Language, work: () => Promise<T>): Promise<T> {
   const lock = path.join(cache, `${language}.lock`);
   fs.mkdirSync(cache, { recursive: true });
@@ -225,7 +225,7 @@ function isHeld(lock: string): boolean {
   }
 }
 
-/** Tells that a build came to its end. */
+/** A marker file that shows that a build completed. */
 const DONE = '.done';
 
 function folderOf(language: Language): string {

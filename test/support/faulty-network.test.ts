@@ -1,4 +1,4 @@
-/** The network that chaos runs break: real sockets, virtual time. */
+/** The proxy network of the chaos suites, with real sockets and virtual time. */
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import type { AddressInfo, Server, Socket } from 'node:net';
@@ -104,7 +104,7 @@ it('shuts down while a connection close is buffered on a cut link', async () => 
   network.link('b', 'a').slow({ delayMs: 1_000, bytesPerSecond: Number.POSITIVE_INFINITY });
   server.resetAndDestroy();
   await once(server, 'close');
-  // The network has heard of it before what comes later.
+  // Makes sure that the network has seen the close before the next step.
   const later = await connected();
   later.client.write('later');
   await until(() => later.got.server === 'later');

@@ -33,7 +33,7 @@ export class FaultyNetwork {
     this.#options = options;
   }
 
-  /** Opens the way to a node that listens, or will, at `targetPort` of this machine, perhaps beside others. Returns the port to advertise. */
+  /** Opens a proxy to a node that listens, now or later, on the local `targetPort`. Returns the port to advertise. */
   async open(node: string, targetPort: number): Promise<number> {
     const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) =>
       this.#accept(node, targetPort, socket),
@@ -46,7 +46,7 @@ export class FaultyNetwork {
     return (server.address() as AddressInfo).port;
   }
 
-  /** The way from one node to another. */
+  /** The link from one node to another. */
   link(from: string, to: string): Link {
     const name = `${from} > ${to}`;
     let link = this.#links.get(name);
@@ -57,12 +57,12 @@ export class FaultyNetwork {
     return link;
   }
 
-  /** Dials what has hung at cut links that are whole now. To be called after mending. */
+  /** Completes the connection attempts that hung on links that are now restored. Call after restoring a link. */
   dialPending(): void {
     for (const connection of this.#connections) this.#dial(connection);
   }
 
-  /** Breaks every connection between the two off, as a box in between does that has forgotten them. */
+  /** Resets every connection between the two nodes, like a middlebox that has lost its state. */
   reset(one: string, other: string): void {
     for (const { from, to, client, server } of [...this.#connections]) {
       if (!(from === one && to === other) && !(from === other && to === one)) continue;
@@ -94,7 +94,7 @@ export class FaultyNetwork {
     if (client.closed && server?.closed !== false) this.#connections.delete(connection);
   }
 
-  /** Once both ways are open. */
+  /** Connects once both directions are open. */
   #dial(connection: Connection): void {
     const { from, to, targetPort: port, client } = connection;
     const [there, back] = [this.link(from, to), this.link(to, from)];
@@ -104,7 +104,7 @@ export class FaultyNetwork {
     server.on('error', () => {});
     server.once('close', () => {
       this.#closed(connection);
-      // A node that is not there refuses at once; a connection that has ended has told so by its flow.
+      // A stopped node refuses immediately. The flow has already propagated the close of an established connection.
       if (!flowsBegun) client.resetAndDestroy();
     });
     let flowsBegun = false;

@@ -18,7 +18,7 @@ export interface MemberListener {
   onAssigned(partition: number, offset: number): void;
   onGone(partition: number, how: 'revoked' | 'lost'): void;
   onRecord(partition: number, offset: number, value: string): void;
-  /** It has printed what no such program prints. */
+  /** Called for a line that is not in the expected format. */
   onNonsense(line: string): void;
 }
 
@@ -27,15 +27,15 @@ export interface GroupMemberOptions {
   readonly bootstrap: readonly string[];
   readonly group: string;
   readonly topic: string;
-  /** Of a static member. */
+  /** The instance id of a static member. */
   readonly instanceId?: string | undefined;
-  /** Where its standard error goes, appended; this process's own when absent. */
+  /** The file to which its standard error is appended. Default: this process's standard error. */
   readonly logFile?: string | undefined;
   readonly listener: MemberListener;
 }
 
 export class GroupMember {
-  /** When the process has ended and its last line is read. */
+  /** Resolves when the process has exited and its last line has been read. */
   readonly exited: Promise<NodeExit>;
   readonly #child: ChildProcess;
   readonly #listener: MemberListener;
@@ -66,7 +66,7 @@ export class GroupMember {
     return this.#child.pid;
   }
 
-  /** Its own, and those of the processes that it has started: a script is not alone. */
+  /** The ids of the process and its descendants, because a script has child processes. */
   get pids(): readonly number[] {
     return processTree(this.pid);
   }
@@ -75,7 +75,7 @@ export class GroupMember {
     return this.#hasExited;
   }
 
-  /** Does nothing to a process that has ended. What it has started stands still and goes on with it. */
+  /** Signals the process and its descendants. Does nothing if the process has exited. */
   signal(signal: NodeJS.Signals): void {
     if (this.#hasExited) return;
     const isForAll = signal === 'SIGSTOP' || signal === 'SIGCONT';

@@ -12,16 +12,16 @@ export interface LinkTime {
   readonly timers: Timers;
 }
 
-/** What a connection may hold before it stops reading; the kernel holds the rest. */
+/** The bytes that a connection buffers before it stops reading. The kernel buffers the rest. */
 const MAX_HELD_BYTES = 256 * 1024;
 
-/** All connections from one node to another, this way. */
+/** One direction of all connections between two nodes. */
 export class Link {
   readonly #flows = new Set<Flow>();
   #cuts = 0;
   #delayMs = 0;
   #bytesPerSecond = Number.POSITIVE_INFINITY;
-  /** Until then earlier bytes take up the width of the link. */
+  /** Earlier bytes use the link's bandwidth until this time. */
   #busyUntilMs = 0;
 
   constructor(private readonly time: LinkTime) {}
@@ -34,12 +34,12 @@ export class Link {
     return this.#delayMs;
   }
 
-  /** Bytes that wait here, over all connections. */
+  /** The bytes buffered on this link, over all connections. */
   get heldBytes(): number {
     return [...this.#flows].reduce((sum, flow) => sum + flow.heldBytes, 0);
   }
 
-  /** Cuts may lie over each other: the link is whole again when each has been mended. */
+  /** Cuts may overlap. The link is restored when all of them are removed. */
   cut(): void {
     this.#cuts++;
   }
@@ -59,7 +59,7 @@ export class Link {
     this.slow({ delayMs: 0, bytesPerSecond: Number.POSITIVE_INFINITY });
   }
 
-  /** When bytes that come now are through. */
+  /** The time at which bytes that are sent now will arrive. */
   dueMs(bytes: number): number {
     const nowMs = this.time.clock.monotonic();
     const begins = Math.max(nowMs, this.#busyUntilMs);
@@ -103,7 +103,7 @@ export class Flow {
     return this.#heldBytes;
   }
 
-  /** Passes on what is due. */
+  /** Forwards the bytes that are due. */
   pump(): void {
     this.#timer?.cancel();
     this.#timer = undefined;

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 
-/** Options of every run that breaks a cluster, for parseArgs. Faults are all that there are unless some are named. */
+/** The parseArgs options of every fault suite. By default, all faults are enabled. */
 export const runOptions = (faults: readonly string[]) =>
   ({
     minutes: { type: 'string', default: '5' },
@@ -16,7 +16,7 @@ export const runOptions = (faults: readonly string[]) =>
     help: { type: 'boolean', default: false },
   }) as const;
 
-/** What `--help` says of them, with those of one run between. */
+/** The help text for the common options, with a suite's own options inserted. */
 export const helpOf = (
   command: string,
   own: string,
@@ -38,7 +38,7 @@ ${Object.entries(faults)
   .join('\n')}
 `;
 
-/** Ends the process with the code of the run, or with 1 and its error. */
+/** Exits with the status that the run returns, or prints its error and exits with status 1. */
 export function endWith(run: () => Promise<number>): void {
   void run().then(
     (code) => process.exit(code),
@@ -49,7 +49,7 @@ export function endWith(run: () => Promise<number>): void {
   );
 }
 
-/** `a,b,c`, each a known one; none for `none`. */
+/** Parses a list such as `a,b,c` of known names. `none` gives an empty list. */
 export function chosen<T extends string>(list: string, known: readonly T[], what: string): readonly T[] {
   if (list === 'none') return [];
   return list.split(',').map((name) => {
@@ -59,12 +59,12 @@ export function chosen<T extends string>(list: string, known: readonly T[], what
   });
 }
 
-/** Of `--set KEY=VALUE`, which may be repeated. */
+/** Parses repeated `--set KEY=VALUE` options. */
 export function settingsOf(assignments: readonly string[]): Readonly<Record<string, string>> {
   return Object.fromEntries(assignments.map((one) => one.split(/=(.*)/s).slice(0, 2) as [string, string]));
 }
 
-/** Gives the run an empty directory: that of `--data-dir`, or a temporary one, which goes after a good run. */
+/** Provides an empty directory: `--data-dir`, or a temporary one that is removed after a successful run. */
 export async function withDataDirectory(
   given: string | undefined,
   name: string,

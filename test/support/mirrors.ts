@@ -12,7 +12,7 @@ export async function link(
   await client.admin().incrementalAlterConfigs([{ resource: { type: 'mirror', name }, ops }]);
 }
 
-/** Where partition 0 ends; undefined while there is no such topic. */
+/** The end offset of partition 0, or undefined while the topic does not exist. */
 export async function endOf(client: BarnabasClient, topic: string): Promise<number | undefined> {
   const [end] = await client
     .admin()
@@ -21,7 +21,7 @@ export async function endOf(client: BarnabasClient, topic: string): Promise<numb
   return end?.offset;
 }
 
-/** How far the mirror's partition 0 is. */
+/** The progress of the mirror's partition 0. */
 export async function progressOf(client: BarnabasClient, topic: string): Promise<MirrorProgress | undefined> {
   const [partition] = await client.admin().describeReplicas({ topics: [{ topic }] });
   return partition?.mirror;

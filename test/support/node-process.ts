@@ -16,12 +16,12 @@ export const repository = root;
 /** The compiled program; `npm test` and `npm run …` compile before they get here. */
 export const program = path.join(root, 'packages', 'tools', 'cli', 'dist', 'bin.js');
 
-/** What `barnabas start --json` prints when it serves. */
+/** The line that `barnabas start --json` prints when it is ready. */
 export interface ReadyLine {
   readonly pid: number;
   readonly bootstrap: string;
   readonly roles: Readonly<Record<string, string>>;
-  /** Where its metrics are. */
+  /** The port that serves its metrics. */
   readonly http?: string;
 }
 
@@ -31,27 +31,27 @@ export interface NodeExit {
 }
 
 export interface NodeProcessOptions {
-  /** After `barnabas`; must make it print a line of JSON when it serves. */
+  /** The arguments after `barnabas`. They must make it print a line of JSON when it is ready. */
   readonly args: readonly string[];
-  /** Where its standard error goes, appended; this process's own when absent. */
+  /** The file to which its standard error is appended. Default: this process's standard error. */
   readonly logFile?: string;
-  /** Variables beside this process's own. */
+  /** Added to the environment of this process. */
   readonly environment?: Readonly<Record<string, string>>;
-  /** Goes before `node`, and runs what follows in its own place: `prlimit`, for example. */
+  /** A command that execs `node`, such as `prlimit`. */
   readonly launcher?: readonly string[];
-  /** Of another release; this one's when absent. */
+  /** The program of another release. Default: this release. */
   readonly program?: string;
 }
 
 export class NodeProcess {
-  /** Rejects if the process ends before it serves. */
+  /** Rejects if the process exits before it is ready. */
   readonly ready: Promise<ReadyLine>;
   readonly exited: Promise<NodeExit>;
   readonly #child: ChildProcess;
   #hasExited = false;
 
   constructor({ args, logFile, environment, launcher = [], program: own = program }: NodeProcessOptions) {
-    // The log goes through a pipe: limits on the files of the process must not touch it.
+    // The log goes through a pipe, so that file size limits on the process do not affect it.
     const [file = process.execPath, ...rest] = [...launcher, process.execPath, own, ...args];
     const child = spawn(file, rest, {
       stdio: ['pipe', 'pipe', logFile === undefined ? 'inherit' : 'pipe'],
@@ -65,7 +65,7 @@ export class NodeProcess {
       return { code: code as number | null, signal: signal as NodeJS.Signals | null };
     });
     this.ready = this.#firstLine();
-    // A caller that does not wait for `ready` learns of the end by `exited`.
+    // A caller that does not await `ready` learns of the exit from `exited`.
     this.ready.catch(() => {});
   }
 
@@ -78,13 +78,13 @@ export class NodeProcess {
     return this.#hasExited;
   }
 
-  /** SIGKILL: no chance to write, flush or say anything. */
+  /** Sends SIGKILL, so the process cannot flush anything. */
   async kill(): Promise<void> {
     this.signal('SIGKILL');
     await this.exited;
   }
 
-  /** SIGTERM, and the exit code. */
+  /** Sends SIGTERM, and resolves with the exit status. */
   async stop(): Promise<number | null> {
     this.signal('SIGTERM');
     return (await this.exited).code;

@@ -12,9 +12,9 @@ export { reservePort, reservePorts } from './ports.js';
 export { until } from './until.js';
 
 export interface NodeSpec {
-  /** Its directory, and how it is found again. */
+  /** Identifies the node, and names its directory. */
   readonly name: string;
-  /** All three unless told otherwise. */
+  /** Default: all three roles. */
   readonly roles?: readonly RoleName[];
   readonly config?: Readonly<Record<string, unknown>>;
 }
@@ -49,7 +49,7 @@ export class Nodes {
     return client;
   }
 
-  /** The clients first, then gateways and brokers, then the controllers they say goodbye to. */
+  /** Stops clients first, then gateways and brokers, and controllers last, because controlled shutdown needs them. */
   async close(): Promise<void> {
     await Promise.all([...this.#clients].map((client) => client.close(1_000)));
     const nodes = [...this.#running];
@@ -66,7 +66,7 @@ export function addressOf(node: RunningNode, role: RoleName): string {
   return formatAddress(address);
 }
 
-/** Every record of the partitions, up to the ends they have now: by partition, in order of offset. */
+/** Reads every record of the partitions up to their current end offsets, sorted by partition and offset. */
 export async function readAll(client: BarnabasClient, topic: string, partitions: number): Promise<readonly Found[]> {
   const consumer = client.consumer();
   const found: Found[] = [];
@@ -94,7 +94,7 @@ export interface Found {
   readonly value: string | null;
 }
 
-/** A gauge of the node, as its gateway shows it. */
+/** The value of a gauge, from the node's metrics endpoint. */
 export async function metric(node: Pick<RunningNode, 'http'>, name: string): Promise<number> {
   const url = `http://${node.http === undefined ? '' : formatAddress(node.http)}/metrics`;
   const text = await (await fetch(url)).text();

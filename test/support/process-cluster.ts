@@ -26,17 +26,17 @@ export interface ClusterOptions {
   /** Configuration of every node, as with --set. */
   readonly set: Readonly<Record<string, string | number>>;
   readonly logLevel: string;
-  /** Gateways serve clients of Apache Kafka too. */
+  /** Gateways also have Kafka listeners. */
   readonly withKafka?: boolean;
   /** Brokers serve Kafka clients too. */
   readonly withKafkaBrokers?: boolean;
-  /** Nothing lies between the nodes: for measurements. */
+  /** Connects the nodes without the proxy network, for measurements. */
   readonly isDirect?: boolean;
   /** Called when a process exits that the test did not stop. If set, the node is then restarted. */
   readonly onUnexpectedExit?: (node: ClusterNode, how: string) => void;
   /** Called with the data directory of each broker, before it starts for the first time. */
   readonly prepareDisk?: (dataDir: string) => void;
-  /** Whose release the node runs; undefined: this one's. */
+  /** The program that a node runs. Undefined means this release. */
   readonly programOf?: (node: ClusterNode) => string | undefined;
   /** Nodes for which this returns true get an address, but the caller starts them. */
   readonly isDeferred?: (node: ClusterNode) => boolean;
@@ -50,9 +50,9 @@ export interface StartOptions {
   readonly set?: Readonly<Record<string, string | number>>;
 }
 
-/** The name of the workload, which runs in this process and is no node. */
+/** The network name of the workload, which runs in this process. */
 export const CLIENTS = 'clients';
-/** In this order nodes are stopped; they are started in the other. */
+/** Nodes are stopped in this order, and started in reverse. */
 const STOP_ORDER: readonly Role[] = ['gateway', 'broker', 'controller'];
 const RESTART_AFTER_MS = 500;
 const GRACE_MS = 10_000;
@@ -63,10 +63,10 @@ export class ClusterNode {
   port = 0;
   advertisedPort = 0;
   httpPort = 0;
-  /** For clients of Apache Kafka, at nodes that serve them. */
+  /** The Kafka listener's port, if the node has one. */
   kafka: { readonly port: number; readonly advertisedPort: number } | undefined;
   process: NodeProcess | undefined;
-  /** Its end is of our making. */
+  /** Whether the test has stopped the process on purpose. */
   isExpectedToEnd = false;
 
   constructor(
@@ -88,7 +88,7 @@ export class ClusterNode {
 export class ProcessCluster {
   readonly nodes: readonly ClusterNode[];
   readonly network: FaultyNetwork;
-  /** Processes beside the nodes that have names of their own on the network, by process id. */
+  /** The network names of processes other than nodes, by process id. */
   others: () => Iterable<readonly [pid: number, name: string]> = () => [];
   readonly #options: ClusterOptions;
   readonly clusterId = randomUUID();
@@ -118,7 +118,7 @@ export class ProcessCluster {
     });
   }
 
-  /** Resolves when every process serves; rejects, with nothing left running, if one of them does not. */
+  /** Resolves when every process is ready. If one fails, stops the others and rejects. */
   static async start(options: ClusterOptions): Promise<ProcessCluster> {
     const cluster = new ProcessCluster(options);
     mkdirSync(path.join(options.dataDir, 'logs'), { recursive: true });
@@ -168,12 +168,12 @@ export class ProcessCluster {
       .join(',');
   }
 
-  /** Where clients begin: the gateways. */
+  /** The bootstrap addresses for gRPC clients: the gateways. */
   get bootstrap(): readonly string[] {
     return this.of('gateway').map(({ address }) => address);
   }
 
-  /** Where clients of Apache Kafka begin. */
+  /** The bootstrap addresses for Kafka clients. */
   get kafkaBootstrap(): readonly string[] {
     return this.kafkaAddressesOf('gateway');
   }
@@ -182,7 +182,7 @@ export class ProcessCluster {
     return this.of(role).flatMap(({ kafka }) => (kafka === undefined ? [] : `127.0.0.1:${kafka.advertisedPort}`));
   }
 
-  /** Starts the node unless it runs; resolves when it serves, or has ended again. */
+  /** Starts the node unless it is running. Resolves when it is ready or has exited. */
   async startNode(node: ClusterNode, { launcher = [], set = {} }: StartOptions = {}): Promise<void> {
     if (node.isRunning || this.#isClosing) return;
     node.isExpectedToEnd = false;
@@ -203,7 +203,7 @@ export class ProcessCluster {
     await node.process?.kill();
   }
 
-  /** SIGTERM. A process that does not end in its grace is killed, which counts as unexpected. */
+  /** Sends SIGTERM. A process that outlasts the grace period is killed, which counts as an unexpected exit. */
   async stop(node: ClusterNode): Promise<void> {
     const { process } = node;
     if (process === undefined || process.hasExited) return;
@@ -216,7 +216,7 @@ export class ProcessCluster {
     clearTimeout(timer);
   }
 
-  /** kill -9 of all, at once. */
+  /** Sends SIGKILL to all nodes at once. */
   async killAll(): Promise<void> {
     for (const node of this.nodes) node.isExpectedToEnd = true;
     for (const node of this.nodes) node.process?.signal('SIGKILL');
@@ -231,7 +231,7 @@ export class ProcessCluster {
     await Promise.all(this.nodes.map((node) => this.startNode(node)));
   }
 
-  /** Ends everything, in whatever state it is. */
+  /** Stops everything, regardless of its state. */
   async close(): Promise<void> {
     this.#isClosing = true;
     this.#stopReporting();

@@ -19,7 +19,7 @@ it('skips processes that have exited', async () => {
   const child = spawn(process.execPath, ['-e', ''], { stdio: 'ignore' });
   await once(child, 'exit');
   expect(processTree(child.pid ?? 0)).toEqual([child.pid]);
-  // SIGCONT: should the number be in use again, it does no harm.
+  // SIGCONT is harmless if the pid has been reused.
   expect(() => signalAll([child.pid ?? 0], 'SIGCONT')).not.toThrow();
 });
 

@@ -5,7 +5,7 @@ export function processTree(pid: number): readonly number[] {
   return [pid, ...childrenOf(pid).flatMap(processTree)];
 }
 
-/** Those that have ended meanwhile are passed over. No process has the number 0: to kill(2) it is the caller's group. */
+/** Skips processes that have exited. Rejects pid 0, which kill(2) treats as the caller's process group. */
 export function signalAll(pids: readonly number[], signal: NodeJS.Signals): void {
   for (const pid of pids) {
     if (!(pid > 0)) throw new Error(`${pid} is not the number of a process`);

@@ -2,7 +2,7 @@
 import { readBatchHeader, setProducerState } from '@barnabas/protocol';
 import { logStoreFactory } from '@barnabas/store';
 
-/** Flips one bit where `text` stands in a stored batch; LevelDB's own checksums stay good. */
+/** Flips one bit of `text` in a stored batch. LevelDB's own checksums stay valid. */
 export async function flip(location: string, text: string): Promise<void> {
   const store = await logStoreFactory.open(location, { createIfMissing: false });
   let flipped = 0;
@@ -19,7 +19,7 @@ export async function flip(location: string, text: string): Promise<void> {
   if (flipped !== 1) throw new Error(`${text} stands in ${flipped} batches of ${location}`);
 }
 
-/** Puts `other` in the place of `text` in a stored batch, checksum and all: a replica that went its own way. */
+/** Replaces `text` with `other` in a stored batch and updates its checksum, which simulates a diverged replica. */
 export async function forge(location: string, text: string, other: string): Promise<void> {
   const store = await logStoreFactory.open(location, { createIfMissing: false });
   for await (const entries of store.read({ chunkBytes: 1 << 20 })) {
@@ -27,7 +27,7 @@ export async function forge(location: string, text: string, other: string): Prom
       const at = value.indexOf(text);
       if (at === -1) continue;
       value.write(other, at);
-      // Writes what is there already, and computes the checksum anew.
+      // Rewrites the existing values, which recomputes the checksum.
       setProducerState(value, 0, readBatchHeader(value));
       await store.write([{ type: 'put', key, value }], { sync: true });
     }

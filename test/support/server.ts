@@ -6,12 +6,12 @@ export { program, repository } from './node-process.js';
 
 export interface ServerOptions {
   readonly dataDir: string;
-  /** Ports to use again after a restart; free ones when absent. */
+  /** Ports to reuse after a restart. Default: free ports. */
   readonly ports?: Ports;
   /** Configuration, as with --set. */
   readonly set?: Readonly<Record<string, string | number>>;
   readonly args?: readonly string[];
-  /** Variables beside this process's own. */
+  /** Added to the environment of this process. */
   readonly environment?: Readonly<Record<string, string>>;
   readonly logLevel?: 'debug' | 'info' | 'warn' | 'error';
 }
@@ -48,7 +48,7 @@ export class Server {
     return this.ready.pid;
   }
 
-  /** Where clients begin: the gateway. */
+  /** The bootstrap address for clients: the gateway. */
   get bootstrap(): string {
     return this.ready.bootstrap;
   }
@@ -58,12 +58,12 @@ export class Server {
     return { gateway: portOf(gateway), broker: portOf(broker), controller: portOf(controller) };
   }
 
-  /** SIGKILL: no chance to write, flush or say anything. */
+  /** Sends SIGKILL, so the process cannot flush anything. */
   kill(): Promise<void> {
     return this.node.kill();
   }
 
-  /** SIGTERM, and the exit code. */
+  /** Sends SIGTERM, and resolves with the exit status. */
   stop(): Promise<number | null> {
     return this.node.stop();
   }

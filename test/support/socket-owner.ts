@@ -5,7 +5,7 @@
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import type { Socket } from 'node:net';
 
-/** Whether this machine can tell. */
+/** Whether this machine supports the lookup. */
 export const canTellOwners = process.platform === 'linux';
 
 /** The one of `pids` that dialled an accepted connection; undefined if it is none of them. */

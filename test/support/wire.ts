@@ -23,7 +23,7 @@ export class Wire {
     this.#session.on('error', () => {});
   }
 
-  /** Starts a call; the caller writes frames to it, or breaks it off. */
+  /** Starts a call. The caller writes frames to it or aborts it. */
   open(method: string, headers: Readonly<Record<string, string>> = {}): ClientHttp2Stream {
     const stream = this.#session.request({
       ':method': 'POST',
@@ -36,7 +36,7 @@ export class Wire {
     return stream;
   }
 
-  /** One call with these bytes as its body, whatever they are, to its end. */
+  /** Makes one call with arbitrary bytes as its body, and waits for it to finish. */
   call(method: string, body: Buffer): Promise<Outcome> {
     const stream = this.open(method);
     const outcome = outcomeOf(stream);
@@ -44,7 +44,7 @@ export class Wire {
     return outcome;
   }
 
-  /** Breaks the connection off as a client does whose machine loses power: no goodbye. */
+  /** Drops the connection without a GOAWAY, like a client whose machine loses power. */
   destroy(): Promise<void> {
     if (this.#session.destroyed) return Promise.resolve();
     const closed = new Promise<void>((resolve) => this.#session.once('close', resolve));
@@ -53,7 +53,7 @@ export class Wire {
   }
 }
 
-/** How a call ends. */
+/** Resolves with the outcome of a call. */
 export function outcomeOf(stream: ClientHttp2Stream): Promise<Outcome> {
   const chunks: Buffer[] = [];
   let headers: Readonly<Record<string, unknown>> = {};
@@ -61,7 +61,7 @@ export function outcomeOf(stream: ClientHttp2Stream): Promise<Outcome> {
   stream.on('trailers', (given) => (headers = { ...headers, ...given }));
   stream.on('data', (chunk: Buffer) => chunks.push(chunk));
   return new Promise((resolve) => {
-    // A server may end a call while its client is still talking; the stream closes only after both.
+    // A server may finish a call while the client is still sending. The stream closes only after both are done.
     stream.once('end', finish);
     stream.once('close', finish);
 
@@ -77,7 +77,7 @@ export function outcomeOf(stream: ClientHttp2Stream): Promise<Outcome> {
   });
 }
 
-/** A message as gRPC frames it: not compressed, its length, its bytes. */
+/** A gRPC frame: the uncompressed flag, the length, and the message. */
 export function framed(message: Uint8Array): Buffer {
   const prefix = Buffer.alloc(5);
   prefix.writeUInt32BE(message.length, 1);

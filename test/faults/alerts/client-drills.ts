@@ -8,7 +8,7 @@ const RECORDS = 400;
 const EVERY_MS = 100;
 const HOUR_MS = 3_600_000;
 
-/** Some 4,000 records a second; `key` gives the key of each. */
+/** About 4,000 records per second. `key` returns the key of each. */
 function flood(stage: Stage, topic: string, key: (n: number) => string): () => Promise<void> {
   const producer = stage.client.producer();
   let isOver = false;
@@ -22,7 +22,7 @@ function flood(stage: Stage, topic: string, key: (n: number) => string): () => P
   };
 }
 
-/** A group that has read nothing of records that are an hour old. */
+/** A group that has not read any of a set of hour-old records. */
 async function leaveBehind(stage: Stage, topic: string, group: string): Promise<void> {
   const admin = stage.client.admin();
   await admin.createTopics([{ name: topic, partitions: 1 }]);

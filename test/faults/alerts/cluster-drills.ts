@@ -4,7 +4,7 @@ import type { Drill } from './drill.js';
 import type { NodeName, Stage } from './stage.js';
 
 const CONTROLLERS: readonly NodeName[] = ['c1', 'c2', 'c3'];
-/** Longer than replica.lag.time.max.ms of the stage, shorter than a broker's session. */
+/** Longer than the cluster's replica.lag.time.max.ms, and shorter than a broker's session. */
 const FROZEN_MS = 7_000;
 
 async function create(stage: Stage, name: string, assignments: readonly (readonly number[])[], minIsr: number) {
@@ -16,7 +16,7 @@ const restart = (stage: Stage, names: readonly NodeName[]) => Promise.all(names.
 let down: readonly NodeName[] = [];
 let endElections: () => Promise<void> = () => Promise.resolve();
 
-/** Kills whichever controller leads, again and again. */
+/** Repeatedly kills the active controller. */
 function keepElecting(stage: Stage): () => Promise<void> {
   let isOver = false;
   const electing = (async () => {
@@ -136,7 +136,7 @@ export const clusterDrills: readonly Drill[] = [
       }
       stop();
     },
-    // What held the broker up is over; the page names no command.
+    // Removes the cause of the stall. The runbook has no command for this.
     cure: () => Promise.resolve(),
   },
 ];

@@ -82,7 +82,7 @@ export const diskDrills: readonly Drill[] = [
       stage.write('clicks');
       return Promise.resolve();
     },
-    // As the page says: what else uses the disk is ended.
+    // As the runbook says: stop whatever else uses the disk.
     cure: async () => {
       if (tracer === undefined || tracer.exitCode !== null) throw new Error('strace could not slow the disk down');
       tracer.kill('SIGINT');

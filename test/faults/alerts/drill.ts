@@ -13,12 +13,12 @@ import type { Stage } from './stage.js';
 
 export interface Drill {
   readonly alerts: readonly string[];
-  /** What breaks, in a few words. */
+  /** A short description of the fault. */
   readonly fault: string;
-  /** Why it cannot be tried here; undefined if it can. */
+  /** Why the drill cannot run on this machine, or undefined if it can. */
   readonly problem?: (stage: Stage) => string | undefined;
   readonly breakIt: (stage: Stage) => Promise<void>;
-  /** Follows the page. */
+  /** Follows the runbook. */
   readonly cure: (stage: Stage, page: Page) => Promise<void>;
 }
 
@@ -27,7 +27,7 @@ const readPage = (name: string) => fs.readFileSync(path.join(repository, 'docs',
 export class Page {
   readonly #text: string;
 
-  /** Sections of the runbooks, and the page on operations, to which they lead. */
+  /** The runbook sections, and the operations guide that they link to. */
   constructor(
     private readonly stage: Stage,
     alerts: readonly string[],
@@ -39,17 +39,17 @@ export class Page {
     this.#text = [...own, readPage('operations.md')].join('\n');
   }
 
-  /** Runs a command of the page, with names in the place of its words in capitals, or of the page's example. */
+  /** Runs a runbook command, substituting names for its upper-case placeholders or example values. */
   async run(command: string, names: Readonly<Record<string, string>> = {}, isExpectedToFail = false): Promise<string> {
     return this.stage.run(this.#filled(command, names), isExpectedToFail);
   }
 
-  /** The same for a command that reads lines. */
+  /** The same for a command that reads standard input. */
   async runWith(input: string, command: string, names: Readonly<Record<string, string>>): Promise<string> {
     return this.stage.run(this.#filled(command, names), false, input);
   }
 
-  /** The same for a program of the system. */
+  /** The same for a system command. */
   async shell(command: string, names: Readonly<Record<string, string>>): Promise<string> {
     const [file = '', ...args] = this.#filled(command, names).split(' ');
     return (await promisify(execFile)(file, args)).stdout;
@@ -67,7 +67,7 @@ export interface DrillTimes {
   readonly clearMs: number;
 }
 
-/** Resolves with the times from fault to alert, and from cure to its end. Rejects with what went wrong. */
+/** Resolves with the time from fault to alert, and from remedy to resolution. Rejects on failure. */
 export async function play(
   drill: Drill,
   stage: Stage,

@@ -20,7 +20,7 @@ function keepDoing(stage: Stage, again: () => Promise<unknown>): void {
   })();
 }
 
-/** Logs in with a new client. */
+/** Authenticates with a new client. */
 async function logIn(stage: Stage): Promise<void> {
   const client = new BarnabasClient({
     bootstrap: `127.0.0.1:${stage.grpcPort('g2')}`,
@@ -122,7 +122,7 @@ export const edgeDrills: readonly Drill[] = [
     },
     cure: async (stage, page) => {
       const names = { CONNECTOR: 'archive' };
-      // The worker tries again by itself, so that the task may run for a moment.
+      // The worker retries automatically, so the task may run briefly.
       while (!(await page.run('barnabas connect status CONNECTOR', names)).includes('FAILED')) await sleep(EVERY_MS);
       fs.rmSync(blockedDirectory(stage));
       await page.run('barnabas connect restart CONNECTOR', names);

@@ -17,7 +17,7 @@ let endCallers: () => Promise<void> = () => Promise.resolve();
 let endRestarts: () => Promise<void> = () => Promise.resolve();
 let sockets: readonly Socket[] = [];
 
-/** Asks for what is cheap to read and dear to answer, so that the gateway has work all the time, also on a slow machine. */
+/** Sends requests that are cheap to parse and expensive to serve, which keeps the gateway busy on any machine. */
 function keepBusy(address: string): () => Promise<void> {
   const isOver = new AbortController();
   const ask = async (): Promise<void> => {
@@ -34,7 +34,7 @@ function keepBusy(address: string): () => Promise<void> {
   };
 }
 
-/** Kills gateway 2 each time that its metrics were there. */
+/** Kills gateway 2 each time its metrics have been scraped. */
 function keepRestarting(stage: Stage): () => Promise<void> {
   let isOver = false;
   const restarting = (async () => {

@@ -15,7 +15,7 @@ export interface PrometheusOptions {
   readonly directory: string;
   readonly port: number;
   readonly minuteMs: number;
-  /** Of the processes, by name; each is asked at /metrics. */
+  /** The address of each process, by name. Each is scraped at /metrics. */
   readonly targets: Readonly<Record<string, string>>;
 }
 
@@ -34,7 +34,7 @@ const rulesFile = path.join(repository, 'k8s/chart/monitoring/alerts.yaml');
 const readRules = () => parse(fs.readFileSync(rulesFile, 'utf8')) as Rules;
 export const alertNames: readonly string[] = readRules().groups.flatMap(({ rules }) => rules.map(({ alert }) => alert));
 
-/** Durations of the rules; thresholds stay as they are. */
+/** Scales the durations in the rules. Thresholds are unchanged. */
 function shortened(minuteMs: number): Rules {
   const short = (text: string) =>
     text.replace(/\b(\d+)m\b/g, (_, minutes: string) => `${Number(minutes) * minuteMs}ms`);
@@ -96,7 +96,7 @@ export class Prometheus {
     return new Set(data.alerts.filter(({ state }) => state === 'firing').map(({ labels }) => labels.alertname));
   }
 
-  /** What an expression gives now, for a message. */
+  /** The current value of an expression, for error messages. */
   async value(expression: string): Promise<string> {
     const answer = await fetch(`${this.url}/api/v1/query?query=${encodeURIComponent(expression)}`);
     const { data } = (await answer.json()) as { readonly data: { readonly result: readonly unknown[] } };

@@ -15,13 +15,13 @@ import type { ClusterNode, StartOptions } from '../../support/process-cluster.js
 import { until } from '../../support/until.js';
 
 const FIRST = ['c1', 'c2', 'c3', 'b1', 'b2', 'b3', 'g1'] as const;
-/** g2 is started by drills that treat a gateway badly. */
+/** g2 is started only by the drills that disrupt a gateway. */
 const NAMES = [...FIRST, 'g2'] as const;
 export type NodeName = (typeof NAMES)[number];
-/** Of Connect; started by the drill of connectors. */
+/** The Connect worker, which the connector drill starts. */
 const WORKER = 'w1';
 
-/** Short, so that faults are seen soon. */
+/** Short timeouts, so that faults are detected quickly. */
 const SETTINGS: Readonly<Record<string, string | number>> = {
   'broker.session.timeout.ms': 12_000,
   'broker.heartbeat.interval.ms': 500,
@@ -73,7 +73,7 @@ export class Stage {
     return this.#node('g1').address;
   }
 
-  /** Where each process shows its metrics. */
+  /** The metrics address of each process. */
   get targets(): Readonly<Record<string, string>> {
     const nodes = NAMES.map((name) => [name, `127.0.0.1:${this.#node(name).httpPort}`] as const);
     return { ...Object.fromEntries(nodes), [WORKER]: `127.0.0.1:${this.workerPort}` };
@@ -128,13 +128,13 @@ export class Stage {
     this.#process(name).signal(signal);
   }
 
-  /** The node that leads the controllers. */
+  /** The active controller. */
   async activeController(): Promise<NodeName> {
     const { leaderId } = await this.client.admin().describeQuorum();
     return `c${leaderId}` as NodeName;
   }
 
-  /** `barnabas …`; what it prints. Throws if it fails, unless that is expected. `input`: lines that it reads. */
+  /** Runs `barnabas …` with `input` as standard input, and returns its output. Throws on an unexpected failure. */
   async run(line: string, isExpectedToFail = false, input = ''): Promise<string> {
     const words = [...line.matchAll(/'([^']*)'|(\S+)/g)].map(([, quoted, plain]) => quoted ?? plain ?? '');
     const { code, out, err } = await command(words.slice(1), {
@@ -145,7 +145,7 @@ export class Stage {
     return out + err;
   }
 
-  /** Writes to every partition of a topic, some records a second, whatever becomes of them, until told to stop. */
+  /** Writes a few records per second to every partition of a topic until stopped, ignoring errors. */
   write(topic: string): () => void {
     const producer = this.client.producer({ lingerMs: 0, deliveryTimeoutMs: 5_000, requestTimeoutMs: 2_000 });
     const timer = setInterval(() => {
@@ -156,7 +156,7 @@ export class Stage {
     return stop;
   }
 
-  /** Resolves when each partition of the topic has just these replicas in sync. */
+  /** Resolves when each partition of the topic has exactly this ISR. */
   async inSync(topic: string, brokers: readonly number[]): Promise<void> {
     await until(
       async () => {
@@ -168,12 +168,12 @@ export class Stage {
     );
   }
 
-  /** Done once the drill is over. */
+  /** Registers a cleanup for the end of the drill. */
   afterwards(end: () => unknown): void {
     this.#writers.push(() => void end());
   }
 
-  /** Resolves when the node's metrics were there for longer than the time between two scrapes. */
+  /** Resolves when the node has served metrics for longer than one scrape interval. */
   async scraped(name: NodeName): Promise<void> {
     const url = `http://127.0.0.1:${this.#node(name).httpPort}/metrics`;
     await until(async () => (await fetch(url)).ok, { ...WAIT, what: url, retryErrors: true });
@@ -185,7 +185,7 @@ export class Stage {
     for (const stop of this.#writers.splice(0)) stop();
   }
 
-  /** After a drill that failed: everything runs, and has room; gateway 2 is as it was at first. */
+  /** After a failed drill: restarts all nodes, frees the disks, and resets gateway 2. */
   async heal(): Promise<void> {
     this.rest();
     this.disks?.makeRoom({ dataDir: this.dataDir('b3'), pid: undefined });

@@ -10,25 +10,25 @@ import type { RunningFault } from './faults.js';
 
 export interface FaultLife<Kind extends string> {
   readonly plan: readonly PlannedFault<Kind>[];
-  /** When the load began, and how long faults go on from there. */
+  /** When the load started, and for how long faults are injected. */
   readonly startedMs: number;
   readonly totalMs: number;
-  /** How long a fault that is to come alone waits: then it comes all the same. */
+  /** The maximum time that a non-overlapping fault waits for recovery. */
   readonly calmMs: number;
-  /** Undefined: at the moment there is no node or process that the fault could hit. */
+  /** Returns undefined if the fault currently has no target. */
   readonly begin: (fault: PlannedFault<Kind>) => Promise<RunningFault | undefined>;
-  /** A fault that is to come alone waits from now on: the answer tells whether the load has gone on everywhere. */
+  /** Called when a non-overlapping fault starts waiting. The result reports whether the load has resumed everywhere. */
   readonly watch: () => () => boolean;
-  /** Others need not wait for the end of such a fault. */
+  /** Other faults need not wait for this fault to end. */
   readonly isLongLived?: (kind: Kind) => boolean;
-  /** What there is to say of the load as a fault ends. */
+  /** A summary of the load, printed when a fault ends. */
   readonly figures: () => string;
   readonly onProblem: (text: string) => void;
 }
 
 const POLL_MS = 50;
 
-/** Resolves when the time is over and all is undone, with how often each kind came. */
+/** Resolves with the count of each kind of fault, once the time is up and all faults are reverted. */
 export async function bringFaults<Kind extends string>(life: FaultLife<Kind>): Promise<ReadonlyMap<Kind, number>> {
   const { plan, startedMs, totalMs } = life;
   const counts = new Map<Kind, number>();
@@ -36,8 +36,8 @@ export async function bringFaults<Kind extends string>(life: FaultLife<Kind>): P
   const inTheWay = new Set<Promise<void>>();
   for (const fault of plan) {
     await sleepUntil(startedMs + fault.atMs);
-    // On a slow machine faults would come faster than the cluster gets over them, and nothing would be
-    // written at all: those that are to come alone wait until it has.
+    // On a slow machine, faults would arrive faster than the cluster recovers, and nothing would be written.
+    // Non-overlapping faults therefore wait for recovery.
     if (!fault.overlaps) await calm(life, inTheWay);
     if (performance.now() - startedMs > totalMs) break;
     const one = liveThrough(fault, life, counts).catch((error: unknown) =>
@@ -53,7 +53,7 @@ export async function bringFaults<Kind extends string>(life: FaultLife<Kind>): P
   return counts;
 }
 
-/** Faults are over and the load goes on everywhere, or that takes too long. */
+/** Waits until the faults have ended and the load has resumed everywhere, or until a timeout. */
 async function calm<Kind extends string>(life: FaultLife<Kind>, inTheWay: ReadonlySet<unknown>): Promise<void> {
   const deadlineMs = performance.now() + life.calmMs;
   const goesOn = life.watch();
@@ -80,7 +80,7 @@ async function liveThrough<Kind extends string>(
   console.log(`${clock(startedMs)}   ${kind} is over after ${seconds} s; ${figures()}`);
 }
 
-/** Since the begin of the load. */
+/** The time since the load started. */
 export function clock(startedMs: number): string {
   return `${((performance.now() - startedMs) / 1000).toFixed(1)} s`;
 }

@@ -40,17 +40,17 @@ export interface Anomaly {
 
 export interface Verdict {
   readonly anomalies: readonly Anomaly[];
-  /** What looks like an anomaly and is within what the API promises. */
+  /** Apparent anomalies that the API documents as allowed. */
   readonly declared: readonly Anomaly[];
 }
 
-/** What is known of one partition. */
+/** The observed contents of one partition. */
 interface PartitionLog {
-  /** What was first seen at each offset, by whomever. */
+  /** The first value that any client saw at each offset. */
   readonly valueAt: Map<number, number>;
   /** Offsets at which the final read found each value. */
   readonly finalOffsets: Map<number, number[]>;
-  /** Values given to readers that ran along. */
+  /** Values delivered to the concurrent readers. */
   readonly seen: Set<number>;
 }
 
@@ -98,7 +98,7 @@ class Check {
       this.#place(send.partition, send.offset, first, 'acknowledged');
   }
 
-  /** Takes everything a reader was given into what is known. */
+  /** Adds all polled records to the observed contents. */
   #observe({ process, partition, offsets, values }: Poll): void {
     const log = this.#log(partition);
     values.forEach((value, index) => {
@@ -146,10 +146,10 @@ class Check {
     }
   }
 
-  /** Where a value is for the order of its process; undefined if it is nowhere, or may be anywhere. */
+  /** The offset of a value for the order check, or undefined if it is absent or may be anywhere. */
   #placeOf(send: Send, value: number, index: number): number | undefined {
     if (index === 0 && send.offset !== undefined) return send.offset;
-    // Without idempotence an attempt that was given up may still arrive, behind later ones.
+    // Without idempotence, an abandoned attempt may still arrive after later ones.
     if (send.mayDuplicate) return undefined;
     return this.#log(send.partition).finalOffsets.get(value)?.[0];
   }

@@ -18,7 +18,7 @@ export interface LoadOptions {
 /** How long it took until a record was acknowledged. */
 export interface Pause {
   readonly firstMs: number;
-  /** Of the partition that came last. */
+  /** The time for the slowest partition. */
   readonly lastMs: number;
 }
 
@@ -76,7 +76,7 @@ export class FailoverLoad {
     });
   }
 
-  /** The latencies of what is sent from now on. */
+  /** Collects the latencies of records sent from now on. */
   collect(): Latencies {
     this.#latencies = new Latencies();
     return this.#latencies;

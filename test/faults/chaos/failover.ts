@@ -55,7 +55,7 @@ async function main(): Promise<number> {
   const set = {
     'broker.session.timeout.ms': 1_000,
     'broker.heartbeat.interval.ms': 200,
-    // Leaders stay where a run has put them.
+    // Disables automatic leader rebalancing, so that leaders stay where a run puts them.
     'auto.leader.rebalance.enable': 'false',
     ...Object.fromEntries(assignments),
   };
@@ -94,7 +94,7 @@ async function main(): Promise<number> {
 class Failover {
   readonly #client: BarnabasClient;
   readonly #load: FailoverLoad;
-  /** By what was measured. */
+  /** Keyed by measurement. */
   readonly #results = new Map<string, Latencies>();
 
   constructor(
@@ -114,7 +114,7 @@ class Failover {
     await this.#client.admin().createTopics([{ name: TOPIC, assignments, configs }]);
     await this.#client.router.view.ensureTopic(TOPIC, { timeoutMs: READY_MS, allowAutoTopicCreation: false });
     const loading = this.#load.run();
-    // The first record of a partition costs more than those behind it, wherever the partition is led.
+    // The first record of a partition is slower than later ones, on any leader.
     await this.#load.measure(performance.now());
     for (let run = 1; run <= runs; run++) {
       const leader = await this.#ready();
@@ -149,7 +149,7 @@ class Failover {
           `after ${READY_MS} ms ${outOfSync} partitions are out of sync; leaders: ${JSON.stringify([...leaders])}`,
         );
       }
-      // After a run the leaders are spread over two brokers, or are with one that does not come first.
+      // After a run, leadership is spread over two brokers, or is on a non-preferred one.
       if (outOfSync === 0) await admin.electLeaders('preferred').catch(() => {});
       await sleep(POLL_MS);
     }
@@ -173,7 +173,7 @@ class Failover {
     const begunMs = performance.now();
     await this.cluster.stop(leader);
     const stoppedMs = performance.now() - begunMs;
-    // The new leader answers what was sent in the last moment.
+    // The new leader acknowledges the records that were sent just before the end.
     await sleep(1_000);
     this.#load.endCollecting();
     this.#add('p99 of a shutdown', latencies.percentile(0.99));
@@ -181,7 +181,7 @@ class Failover {
     return `stopped after ${Math.round(stoppedMs)} ms; produce latency ${latencies.toString()}`;
   }
 
-  /** When a controller fenced a broker last, by its log; Date's milliseconds. */
+  /** The time at which a controller last fenced a broker, from its log, in epoch milliseconds. */
   #fencedAt(after: number): number {
     for (const { name } of this.cluster.of('controller')) {
       const lines = readFileSync(path.join(this.dataDir, 'logs', `${name}.log`), 'utf8').split('\n');

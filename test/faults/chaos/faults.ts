@@ -16,11 +16,11 @@ export interface FaultContext {
   readonly disks: FullDisks | undefined;
 }
 
-/** A fault that has begun. */
+/** An active fault. */
 export interface RunningFault {
-  /** Whom it befell. */
+  /** The target of the fault. */
   readonly victim: string;
-  /** Resolves when what can be undone is undone, and processes serve again. */
+  /** Resolves when the fault is reverted and the processes are ready again. */
   undo(): Promise<void>;
 }
 
@@ -89,13 +89,13 @@ export async function stop(cluster: ProcessCluster, node: ClusterNode | undefine
   return { victim: node.name, undo: () => cluster.startNode(node) };
 }
 
-/** Whatever process can be paused. */
+/** Any process that can be paused. */
 export interface Pausable {
   readonly name: string;
   readonly process: { signal(signal: NodeJS.Signals): void } | undefined;
 }
 
-/** Pauses all of them at once. A victim that is started again meanwhile is not touched. */
+/** Pauses all victims at once. A victim that restarts in the meantime is not affected. */
 export function pause(victims: readonly (Pausable | undefined)[]): RunningFault | undefined {
   const paused = victims.flatMap((one) =>
     one?.process === undefined ? [] : [{ name: one.name, process: one.process }],
@@ -168,14 +168,14 @@ export function slow({ network, nodes }: ProcessCluster, node: ClusterNode | und
   };
 }
 
-/** A broker whose logs are offline by it is started again, as a person would who has made room. */
+/** Restarts a broker whose logs went offline, as an operator would after freeing space. */
 async function fillDisk(
   { cluster, disks }: FaultContext,
   node: ClusterNode | undefined,
 ): Promise<RunningFault | undefined> {
   const process = node?.process;
   if (node === undefined || process === undefined || process.hasExited || disks === undefined) return undefined;
-  // The broker may end by itself of it.
+  // The broker may exit because of the full disk.
   node.isExpectedToEnd = true;
   const dataDir = cluster.dataDirOf(node);
   disks.fill({ dataDir, pid: process.pid });

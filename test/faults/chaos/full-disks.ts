@@ -10,30 +10,30 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync, statfsSync, truncateSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 
-/** A broker, as far as its disk is concerned. */
+/** The broker that owns a disk. */
 export interface DiskOwner {
   readonly dataDir: string;
-  /** Undefined when it does not run. */
+  /** Undefined if the broker is not running. */
   readonly pid: number | undefined;
 }
 
 export interface FullDisks {
-  /** In a few words. */
+  /** A short description. */
   readonly how: string;
   /** Before the broker starts for the first time. */
   prepare(dataDir: string): void;
   fill(owner: DiskOwner): void;
   makeRoom(owner: DiskOwner): void;
-  /** All processes have ended. */
+  /** Called after all processes have exited. */
   close(): void;
 }
 
-/** What a run of half an hour needs, several times over. */
+/** Several times the space that a half-hour run needs. */
 const FILE_SYSTEM_BYTES = 1024 ** 3;
 /** No file may grow beyond this: small enough to stop every log, large enough for a lock file. */
 const FULL_DISK_BYTES = 4_096;
 
-/** The best way of this machine; undefined if there is none. */
+/** The best method available on this machine, or undefined if there is none. */
 export function fullDisks(scratchDir: string): FullDisks | undefined {
   const trial = new SmallFileSystems(16 * 1024 ** 2);
   try {
@@ -60,14 +60,14 @@ export class SmallFileSystems implements FullDisks {
     quietly('mkfs.ext4', '-q', '-F', '-m', '0', image);
     quietly('mount', '-o', 'loop', image, dataDir);
     this.#mounted.push(dataDir);
-    // The broker would not take it for a log, but the directory is to be the broker's alone.
+    // The broker would ignore the file, but its directory should contain only its own files.
     rmSync(path.join(dataDir, 'lost+found'), { recursive: true, force: true });
   }
 
   fill({ dataDir }: DiskOwner): void {
     for (let left = freeBytes(dataDir); left > 0; left = Math.min(freeBytes(dataDir), Math.floor(left / 2))) {
       try {
-        // The broker may have written meanwhile and taken some of it: half as much then, and so on.
+        // The broker may have used some of the space in the meantime. If so, halve the size and retry.
         quietly('fallocate', '-o', String(ballastSize(dataDir)), '-l', String(left), ballastOf(dataDir));
       } catch {
         continue;

@@ -1,18 +1,18 @@
 /** The history of a chaos run, as input to the checker. Values are numbers, each sent once per run. */
 
-/** A send as it was begun; its outcome is filled in. `info`: whether the records are in the log is unknown. */
+/** A send, whose outcome is filled in later. `info` means that it is unknown whether the records are in the log. */
 export interface Send {
   readonly kind: 'send';
   /** Sends of one process to one partition are ordered. After a broken stream a client is another process. */
   readonly process: string;
   readonly partition: number;
   readonly values: readonly number[];
-  /** The client sends again without a producer id: the API lets such a record come twice. */
+  /** The client retries without a producer id, so the API allows duplicates. */
   readonly mayDuplicate: boolean;
-  /** The API promises that the values lie together. */
+  /** The API guarantees that the values get contiguous offsets. */
   readonly isContiguous: boolean;
   outcome: 'ok' | 'fail' | 'info';
-  /** Of the first value, if acknowledged and told. */
+  /** The offset of the first value, if the acknowledgement included it. */
   offset: number | undefined;
   /** The transaction that it belongs to, whose end decides its outcome. */
   readonly transaction?: number | undefined;
@@ -25,13 +25,13 @@ export interface Begin {
   readonly transaction: number;
 }
 
-/** The client is about to ask for the transaction's commit: from now on it may be read. */
+/** The client is about to request the commit. From now on, the transaction's records may be read. */
 export interface Ask {
   readonly kind: 'ask';
   readonly transaction: number;
 }
 
-/** Records that a process was given together, of one partition. */
+/** Records of one partition that a process received together. */
 export interface Poll {
   readonly kind: 'poll';
   readonly process: string;
@@ -40,7 +40,7 @@ export interface Poll {
   readonly values: readonly number[];
 }
 
-/** The reader starts again somewhere: what it is given next need not follow what it was given before. */
+/** The reader seeks, so its next records need not follow its previous ones. */
 export interface Assign {
   readonly kind: 'assign';
   readonly process: string;
@@ -48,8 +48,8 @@ export interface Assign {
 
 export type Operation = Send | Poll | Assign | Begin | Ask;
 
-/** The reader that reads every partition from its beginning when all is over. */
+/** The reader that reads every partition from the beginning at the end of the run. */
 export const FINAL = 'final';
 
-/** Sends stand in the order in which they were begun, polls in the order in which they ended. */
+/** Sends are ordered by their start, and polls by their completion. */
 export type History = readonly Operation[];

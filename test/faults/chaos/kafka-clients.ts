@@ -13,7 +13,7 @@ import { decodeValue, encodeValue } from './values.js';
 
 const REQUEST_TIMEOUT_MS = 10_000;
 const RETRY = { initialRetryTime: 50, maxRetryTime: 1_000, retries: Number.MAX_SAFE_INTEGER };
-/** kafkajs may stay with a gateway that is gone for as long as it tries again: consumers are rather replaced. */
+/** kafkajs may keep retrying a dead gateway, so consumers are replaced instead. */
 const CONSUMER_RETRY = { initialRetryTime: 50, maxRetryTime: 500, retries: 4, restartOnFailure: async () => false };
 const PAUSE_AFTER_ERROR_MS = 200;
 
@@ -37,7 +37,7 @@ function named(thrown: unknown): BarnabasError {
   return new BarnabasError(type in ERRORS ? (type as ErrorName) : 'NETWORK_EXCEPTION', message);
 }
 
-/** One batch after another, since kafkajs may give two that are on their way the same sequence when one is sent again. */
+/** Sends one batch at a time, because a kafkajs retry can give two in-flight batches the same sequence number. */
 export class KafkaWriter implements Writer {
   readonly #pace: Pace;
   #lives = 1;
@@ -59,7 +59,7 @@ export class KafkaWriter implements Writer {
       if (due === 0) continue;
       partition = (partition + 1) % recorder.partitions;
       if (await this.#write(producer, partition, due)) continue;
-      // What was refused may have been appended all the same.
+      // A failed send may still have been appended.
       await producer.disconnect().catch(() => undefined);
       await pause(PAUSE_AFTER_ERROR_MS);
       this.#lives += 1;
@@ -79,7 +79,7 @@ export class KafkaWriter implements Writer {
     return producer;
   }
 
-  /** False where the producer cannot go on. */
+  /** Returns false if the producer cannot continue. */
   async #write(producer: Producer, partition: number, count: number): Promise<boolean> {
     const { name, recorder, topic } = this.options;
     const process = `${name}.${this.#lives}`;
@@ -96,13 +96,13 @@ export class KafkaWriter implements Writer {
   }
 }
 
-/** Members of one group, which together are given everything, and each in order for as long as it keeps its partitions. */
+/** Members of one group. Together they receive every record, each in order while it owns its partitions. */
 export class KafkaGroupReader implements Reader {
   readonly #consumers = new Set<Consumer>();
   readonly #next: number[];
   readonly #given = new Set<number>();
   readonly #givenAtMs = new Map<number, number>();
-  /** The longest time for which no reader was given a partition's records, while records came. */
+  /** The longest time in which no member received a partition's records while it was being written. */
   longestPauseMs = 0;
   #ends: readonly number[] | undefined;
   #finish: () => void = () => undefined;
@@ -135,7 +135,7 @@ export class KafkaGroupReader implements Reader {
     this.#finish();
   }
 
-  /** What was acknowledged, and given to no member. */
+  /** Acknowledged records that no member received. */
   get missing(): readonly number[] {
     const acknowledged = this.options.recorder.history.flatMap((one) =>
       one.kind === 'send' && one.outcome === 'ok' ? one.values : [],
@@ -160,7 +160,7 @@ export class KafkaGroupReader implements Reader {
     consumer.on(consumer.events.CRASH, ({ payload: { error } }) => {
       recorder.error(name, named(error));
       if (this.#isOver) return;
-      // As a service does that is started again.
+      // Replaces the consumer, like a restarted service.
       this.#consumers.delete(consumer);
       void consumer.disconnect().catch(() => undefined);
       const next = pause(PAUSE_AFTER_ERROR_MS).then(() => this.#join(name));

@@ -10,7 +10,7 @@ export class Latencies {
     return this.#values.length;
   }
 
-  /** The value that this share of all do not exceed; 0 of none. */
+  /** The quantile for the given fraction, or 0 without samples. */
   percentile(share: number): number {
     const sorted = this.#values.toSorted((a, b) => a - b);
     return sorted[Math.max(0, Math.ceil(share * sorted.length) - 1)] ?? 0;

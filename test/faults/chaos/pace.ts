@@ -3,7 +3,7 @@
  * burst.
  */
 const TICK_MS = 20;
-/** Of what fell due while the process was busy, this much at most is made up for. */
+/** The maximum backlog that is made up for after the process was busy. */
 const MAX_BURST_MS = 200;
 
 export class Pace {
@@ -21,7 +21,7 @@ export class Pace {
     this.#isRunning = false;
   }
 
-  /** How many are due now, after a tick. */
+  /** Waits for one tick, and returns the number of operations that are due. */
   async next(): Promise<number> {
     await new Promise((resolve) => setTimeout(resolve, TICK_MS));
     const nowMs = performance.now();

@@ -27,7 +27,7 @@ export const FAULT_KINDS = [
 
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
-/** What each fault does, for people. */
+/** A readable description of each fault. */
 export const FAULTS: Readonly<Record<FaultKind, string>> = {
   'kill-leader': 'kill -9 of the broker that leads a partition',
   'kill-broker': 'kill -9 of any broker',
@@ -50,20 +50,20 @@ export const FAULTS: Readonly<Record<FaultKind, string>> = {
 /** Which way a partition cuts, seen from the victim. */
 export type Direction = 'both' | 'from' | 'to';
 
-/** `Kind`: what runs of another kind than these break has names of its own. */
+/** `Kind` lets other suites define their own kinds of fault. */
 export interface PlannedFault<Kind extends string = FaultKind> {
   readonly kind: Kind;
-  /** From the begin of the run. */
+  /** The time since the start of the run. */
   readonly atMs: number;
   readonly durationMs: number;
-  /** In [0, 1), to choose the victim by. */
+  /** A random number in [0, 1) that selects the victim. */
   readonly victim: number;
   readonly direction: Direction;
-  /** A partition takes the clients' links too. */
+  /** A network partition also cuts the clients' links. */
   readonly withClients: boolean;
-  /** It may begin while the one before lasts. */
+  /** The fault may start before the previous one has ended. */
   readonly overlaps: boolean;
-  /** Connections do not survive the mending of their link. */
+  /** Connections are reset when their link is restored. */
   readonly withReset: boolean;
 }
 
@@ -71,7 +71,7 @@ export interface PlanOptions<Kind extends string> {
   readonly random: Random;
   readonly totalMs: number;
   readonly kinds: readonly Kind[];
-  /** Of faults that are to last longer or shorter than others. */
+  /** Overrides the duration of some kinds of fault. */
   readonly durationOf?: (kind: Kind) => Span | undefined;
 }
 
@@ -121,7 +121,7 @@ function rescale(drawnMs: number, { least, most }: Span): number {
   return Math.round(least + share * (most - least));
 }
 
-/** For people. */
+/** A readable description of the fault. */
 export function describe({ atMs, durationMs, kind }: PlannedFault<string>): string {
   return `${(atMs / 1000).toFixed(1)} s: ${kind} for ${(durationMs / 1000).toFixed(1)} s`;
 }

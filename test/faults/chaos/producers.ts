@@ -20,22 +20,22 @@ export interface WriterOptions {
   readonly recordsPerSecond: number;
   /** Default 2. */
   readonly lingerMs?: number;
-  /** How the TypeScript client goes to leaders. */
+  /** How the TypeScript client routes requests to leaders. */
   readonly route?: Route;
-  /** The readers are far behind: no new records for now. */
+  /** While this returns true, the readers are far behind and no new records are sent. */
   readonly isFarAhead?: () => boolean;
 }
 
 export interface Writer {
   run(): Promise<void>;
-  /** No new records. `run` resolves when each one sent has its outcome. */
+  /** Stops sending. `run` resolves when every pending send has an outcome. */
   stop(): void;
 }
 
 const REQUEST_TIMEOUT_MS = 10_000;
 const DELIVERY_TIMEOUT_MS = 120_000;
 
-/** The TypeScript client, straight to the leaders, many records on their way. */
+/** The TypeScript client, connected directly to the leaders, with many records in flight. */
 export class DirectWriter implements Writer {
   readonly #pace: Pace;
 
@@ -140,7 +140,7 @@ function offsetOf(result: v1.ProduceResult | undefined): number {
 
 const MAX_STREAM_IN_FLIGHT = 16;
 
-/** Any language with gRPC: a pipelined ProduceStream through a gateway; another one when it breaks. */
+/** Any language with gRPC: a pipelined ProduceStream through a gateway, reopened when it breaks. */
 export class ThinStreamWriter implements Writer {
   readonly #pace: Pace;
   readonly #connector: Connector;
@@ -218,7 +218,7 @@ export class ThinStreamWriter implements Writer {
       recorder.acknowledge(send, offset());
     } catch (error) {
       recorder.fail(send, error);
-      // What was refused may have been appended all the same, behind what is sent from now on.
+      // A failed send may still be appended, even after records that are sent later.
       const stream = this.#stream;
       this.#stream = undefined;
       for (const other of this.#waiting.values()) recorder.error(other.process, error);

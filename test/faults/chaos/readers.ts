@@ -16,15 +16,15 @@ export interface ReaderOptions {
   readonly recorder: Recorder;
   readonly bootstrap: readonly string[];
   readonly topic: string;
-  /** Only records of committed transactions, and of none. */
+  /** Reads with read_committed isolation. */
   readonly isCommittedOnly?: boolean;
 }
 
 export interface Reader {
   run(): Promise<void>;
-  /** `run` resolves when the reader has come to these ends, by partition. */
+  /** `run` resolves when the reader reaches these end offsets, indexed by partition. */
   drain(ends: readonly number[]): void;
-  /** Ends it where it is. */
+  /** Stops the reader immediately. */
   stop(): void;
 }
 
@@ -38,7 +38,7 @@ const isolationOf = ({ isCommittedOnly }: Pick<ReaderOptions, 'isCommittedOnly'>
 const all = (topic: string, partitions: number) =>
   Array.from({ length: partitions }, (_, partition) => ({ topic, partition }));
 
-/** The TypeScript client, straight from the leaders. Goes back to an earlier offset now and then. */
+/** The TypeScript client, connected directly to the leaders. Occasionally seeks to an earlier offset. */
 export class DirectReader implements Reader {
   readonly #client: BarnabasClient;
   readonly #consumer: Consumer;
@@ -63,7 +63,7 @@ export class DirectReader implements Reader {
 
   drain(ends: readonly number[]): void {
     this.#ends = ends;
-    // Nothing more may come that would let it look.
+    // No further record may arrive to trigger this check.
     if (this.#isThere) this.stop();
   }
 
@@ -90,7 +90,7 @@ export class DirectReader implements Reader {
     return this.#ends?.every((end, partition) => (this.#next[partition] ?? 0) >= end) ?? false;
   }
 
-  /** Not too far back, or readers of a long run would do little else than read the same again. */
+  /** Limits the rewind, or readers in a long run would mostly reread old records. */
   #earlier(partition: number): number {
     const next = this.#next[partition] ?? 0;
     return next - this.random.below(Math.min(next, MOVE_BACK_RECORDS) + 1);
@@ -109,7 +109,7 @@ export class DirectReader implements Reader {
     this.#moveAtMs = performance.now() + least + this.random.below(most - least);
   }
 
-  /** True when it is time to begin elsewhere. */
+  /** Returns true when it is time to seek. */
   async #readUntilMove(): Promise<boolean> {
     for await (const batch of this.#consumer.batches()) {
       this.#take(batch);
@@ -130,13 +130,13 @@ export class DirectReader implements Reader {
     const { recorder, name } = this.options;
     const error = toBarnabasError(thrown);
     recorder.error(name, error);
-    // What a reader has been given is committed: no leader may lack it.
+    // A delivered record is committed, so every leader must have it.
     if (!error.retriable || error.action === 'retry-briefly')
       recorder.problem(`${name} was refused: ${error.errorName}: ${error.message}`);
   }
 }
 
-/** Any language with gRPC: Consume through a gateway, a stream for each partition, gone on with where it broke. */
+/** Any language with gRPC: one Consume stream per partition through a gateway, resumed when it breaks. */
 export class ThinReader implements Reader {
   readonly #connector = createConnector();
   readonly #next: number[];
@@ -208,7 +208,7 @@ export class ThinReader implements Reader {
         onMessage: ({ records }) => {
           const offsets = records.map((record) => record.offset);
           recorder.poll({ process: name, partition, offsets, values: records.map(({ value }) => decodeValue(value)) });
-          // Without records it tells whether the partition can be read.
+          // An empty response still shows that the partition is readable.
           this.#next[partition] = (offsets.at(-1) ?? (this.#next[partition] ?? 0) - 1) + 1;
           if (this.#isThere(partition)) cancel();
         },
@@ -218,7 +218,7 @@ export class ThinReader implements Reader {
   }
 }
 
-/** The ends of all partitions now. */
+/** The current end offsets of all partitions. */
 export async function endOffsets(
   bootstrap: readonly string[],
   topic: string,
@@ -233,7 +233,7 @@ export async function endOffsets(
   }
 }
 
-/** Reads every partition from its beginning up to these ends. */
+/** Reads every partition from its beginning up to these end offsets. */
 export async function readEverything(options: Omit<ReaderOptions, 'name'>, ends: readonly number[]): Promise<void> {
   const { bootstrap, recorder, topic } = options;
   const client = new BarnabasClient({ bootstrap, clientId: FINAL, requestTimeoutMs: 10_000 });

@@ -4,9 +4,9 @@ import type { Ask, Assign, Begin, Operation, Poll, Send } from './history.js';
 
 export class Recorder {
   readonly history: Operation[] = [];
-  /** What must not happen and is no anomaly of the history: a reader that was refused its position, for example. */
+  /** Failures that are not anomalies of the history, such as a reader whose position was rejected. */
   readonly problems: string[] = [];
-  /** Errors that clients were given, by name and by who got it. */
+  /** Errors that clients received, by error name and client. */
   readonly errors = new Map<string, number>();
   readonly acknowledged: number[];
   sent = 0;
@@ -28,7 +28,7 @@ export class Recorder {
     return this.acknowledged.reduce((sum, count) => sum + count, 0);
   }
 
-  /** Begins a send of so many new values. */
+  /** Starts a send of N new values. */
   send(begun: Pick<Send, 'process' | 'partition' | 'mayDuplicate' | 'isContiguous' | 'transaction'>, count = 1): Send {
     const values = Array.from({ length: count }, () => this.#nextValue++);
     const send: Send = { kind: 'send', ...begun, values, outcome: 'info', offset: undefined };
@@ -37,7 +37,7 @@ export class Recorder {
     return send;
   }
 
-  /** `offset` below 0: acknowledged, and the leader no longer knows where. */
+  /** A negative `offset` means that the send was acknowledged without an offset. */
   acknowledge(send: Send, offset: number): void {
     send.outcome = 'ok';
     send.offset = offset < 0 ? undefined : offset;
@@ -49,7 +49,7 @@ export class Recorder {
     this.onAcknowledged(send, nowMs);
   }
 
-  /** Whether the record is in the log is unknown, unless the client says that it never left. */
+  /** The outcome is unknown, unless the client reports that it never sent the record. */
   fail(send: Send, thrown: unknown): void {
     const error = toBarnabasError(thrown);
     if (error.facts?.['attempts'] === 0) send.outcome = 'fail';
@@ -61,7 +61,7 @@ export class Recorder {
     const name = `${process.replace(/[\d.]+/g, '')}: ${errorName}`;
     const before = this.errors.get(name) ?? 0;
     this.errors.set(name, before + 1);
-    // Whatever is struck, what a client is told has a name.
+    // Under any fault, a client must receive a named error.
     if (errorName === 'UNKNOWN_SERVER_ERROR' && before === 0) {
       const why = cause instanceof Error ? `, by ${cause.stack}` : '';
       this.problem(`${process} was given an error without a name: ${message} ${JSON.stringify(facts ?? {})}${why}`);
@@ -92,7 +92,7 @@ export class Recorder {
     console.log(`  PROBLEM ${text}`);
   }
 
-  /** The longest time that a partition went without an acknowledgement, since the last call; also if it still does. */
+  /** The longest time without an acknowledgement in any partition since the last call, including an ongoing gap. */
   takeLongestPauseMs(): number {
     const nowMs = performance.now();
     const longest = Math.max(this.#longestPauseMs, ...this.#lastAckMs.map((lastMs) => nowMs - lastMs));

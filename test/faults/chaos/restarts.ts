@@ -3,8 +3,8 @@
  * write through the gateways. Exits with status 1 if a request failed, an acknowledged record was lost, or a partition
  * accepted no writes for longer than --pause-ms.
  *
- *   --rate N          records a second (default 2000)
- *   --catch-up-mb N   first a broker loses its disk and copies so much from the others
+ *   --rate N          records per second (default 2000)
+ *   --catch-up-mb N   first, a broker loses its disk and re-replicates this many MB
  */
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -28,7 +28,7 @@ const TOPIC = 'restarts';
 const BULK = 'bulk';
 const BULK_VALUE = 100_000;
 const WRITERS = 4;
-/** Clients come to a steady state, and after the last restart everything is heard of. */
+/** Time for clients to reach a steady state, and for responses to arrive after the last restart. */
 const CALM_MS = 3_000;
 const POLL_MS = 100;
 
@@ -101,13 +101,13 @@ class Restarts {
   async #restartBroker(broker: ClusterNode, isEmpty: boolean): Promise<void> {
     const { cluster } = this;
     await cluster.stop(broker);
-    // Not at once: the writers are in this process, and what they could not send would count as a pause.
+    // Waits first: the writers run in this process, and any delay in sending would count as a pause.
     if (isEmpty) await rm(cluster.dataDirOf(broker), { recursive: true, force: true });
     await cluster.startNode(broker);
     await isReady(broker);
   }
 
-  /** The leader gives the lead away first. */
+  /** The leader transfers leadership first. */
   async #restartController(controller: ClusterNode): Promise<void> {
     const { cluster, admin } = this;
     const { leaderId, voters } = await admin.describeQuorum();
@@ -124,7 +124,7 @@ class Restarts {
   }
 }
 
-/** Its replicas are in sync. */
+/** Waits until its replicas are in sync. */
 async function isReady({ process, name }: ClusterNode): Promise<void> {
   const { http } = (await process?.ready) ?? {};
   if (http === undefined) throw new Error(`${name} serves no HTTP`);
@@ -136,7 +136,7 @@ async function isReady({ process, name }: ClusterNode): Promise<void> {
   }
 }
 
-/** Something to copy. */
+/** Writes data to re-replicate. */
 async function fill(client: BarnabasClient, megabytes: number): Promise<void> {
   await client.admin().createTopics([{ name: BULK, partitions: 6, replicationFactor: 3 }]);
   const producer = client.producer();

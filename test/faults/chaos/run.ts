@@ -67,7 +67,7 @@ const OUTCOMES_MS = 150_000;
 const CALM_MS = 120_000;
 const DRAIN_MS = 60_000;
 const SHOWN_ANOMALIES = 20;
-/** Of all records, those written in transactions. */
+/** The share of records that are written in transactions. */
 const TRANSACTIONAL = 0.3;
 
 export async function run(options: RunOptions): Promise<number> {
@@ -251,12 +251,12 @@ class Run {
         `${this.#recorder.totalAcknowledged} acknowledged, longest pause of a partition ${Math.round(this.#recorder.takeLongestPauseMs())} ms`,
       onProblem: (text) => this.#recorder.problem(`${this.#clock()} ${text}`),
     });
-    // Whatever faults lay over each other have left behind.
+    // Repairs anything that overlapping faults have left behind.
     for (const node of cluster.nodes) node.process?.signal('SIGCONT');
     await cluster.startAll();
   }
 
-  /** Every partition takes writes again. */
+  /** Waits until every partition accepts writes again. */
   async #recovered({ acknowledged }: Recorder, topic: string): Promise<void> {
     const begunMs = performance.now();
     const before = [...acknowledged];
@@ -299,7 +299,7 @@ class Run {
     return isGood ? 0 : 1;
   }
 
-  /** Of one history. True if it is as it should be. */
+  /** Reports on one history. Returns true if it has no anomalies. */
   #tellOf(name: string, recorder: Recorder, { anomalies, declared }: Judgement): boolean {
     const { problems, errors, sent, totalAcknowledged, polled } = recorder;
     console.log(

@@ -10,7 +10,7 @@ export async function createTopics(client: BarnabasClient, topics: readonly NewT
       .admin()
       .createTopics([topic])
       .catch((error: unknown) => {
-        // On a busy machine the first call is answered late, and the retry finds what that has made.
+        // On a busy machine the first call can time out, and the retry then finds the topics already created.
         if (!(error instanceof BarnabasError) || error.errorName !== 'TOPIC_ALREADY_EXISTS') throw error;
       });
     await client.router.view.ensureTopic(topic.name, { timeoutMs: READY_MS, allowAutoTopicCreation: false });

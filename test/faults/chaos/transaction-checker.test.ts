@@ -1,4 +1,4 @@
-/** Planted histories: one that is right, and one for each anomaly. */
+/** Synthetic histories: a correct one, and one for each anomaly. */
 import { check } from './checker';
 import { FINAL } from './history';
 import type { History, Operation, Poll, Send } from './history';

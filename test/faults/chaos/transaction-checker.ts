@@ -18,7 +18,7 @@ export interface TransactionAnomaly {
   readonly detail: string;
 }
 
-/** `history` has polls of readers of committed records alone. */
+/** `history` must contain only polls of read_committed readers. */
 export function checkTransactions(history: History): readonly TransactionAnomaly[] {
   return new Check(history).run();
 }
@@ -28,14 +28,14 @@ interface Place {
   readonly transaction: Transaction;
 }
 
-/** By partition: the furthest record of some transactions. */
+/** The highest offset per partition of a set of transactions. */
 type Furthest = Map<number, Place>;
 
 interface Transaction {
   readonly name: string;
   readonly process: string;
   readonly sends: Send[];
-  /** What readers had been given when it began. */
+  /** The records that readers had received when the transaction began. */
   readonly seenBefore: Furthest;
   isAsked: boolean;
   isSeen: boolean;
@@ -68,9 +68,9 @@ class Check {
     return this.#anomalies;
   }
 
-  /** In the order in which it happened. */
+  /** Replays the history in order. */
   #follow(): void {
-    // A copy for each transaction would cost more than the run: it is made again only when readers have seen more.
+    // Copying for each transaction would be too slow, so a copy is made only when readers have advanced.
     let seen: Furthest = new Map();
     let isShared = false;
     for (const operation of this.history) {
@@ -103,7 +103,7 @@ class Check {
     }
   }
 
-  /** Transactions of which a reader is given something for the first time. */
+  /** Transactions that become visible to a reader for the first time. */
   #given({ process, partition, values }: Poll): readonly Transaction[] {
     const firstSeen: Transaction[] = [];
     for (const value of values) {

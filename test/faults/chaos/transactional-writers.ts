@@ -19,7 +19,7 @@ export interface TransactionalWriterOptions extends WriterOptions {
 const REQUEST_TIMEOUT_MS = 10_000;
 const MAX_RECORDS = 10;
 const TRANSACTION_TIMEOUT_MS = 15_000;
-/** Of transactions. */
+/** The transaction timeout. */
 const FAILING = 0.15;
 const REPLACED = 0.03;
 const PAUSE_AFTER_ERROR_MS = 100;
@@ -28,7 +28,7 @@ class WorkFailed extends Error {}
 
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** Begins a record of the transaction in some partition. */
+/** Starts a send of one transactional record to a random partition. */
 function record({ recorder, random }: TransactionalWriterOptions, process: string, transaction: number): Send {
   const partition = random.below(recorder.partitions);
   return recorder.send({ process, partition, mayDuplicate: false, isContiguous: true, transaction });
@@ -90,7 +90,7 @@ export class TransactionalWriter implements Writer {
       for (const { send, offset } of sends) recorder.acknowledge(send, offset ?? -1);
       return undefined;
     } catch (thrown) {
-      // A transaction without a commit is aborted, by the client or the coordinator; else how it has ended is unknown.
+      // A transaction is aborted unless its commit was requested. In that case its outcome is unknown.
       if (!isAsked) for (const { send } of sends) send.outcome = 'fail';
       if (thrown instanceof WorkFailed) return undefined;
       recorder.error(name, thrown);
@@ -120,7 +120,7 @@ export class ThinTransactionalWriter implements Writer {
     let turn = 0;
     for (let due = 0; this.#pace.isRunning; due = await this.#pace.next()) {
       if (due === 0) continue;
-      // A call that was given up may still arrive, and is a transaction of its own then, behind later ones.
+      // An abandoned call may still arrive, and is then a separate transaction after later ones.
       const process = `${name}.${turn}`;
       const transaction = recorder.begin(process);
       const sends = this.#sends(process, transaction);

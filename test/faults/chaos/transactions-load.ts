@@ -63,7 +63,7 @@ export class TransactionsLoad {
     await this.#writeLast();
   }
 
-  /** Resolves when readers have come to the end, and everything is read once more from the beginning. */
+  /** Resolves when the readers have reached the end, and everything has been reread from the beginning. */
   async readToEnd(): Promise<void> {
     const { bootstrap, partitions } = this.#options;
     const ends = await endOffsets(bootstrap, TRANSACTIONS_TOPIC, partitions);
@@ -83,7 +83,7 @@ export class TransactionsLoad {
     return { anomalies: [...anomalies, ...checkTransactions(history)], declared };
   }
 
-  /** Readers are given records, not markers: without a record behind them they could not tell that they are there. */
+  /** Readers do not receive markers, so they need a final record to detect the end. */
   async #writeLast(): Promise<void> {
     const { recorder } = this;
     const client = new BarnabasClient({ bootstrap: this.#options.bootstrap, clientId: 'last' });

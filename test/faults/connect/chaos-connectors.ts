@@ -7,7 +7,7 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Connector, SinkTask, SourceTask } from '@barnabas/connect';
 
-/** Where records of a part go: each part has a partition of its own. */
+/** Each part writes to its own partition. */
 const countSource: Connector = {
   type: 'source',
   version: '1',

@@ -74,7 +74,7 @@ async function call(url: string, method: string, where: string, body?: object): 
 
 const COUNT = { 'connector.class': 'CountSource', topic: 'numbers', parts: `${parts}` };
 
-/** One fault, and what it leaves to be mended. */
+/** Injects one fault, and returns its repair. */
 async function hurt(workers: RunningWorker[], random: () => number, bootstrap: string): Promise<void> {
   const at = Math.floor(random() * workers.length);
   const victim = workers[at];
@@ -144,7 +144,7 @@ async function main(): Promise<number> {
   }
 }
 
-/** Values by partition and offset, when nothing new has come for a while. */
+/** Returns the values by partition and offset, once no new record has arrived for a while. */
 async function readNumbers(client: BarnabasClient): Promise<ReadonlyMap<string, number>> {
   const consumer = client.consumer({ isolationLevel: 'read_committed' });
   const partitions = Array.from({ length: parts }, (_, partition) => ({ topic: 'numbers', partition }));

@@ -17,7 +17,7 @@ export class Archive {
   }
 }
 
-/** Both ends as sets with numbers, in a few words. */
+/** Compares both ends as multisets, and summarizes the differences. */
 export function compare(source: readonly string[], target: readonly string[]): string | undefined {
   const counts = new Map<string, number>();
   for (const one of source) counts.set(one, (counts.get(one) ?? 0) + 1);

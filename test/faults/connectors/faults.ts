@@ -6,7 +6,7 @@ import type { S3Server, WorkerProcess } from './processes.js';
 
 /** A server of a scenario, which can crash. */
 export interface Crashing {
-  /** At once, without saving anything. */
+  /** Crashes the server immediately, without a clean shutdown. */
   crash(): Promise<void>;
   up(): Promise<void>;
 }
@@ -14,7 +14,7 @@ export interface Crashing {
 export interface FaultTargets {
   readonly random: Random;
   readonly server: Server;
-  /** A killed one is replaced in its place. */
+  /** A killed worker is replaced at the same index. */
   readonly workers: WorkerProcess[];
   readonly startWorker: () => Promise<WorkerProcess>;
   readonly restartTask: () => Promise<void>;
@@ -42,7 +42,7 @@ export class Faults {
     if (this.#all.length === 0) throw new Error(`--faults takes ${FAULTS.join(', ')}`);
   }
 
-  /** Each once, in any order, and so on. */
+  /** Each kind once in random order, then repeated. */
   next(): Fault {
     if (this.#next.length === 0) this.#next = [...this.#all];
     const [fault] = this.#next.splice(this.targets.random.below(this.#next.length), 1);
@@ -68,7 +68,7 @@ export class Faults {
       }
       case 'freeze':
         return store?.freeze(500 + random.below(2_000));
-      // Its transactions time out, the others take its tasks, and it wakes up with them.
+      // Its transactions time out and other workers take over its tasks, while it still believes that it owns them.
       case 'sleep':
         return workers[at]?.freeze(12_000 + random.below(6_000));
       // Transactions time out while no task can write.

@@ -40,18 +40,18 @@ const SETTINGS = {
   'group.consumer.heartbeat.interval.ms': 500,
 };
 
-/** How often it is said what is still missing. */
+/** How often the remaining differences are printed. */
 const TELL_MS = 10_000;
 
 const sleep = (durationMs: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, durationMs));
 
 const MOST_PATIENCE = 10;
 
-/** How much longer everything takes while others compute too: processes that want to run, for each processor. */
+/** The slowdown factor of a loaded machine: runnable processes per CPU. */
 const patience = (): number =>
   Math.min(MOST_PATIENCE, Math.max(1, (os.loadavg()[0] ?? 0) / Math.max(1, os.cpus().length)));
 
-/** The scenarios of which nothing has arrived since, within the time. */
+/** Returns the scenarios that make no progress within the time limit. */
 async function whoIsStuck(scenarios: readonly Scenario[], timeoutMs: number): Promise<string[]> {
   const beganMs = Date.now();
   const movesOn = async (scenario: Scenario): Promise<string[]> => {
@@ -149,7 +149,7 @@ async function main(): Promise<number> {
       await sleep(own.below(40));
     }
   });
-  // What breaks again and again before anything has moved shows nothing. Every fourth fault comes on top of the last one.
+  // Waits for progress between faults, or they would prove nothing. Every fourth fault overlaps the previous one.
   let stuck: string[] = [];
   while (Date.now() < endMs && stuck.length === 0) {
     await sleep(1_000 + random.below(4_000));

@@ -25,7 +25,7 @@ abstract class Messages implements Scenario {
     this.#archive = new Archive(path.join(folder, 'messages'));
   }
 
-  /** Whether no message may be twice in the files. */
+  /** Whether the files must contain each message exactly once. */
   protected abstract readonly isOnce: boolean;
   abstract prepare(): Promise<void>;
   abstract close(): Promise<void>;
@@ -72,7 +72,7 @@ const SOURCE = 'plant/+/state';
 /** Metrics of devices, over MQTT. */
 export class Devices extends Messages {
   readonly name = 'devices';
-  // No topic of MQTT has this sign in its name. Without a value it is in no file.
+  // This character is illegal in an MQTT topic. The record has no value, so it appears in no file.
   readonly misfit = { sink: 'devices-out', topic: 'devices', key: '"#"', value: null };
   protected readonly isOnce = false;
   readonly #programs: ChildProcess[] = [];
@@ -86,7 +86,7 @@ export class Devices extends Messages {
 
   async prepare(): Promise<void> {
     const place = ['-h', '127.0.0.1', '-p', String(this.server.port), '-q', '1'];
-    // Messages from before the first subscription would be lost: this one makes the connector's session and ends.
+    // Messages sent before the first subscription would be lost, so this creates the connector's session and exits.
     const session = spawn('mosquitto_sub', [...place, '-c', '-i', 'barnabas-devices-in', '-t', SOURCE, '-E']);
     await once(session, 'exit');
     for (const device of ['a', 'b']) {
@@ -121,7 +121,7 @@ export class Devices extends Messages {
 /** Jobs in a queue of RabbitMQ, each with an id. */
 export class Jobs extends Messages {
   readonly name = 'jobs';
-  // Larger than a frame of AMQP. Without a value it is in no file.
+  // Larger than an AMQP frame. The record has no value, so it appears in no file.
   readonly misfit = {
     sink: 'jobs-out',
     topic: 'jobs',

@@ -15,7 +15,7 @@ export interface Misfit {
 
 const deadLettersOf = (sink: string): string => `dead-${sink}`;
 
-/** What a sink of the scenario needs, so that it goes on without the record. */
+/** The sink configuration that sends a rejected record to the dead-letter topic and continues. */
 export function toleranceOf(scenario: Scenario, connector: string): Readonly<Record<string, string>> {
   if (scenario.misfit?.sink !== connector) return {};
   return {
@@ -40,7 +40,7 @@ export class Misfits {
     await producer.close();
   }
 
-  /** The sinks whose record has not been put aside. */
+  /** The sinks whose rejected record has not been dead-lettered. */
   async missing(): Promise<string[]> {
     const admin = this.#client.admin();
     const found = await Promise.all(

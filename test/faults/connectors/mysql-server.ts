@@ -13,7 +13,7 @@ import { reservePort } from '../../support/ports.js';
 import { installPackages } from './postgres-server.js';
 
 const PROGRAM = '/usr/sbin/mariadbd';
-/** What the source needs of the log. Small files, so that it goes through many. */
+/** The binlog settings that the source needs. Small files force frequent rotation. */
 const LOG = ['--log-bin=binlog', '--server-id=1', '--binlog-format=ROW', '--binlog-row-metadata=FULL'];
 
 export class MysqlServer {

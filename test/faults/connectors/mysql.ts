@@ -43,7 +43,7 @@ export class MysqlTables implements Scenario {
         'connector.class': 'MysqlCdcSource',
         'connection.url': this.server.url,
         'table.include.list': 'orders*,visits',
-        // Transactions are handed over in parts.
+        // Transactions are delivered in several chunks.
         'max.batch.size': '20',
         'table.poll.interval.ms': '1000',
         'topic.prefix': 'my.',
@@ -77,7 +77,7 @@ export class MysqlTables implements Scenario {
     if (++this.#writes === 50)
       await this.#untilDone(`CREATE TABLE ${LATER} LIKE orders;
       INSERT INTO ${LATER} (id, customer, price) SELECT 1000000000 + seq, concat('later ', seq), seq FROM seq_1_to_3000`);
-    // In the middle of the traffic, the log has rows of both kinds.
+    // Alters the table under load, so that the binlog has rows of both shapes.
     if (this.#writes === 80)
       await this.#untilDone("ALTER TABLE orders ADD COLUMN extra varchar(9) DEFAULT 'none' AFTER id");
     const table = this.#writes > 50 && random.below(2) === 0 ? LATER : 'orders';
@@ -94,12 +94,12 @@ export class MysqlTables implements Scenario {
       const id = 2_000_000_000 + this.#writes;
       await this.#query(`INSERT INTO orders (id, customer) VALUES (${id}, '${REFUSED}')`).catch(() => undefined);
     }
-    // Of many rows that are there from the beginning, some may be read twice when a worker dies meanwhile.
+    // Rows of the initial snapshot may be read twice if a worker dies during it.
     this.#isFollowed ||= this.#archive.values('my.visits').length > 0;
     const visits = `INSERT INTO visits (page) SELECT seq FROM seq_1_to_${1 + random.below(30)}`;
     const chosen = Array.from({ length: 1 + random.below(3) }, () => changes[random.below(changes.length)]);
     if (this.#isFollowed) chosen.push(visits, visits);
-    // The server may be down; what was then not done is not expected in the copy either.
+    // The server may be down. A failed change is not expected in the copy either.
     await this.#query(`BEGIN; ${chosen.join('; ')}; ${random.below(10) === 0 ? 'ROLLBACK' : 'COMMIT'}`).catch(
       () => undefined,
     );

@@ -99,7 +99,7 @@ export class PostgresServer {
     }
   }
 
-  /** SIGQUIT ends it without a checkpoint, as a crash does, but takes its children along. */
+  /** SIGQUIT stops it without a checkpoint, like a crash, but also stops its child processes. */
   crash(): Promise<void> {
     return this.down('SIGQUIT');
   }

@@ -10,7 +10,7 @@ import { reservePort } from '../../support/ports.js';
 import { repository } from '../../support/node-process.js';
 import { installPackages } from './postgres-server.js';
 
-/** Stops a process for a while, as a machine that sleeps or is much too busy does. */
+/** Pauses a process for a while, like a suspended or overloaded machine. */
 export async function freeze(pid: number | undefined, durationMs: number): Promise<void> {
   if (pid === undefined) throw new Error('the process could not be started');
   process.kill(pid, 'SIGSTOP');
@@ -18,7 +18,7 @@ export async function freeze(pid: number | undefined, durationMs: number): Promi
   process.kill(pid, 'SIGCONT');
 }
 
-/** A worker of a group, in a process of its own. It ends with this one: its standard input is our pipe. */
+/** A Connect worker in its own process. It exits with this process, when its standard input closes. */
 export class WorkerProcess {
   private constructor(
     private readonly child: ChildProcess,
@@ -97,7 +97,7 @@ export class S3Server {
     return new S3Bucket({ bucket, region: 'us-east-1', endpoint: this.url, timeoutMs: 120_000, ...keys });
   }
 
-  /** Out of reach for a while: requests wait, and some end by their time limit. */
+  /** Makes the server unreachable for a while. Requests hang, and some time out. */
   freeze(durationMs: number): Promise<void> {
     return freeze(this.child.pid, durationMs);
   }

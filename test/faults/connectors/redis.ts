@@ -17,7 +17,7 @@ import type { Scenario } from './scenarios.js';
 
 const PROGRAM = '/usr/bin/redis-server';
 
-/** A Redis of our own, on loopback, with its data in a temporary folder. Installed from Debian's packages if need be. */
+/** A dedicated Redis server on loopback, in a temporary directory. Installed from Debian's packages if necessary. */
 export class RedisServer {
   #process: ChildProcess | undefined;
 
@@ -33,7 +33,7 @@ export class RedisServer {
     return server;
   }
 
-  /** The reply to a command as JSON has it; undefined while the server is down, or reads its log. */
+  /** The JSON reply to a command, or undefined while the server is down or loading. */
   async ask(...command: readonly string[]): Promise<unknown> {
     const options = ['-h', '127.0.0.1', '-p', String(this.port), '--json', ...command];
     const { stdout } = await promisify(execFile)('redis-cli', options, { maxBuffer: 2 ** 30 }).catch(() => ({
@@ -99,7 +99,7 @@ export class Entries implements Scenario {
     return Promise.resolve();
   }
 
-  /** What fails here was not written, or is found in the stream all the same. */
+  /** A failed write either did not happen, or is found in the stream anyway. */
   async write(random: Random): Promise<void> {
     const client = spawn('redis-cli', ['-h', '127.0.0.1', '-p', String(this.server.port)], {
       stdio: ['pipe', 'ignore', 'ignore'],

@@ -15,16 +15,16 @@ import type { S3Server } from './processes.js';
 
 export interface Scenario {
   readonly name: string;
-  /** A record that the target of one of its sinks does not take. */
+  /** A record that the target of one of the sinks rejects. */
   readonly misfit?: Misfit;
   /** Configurations by connector, made after `prepare`. */
   connectors(): Readonly<Record<string, Readonly<Record<string, string>>>>;
   prepare(): Promise<void>;
-  /** One step of the source's users. */
+  /** Makes one change in the source system. */
   write(random: Random): Promise<void>;
-  /** Another text whenever something new has arrived; undefined while the target cannot tell. */
+  /** A string that changes whenever new data arrives, or undefined while the target is unreachable. */
   arrived(): Promise<string | undefined>;
-  /** What differs between the two ends; nothing when they are equal. */
+  /** The differences between the two ends. Empty if they are equal. */
   difference(): Promise<string | undefined>;
   close(): Promise<void>;
 }
@@ -79,7 +79,7 @@ export class Files implements Scenario {
     });
     fs.appendFileSync(log, records.map((record) => `${record}\n`).join(''));
     this.#written.push(...records);
-    // What was rotated before the source first looked is not its to read.
+    // The source does not read files that were rotated before its first scan.
     if (random.below(100) === 0 && this.#archive.files('logs').length > 0) this.#rotate(log, random.below(2) === 0);
     return Promise.resolve();
   }
@@ -109,15 +109,15 @@ export class Files implements Scenario {
 }
 
 /**
- * Tables that change in every way, and one that comes to be later, through topics into copies of them. The copy refuses some
- * rows, which must not keep the others back. One table has no key, and the application must be able to change it still.
+ * Replicates tables through topics into copies, under every kind of change and with one table created later. The copy
+ * rejects some rows, which must not block the others. One table has no key, and must remain writable.
  */
 export class Tables implements Scenario {
   readonly name = 'tables';
   readonly #clients: { writer?: Client; reader?: Client } = {};
   #next = 1;
   #writes = 0;
-  /** What the application could not do because of the connector. */
+  /** Application writes that failed because of the connector. */
   #harm: string | undefined;
 
   constructor(private readonly server: PostgresServer) {}
@@ -174,13 +174,13 @@ export class Tables implements Scenario {
       `UPDATE ${table} SET id = id + 500 WHERE id = (SELECT max(id) FROM ${table})`,
     ];
     const chosen = Array.from({ length: 1 + random.below(3) }, () => changes[random.below(changes.length)]);
-    // The server may be down; what was then not done is not expected in the copy either.
+    // The server may be down. A failed change is not expected in the copy either.
     await this.#query(`BEGIN; ${chosen.join('; ')}; ${random.below(10) === 0 ? 'ROLLBACK' : 'COMMIT'}`).catch(
       () => undefined,
     );
   }
 
-  /** With rows of its own, which no change will tell of. Until the server takes it. */
+  /** Creates a table with initial rows that no change event reports. Retries until the server accepts it. */
   async #addTable(): Promise<void> {
     const create = `BEGIN; CREATE TABLE ${LATER} (LIKE orders INCLUDING ALL);
       INSERT INTO ${LATER} SELECT -n, 'later ' || n, n, 'z' FROM generate_series(1, 3000) n; COMMIT`;
@@ -212,7 +212,7 @@ export class Tables implements Scenario {
     const rows = await this.#query(
       `SELECT count(*) || ' rows ' || md5(string_agg(o::text, '' ORDER BY id)) AS digest FROM ${table} o WHERE customer <> '${REFUSED}'`,
     ).catch((error: Error) => [{ digest: `no answer: ${error.message}` }]);
-    // Two failures are no two equal tables.
+    // Two failed queries do not count as equal tables.
     return rows[0]?.digest?.replace(/^no answer/, `no answer for ${table}`) ?? `no rows in ${table}`;
   }
 
@@ -238,7 +238,7 @@ export class Tables implements Scenario {
 }
 
 const LATER = 'orders_later';
-/** The customer whose rows the copies do not take. */
+/** The customer whose rows the copies reject. */
 export const REFUSED = 'refused';
 
 /** Rows of a growing table, written by transactions that overlap, to Parquet files in a bucket. */
@@ -338,7 +338,7 @@ export class Bucket implements Scenario {
 
 const MOST_BEHIND = 200;
 
-/** A server with a growing list, to another that often fails and knows requests by their key. */
+/** Copies a growing list from one HTTP server to another, which often fails and deduplicates requests by key. */
 export class Web implements Scenario {
   readonly name = 'web';
   readonly misfit = { sink: 'web-out', topic: 'web', value: '"refused"' };
@@ -377,7 +377,7 @@ export class Web implements Scenario {
   }
 
   write(random: Random): Promise<void> {
-    // It sends them one by one, and one in seven again after a pause.
+    // The sink sends records one by one, and retries one in seven after a pause.
     if (this.#items.length - this.#received.size > MOST_BEHIND) return Promise.resolve();
     for (let left = random.below(5); left > 0; left--) this.#items.push({ id: this.#items.length, text: `é ${left}` });
     return Promise.resolve();

@@ -9,7 +9,7 @@
  *   unsent                in the log, but never sent
  */
 
-/** A record's identity: which producer sent it, as its how-manieth to this partition. */
+/** A record's identity: its producer, and its sequence number in the partition. */
 export interface Sent {
   readonly producer: string;
   readonly partition: number;

@@ -60,7 +60,7 @@ async function main(): Promise<number> {
   fs.rmSync(dataDir, { recursive: true, force: true });
   return 0;
 
-  /** Judges what was acknowledged before the kill against what the log has now. */
+  /** Checks the records acknowledged before the kill against the current log. */
   async function judge(history: Workload, before: number): Promise<number> {
     const acknowledged = history.acknowledged.slice(0, before);
     const found = await readAll(options);

@@ -12,7 +12,7 @@ export interface WorkloadOptions {
   readonly producers: number;
 }
 
-/** Grows a little so that batches, and what a kill tears, differ in size. */
+/** Varies slightly, so that batches and torn writes differ in size. */
 const padding = (sequence: number) => 'x'.repeat((sequence * 37) % 900);
 
 export class Workload {
@@ -30,12 +30,12 @@ export class Workload {
     this.#done = Promise.all(Array.from({ length: producers }, (_, n) => this.#produce(`p${n}`)));
   }
 
-  /** Resolves when so many records more have been acknowledged. */
+  /** Resolves when N more records have been acknowledged. */
   progress(records: number): Promise<void> {
     return new Promise((resolve) => this.#waiters.push({ count: this.acknowledged.length + records, resolve }));
   }
 
-  /** No more records; resolves when each one sent has been acknowledged or has failed. */
+  /** Stops sending, and resolves when every pending record has been acknowledged or has failed. */
   async finish(): Promise<void> {
     this.#running = false;
     await this.#done;
@@ -58,7 +58,7 @@ export class Workload {
           (error: unknown) => this.failures.push(`${name}/${partition}/${sequence}: ${String(error)}`),
         );
       if (!producer.writable) await producer.drained();
-      // Small bursts: many batches on their way, none of them huge.
+      // Small bursts keep many small batches in flight.
       if (n % 200 === 199) await producer.flush();
     }
     await producer.close();

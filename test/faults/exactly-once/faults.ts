@@ -17,7 +17,7 @@ const OWN = {
 
 export type PipelineFaultKind = FaultKind | keyof typeof OWN;
 export const PIPELINE_FAULTS: Readonly<Record<PipelineFaultKind, string>> = { ...OWN, ...FAULTS };
-/** A full disk is chaos' own business. */
+/** Full disks are covered by the chaos suite. */
 export const PIPELINE_FAULT_KINDS: readonly PipelineFaultKind[] = [
   ...(Object.keys(OWN) as (keyof typeof OWN)[]),
   ...FAULT_KINDS.filter((kind) => kind !== 'disk-full'),
@@ -60,7 +60,7 @@ export async function beginPipelineFault(
   }
 }
 
-/** Of the group, or of one of the transactional ids. */
+/** The coordinator of the group, or of one of the transactional ids. */
 function coordinator(fault: PlannedFault<PipelineFaultKind>, context: PipelineFaultContext): number {
   const { group, leaderOfInternal, workers } = context;
   const id = choose(fault, [group, ...workers.seats.map(({ name }) => name)]) ?? group;

@@ -8,11 +8,11 @@
  *   withdrawn    an output that was delivered to a reader but is missing at the end
  */
 export interface Outcome {
-  /** Everything in the topic that is read, from its beginning to its end. */
+  /** The whole input topic. */
   readonly inputs: Iterable<number>;
-  /** What a reader of committed records finds, from the beginning to the end. */
+  /** The whole output topic, read with read_committed at the end. */
   readonly outputs: Iterable<number>;
-  /** What a reader of committed records was given while the pipeline ran. */
+  /** The outputs that a read_committed reader received while the pipeline ran. */
   readonly seen: Iterable<number>;
 }
 

@@ -55,15 +55,15 @@ const SETTINGS = {
   'offsets.topic.num.partitions': 6,
 };
 const CALM_MS = 60_000;
-/** New outputs after which the pipeline counts as going on. */
+/** The number of new outputs after which the pipeline counts as recovered. */
 const PROGRESS = 100;
-/** The programs take a batch in each transaction: so it has several records. */
+/** The programs process one batch per transaction, so this gives each transaction several records. */
 const LINGER_MS = 300;
-/** Without a new output, when inputs are left. */
+/** The maximum time without a new output while inputs remain. */
 const SETTLE_MS = 60_000;
-/** After so long without a new output what is open is printed. */
+/** Diagnostics are printed after this long without a new output. */
 const LOOK_AFTER_MS = 20_000;
-/** Inputs without an output at which no more are written: so a busy machine gets through them in the end. */
+/** Writing pauses at this backlog, so that a busy machine can still finish. */
 const MOST_AHEAD = 2_000;
 const BEGIN_MS = 180_000;
 const SHOWN_ANOMALIES = 20;
@@ -101,7 +101,7 @@ export async function run(options: RunOptions): Promise<number> {
   return theRun.judge();
 }
 
-/** Knows what has an output by now. */
+/** Tracks the inputs that have an output so far. */
 class Outputs extends Recorder {
   readonly seen = new Set<number>();
 
@@ -244,7 +244,7 @@ class Run {
     for (const seat of workers.seats) workers.start(seat);
   }
 
-  /** The workers have begun. */
+  /** Waits until the workers have started. */
   async #goesOn(): Promise<void> {
     await this.#until(() => this.#outputs.seen.size >= PROGRESS, 'the pipeline does not begin', BEGIN_MS);
   }
@@ -258,7 +258,7 @@ class Run {
     console.log(`${this.#clock()} ${seen.size} of ${inputs.size} inputs have an output, ${seconds} s after the last`);
   }
 
-  /** Transactions that the workers' end has left open are aborted by their time-outs, and offsets stand at the end. */
+  /** Transactions left open by exiting workers time out and abort, and the committed offsets reach the end. */
   async #allEnded(): Promise<void> {
     const admin = this.#client.admin();
     const deadlineMs = performance.now() + SETTLE_MS;
@@ -282,7 +282,7 @@ class Run {
     await look(cluster.bootstrap[0] ?? '', TO, ids);
   }
 
-  /** Gives up when nothing new comes out for long. */
+  /** Gives up after a long time without new output. */
   async #until(holds: () => boolean, problem: string, patienceMs = SETTLE_MS): Promise<void> {
     const { seen } = this.#outputs;
     let [before, sinceMs, hasLooked] = [seen.size, performance.now(), false];
@@ -300,7 +300,7 @@ class Run {
     }
   }
 
-  /** Everything before it is decided once it can be read. */
+  /** Once this record is readable, all earlier transactions have ended. */
   async #writeLast(): Promise<void> {
     const producer = this.#client.producer();
     for (let partition = 0; partition < this.options.partitions; partition++)
@@ -313,7 +313,7 @@ class Run {
   }
 }
 
-/** As the final read found them. */
+/** The outputs from the final read. */
 function valuesOf({ history }: Recorder): readonly number[] {
   return history.flatMap((one) => (one.kind === 'poll' && one.process === FINAL ? one.values : []));
 }

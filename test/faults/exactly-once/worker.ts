@@ -29,7 +29,7 @@ async function main([bootstrap = '', name = '', from = '', to = '']: readonly st
       });
     } catch (error) {
       console.error(error);
-      // Another process has its name.
+      // Another process has taken over this transactional id.
       if (!(error instanceof BarnabasError) || error.errorName === 'PRODUCER_FENCED') throw error;
     }
   }

@@ -29,13 +29,13 @@ export interface Seat {
   readonly program: Program;
   process: ChildProcess | undefined;
   lives: number;
-  /** Of its processes, those that an error has ended. */
+  /** The number of its processes that exited with an error. */
   failures: number;
 }
 
 const RESTART_AFTER_MS = 500;
 
-/** Builds what is asked for, as far as the languages are installed. */
+/** Builds the requested workers whose languages are installed. */
 export async function buildWorkers(kinds: readonly WorkerKind[]): Promise<ReadonlyMap<WorkerKind, Program>> {
   const programs = new Map<WorkerKind, Program>();
   for (const kind of kinds) {
@@ -77,7 +77,7 @@ export class Workers {
     for (const seat of this.seats) this.start(seat);
   }
 
-  /** Starts a process in the seat, unless one runs. */
+  /** Starts a process in the slot, unless one is running. */
   start(seat: Seat): void {
     if (this.#isClosing || seat.process !== undefined) return;
     const { bootstrap, from, to, logs } = this.options;

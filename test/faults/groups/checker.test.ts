@@ -1,10 +1,10 @@
-/** Each anomaly planted once in a history that is otherwise good. */
+/** Injects each anomaly once into an otherwise correct history. */
 import { GroupChecker } from './checker';
 import type { AnomalyKind } from './checker';
 import type { HandOver } from './hand-overs';
 import type { GroupEvent, Written } from './history';
 
-/** Values of partition p are 100 p + offset, unless told otherwise. */
+/** By default, the value at an offset of partition p is 100 p + offset. */
 class Story {
   readonly #checker = new GroupChecker(2);
   readonly #written = new Map<number, Written>();
@@ -151,7 +151,7 @@ describe('consumer group checker', () => {
   });
 
   describe('with a member that was fenced while paused', () => {
-    /** The member slept from 1,000 to 9,000; another owns the partition since 7,000. */
+    /** The member was paused from 1,000 to 9,000. Another member has owned the partition since 7,000. */
     const woken = () =>
       reading()
         .later(1_000)

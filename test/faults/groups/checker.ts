@@ -59,24 +59,24 @@ export interface Anomaly {
 export interface Verdict {
   readonly anomalies: readonly Anomaly[];
   readonly handOvers: readonly HandOver[];
-  /** Records that members were given after the coordinator had said that another member owns the partition. */
+  /** Records that members received after the coordinator had reported another owner of the partition. */
   readonly givenToFenced: number;
 }
 
 interface Partition {
   readonly assignments: Assignment[];
-  /** Those that may have committed since the observer last asked. */
+  /** The assignments that may have committed since the observer's last poll. */
   owning: Assignment[];
-  /** Of each offset that was printed. */
+  /** The value at each printed offset. */
   readonly valueAt: number[];
-  /** Everything below has been printed. */
+  /** All lower offsets have been printed. */
   printedUntil: number;
   committed: number;
 }
 
 export class GroupChecker {
   readonly #partitions: readonly Partition[];
-  /** What each member owns. */
+  /** The current assignments of each member. */
   readonly #owned = new Map<string, Map<number, Assignment>>();
   readonly #killedAtMs = new Map<string, number>();
   readonly #offsetOf = new Map<number, readonly [partition: number, offset: number]>();
@@ -94,7 +94,7 @@ export class GroupChecker {
     }));
   }
 
-  /** Everything below has been given to members, by partition. */
+  /** For each partition, the offset below which all records have been delivered. */
   get printedUntil(): readonly number[] {
     return this.#partitions.map(({ printedUntil }) => printedUntil);
   }
@@ -211,7 +211,7 @@ export class GroupChecker {
     assignment.wasLost = kind === 'lost';
   }
 
-  /** Who had heard of the partition before the coordinator was asked, and is not named, has lost it by now. */
+  /** A member that was assigned the partition before the poll, and is not its reported owner, has lost it. */
   #owners(number: number, memberIds: readonly string[], { askedMs, atMs }: { askedMs: number; atMs: number }): void {
     if (memberIds.length > 1) {
       this.#report('two-owners', `partition ${number} is owned by ${memberIds.join(' and ')}`);

@@ -39,7 +39,7 @@ function say(what: string, partitions: readonly (string | number)[]): void {
   console.log([what, ...partitions].join(' '));
 }
 
-/** Nothing is committed yet where it is being looked up: the group begins with the first record. */
+/** While the committed offset is being looked up there is none, so the group starts at the first record. */
 function positionOf(partition: TopicPartition): number {
   try {
     return consumer.position(partition);

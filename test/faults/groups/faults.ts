@@ -9,9 +9,9 @@ import { CLIENTS } from '../../support/process-cluster.js';
 import type { PlannedFault, Span } from '../chaos/plan.js';
 import type { Fleet, Seat } from './fleet.js';
 
-/** Faults of members: they break no node. */
+/** Faults that affect only members, not nodes. */
 const OF_MEMBERS = ['kill-member', 'stop-member', 'pause-member', 'long-pause-member', 'cut-member'] as const;
-/** They need the network to lie between the nodes. */
+/** These faults require the proxy network between the nodes. */
 const OF_LINKS = ['cut-member', 'cut-gateway', 'cut-coordinator', 'slow-gateway', 'slow-link'] as const;
 
 export const GROUP_FAULT_KINDS = [
@@ -36,7 +36,7 @@ export const GROUP_FAULT_KINDS = [
 ] as const;
 export type GroupFaultKind = (typeof GROUP_FAULT_KINDS)[number];
 
-/** What each does, for people. */
+/** A readable description of each fault. */
 export const GROUP_FAULTS: Readonly<Record<GroupFaultKind, string>> = {
   'kill-member': 'kill -9 of a member; another process takes its seat',
   'stop-member': 'a member is told to leave (SIGTERM), and another process takes its seat',
@@ -59,9 +59,9 @@ export const GROUP_FAULTS: Readonly<Record<GroupFaultKind, string>> = {
   'slow-link': 'the links of the leader of a partition become slow and narrow',
 };
 
-/** Members' sessions are of 6 s: some pauses are shorter, some longer. */
+/** The session timeout is 6 s. Some pauses are shorter, and some longer. */
 const AROUND_SESSIONS: Span = { least: 500, most: 12_000 };
-/** A gateway's ping (20 s) and the wait for its answer (10 s), and a session. */
+/** Covers a gateway's ping interval (20 s), its ping timeout (10 s), and a session. */
 const BEYOND_PINGS: Span = { least: 37_000, most: 42_000 };
 
 export function durationOf(kind: GroupFaultKind): Span | undefined {
@@ -125,7 +125,7 @@ export async function beginGroupFault(
   }
 }
 
-/** The gateway at the other end of a member's stream; undefined for one that has none. */
+/** The gateway of a member's stream, or undefined if it has no stream. */
 function speakerOf(cluster: ProcessCluster, address: string): ClusterNode | undefined {
   return cluster.of('gateway').find((node) => node.isRunning && node.address === address);
 }
@@ -147,7 +147,7 @@ async function replace(
   return { victim, undo };
 }
 
-/** The member lives on, and cannot do what members do. */
+/** The member keeps running but cannot make progress. */
 function hinder(
   fleet: Fleet,
   seat: Seat | undefined,
@@ -167,7 +167,7 @@ function hinder(
   return { victim: begun.victim, undo };
 }
 
-/** With `withClients` from members, writers and the observer, too. */
+/** `withClients` also isolates the node from members, writers and the observer. */
 function isolate(
   fault: PlannedFault<GroupFaultKind>,
   { cluster, fleet }: GroupFaultContext,

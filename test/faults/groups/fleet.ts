@@ -10,21 +10,21 @@ import type { Program } from '../../support/examples.js';
 import type { GroupEvent } from './history.js';
 
 export interface FleetOptions {
-  /** By name; seats are given to them in turn. */
+  /** The programs by language. Slots are assigned to them round-robin. */
   readonly programs: ReadonlyMap<string, Program>;
   readonly seats: number;
-  /** Each seat begins with another of them. */
+  /** Each slot starts with a different gateway. */
   readonly bootstrap: readonly string[];
   readonly group: string;
   readonly topic: string;
   readonly areStatic: boolean;
   readonly logs: string;
   readonly onEvent: (event: GroupEvent) => void;
-  /** Something that must not happen. */
+  /** Reports a failure. */
   readonly onProblem: (text: string) => void;
 }
 
-/** How long a member may take to leave: its commit and its goodbye may wait for a new coordinator. */
+/** How long a member may take to leave. Its commit and leave request may wait for a new coordinator. */
 const LEAVE_MS = 30_000;
 const RESTART_AFTER_MS = 500;
 
@@ -38,13 +38,13 @@ export interface Seat {
   member: GroupMember | undefined;
   memberName: string;
   memberId: string;
-  /** The gateway that speaks for it; that of a direct member is none. */
+  /** The member's gateway. A direct member has none. */
   address: string;
-  /** Faults that keep it from going on. */
+  /** The active faults that block it. */
   hindrances: number;
-  /** Partitions that it says it owns. */
+  /** The partitions that it reports owning. */
   readonly owned: Set<number>;
-  /** When it was last given a record. */
+  /** When it last received a record. */
   lastRecordMs: number;
   isExpectedToEnd: boolean;
 }
@@ -61,7 +61,7 @@ export class Fleet {
       const [language, program] = programs[index % programs.length] ?? ['', undefined];
       if (program === undefined) throw new Error('there is no program for members');
       const round = Math.floor(index / programs.length);
-      // So that each language is found at each gateway.
+      // Spreads each language over all gateways.
       const first = (index + round) % options.bootstrap.length;
       return {
         name: `${language}-${round + 1}`,
@@ -81,7 +81,7 @@ export class Fleet {
     });
   }
 
-  /** Starts a process in the seat, unless one runs. */
+  /** Starts a process in the slot, unless one is running. */
   start(seat: Seat): void {
     if (this.#isClosing || (seat.member !== undefined && !seat.member.hasExited)) return;
     const { group, topic, areStatic, logs, onEvent, onProblem } = this.#options;
@@ -135,22 +135,22 @@ export class Fleet {
     });
   }
 
-  /** Seats whose process runs and nothing keeps from going on. */
+  /** The slots whose process is running and not blocked by a fault. */
   get running(): readonly Seat[] {
     return this.seats.filter(({ member, hindrances }) => member?.hasExited === false && hindrances === 0);
   }
 
-  /** Who believes to own the partition is kept from going on. */
+  /** Whether a member that believes it owns the partition is blocked by a fault. */
   isHindered(partition: number): boolean {
     return this.seats.some(({ owned, hindrances }) => hindrances > 0 && owned.has(partition));
   }
 
-  /** The name and process of the seat, for faults that hit it. */
+  /** The slot's name and process, as a fault target. */
   processOf({ memberName: name, member }: Seat): { readonly name: string; readonly process: GroupMember | undefined } {
     return { name, process: member };
   }
 
-  /** Who each running process is. */
+  /** The member name of each running process. */
   *names(): Iterable<readonly [pid: number, name: string]> {
     for (const { member, memberName } of this.seats) {
       if (member?.hasExited !== false) continue;
@@ -158,7 +158,7 @@ export class Fleet {
     }
   }
 
-  /** Something is in the way of the member's process from now on, until the function that is returned is called. */
+  /** Marks the member's process as blocked until the returned function is called. */
   hinder(seat: Seat): () => void {
     const { member, memberName } = seat;
     const { onEvent } = this.#options;
@@ -181,7 +181,7 @@ export class Fleet {
     seat.owned.clear();
   }
 
-  /** SIGTERM: it leaves in good order. */
+  /** Sends SIGTERM, so that the member leaves gracefully. */
   async stop(seat: Seat): Promise<void> {
     const { member, memberName } = seat;
     if (member === undefined || member.hasExited) return;
@@ -203,7 +203,7 @@ export class Fleet {
     await Promise.all(this.seats.map((seat) => this.stop(seat)));
   }
 
-  /** Ends every process, in whatever state it is. */
+  /** Stops every process, regardless of its state. */
   async close(): Promise<void> {
     this.#isClosing = true;
     for (const { member } of this.seats) member?.signal('SIGKILL');
@@ -211,7 +211,7 @@ export class Fleet {
   }
 }
 
-/** Of a member's process, by its name. */
+/** Looks up a member's process by its name. */
 export function languageOf(memberName: string): string {
   return memberName.slice(0, memberName.lastIndexOf('-'));
 }

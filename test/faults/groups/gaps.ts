@@ -5,7 +5,7 @@ export class Gaps {
   readonly #lastMs = new Map<string, number>();
   readonly #longestMs = new Map<string, number>();
 
-  /** Counts from now: what has not been given anything when it ends was silent all the time. */
+  /** Starts measuring now. If nothing is delivered, the gap is the whole period. */
   constructor(
     private readonly members: ReadonlySet<string>,
     partitions: Iterable<number>,
@@ -21,7 +21,7 @@ export class Gaps {
     this.#heard(nameOf(event.partition), event.atMs);
   }
 
-  /** The longest silence of each member that is told of. */
+  /** The longest gap of each given member. */
   ofMembers(nowMs: number): readonly number[] {
     return [...this.members].map((member) => this.#longest(member, nowMs));
   }

@@ -7,43 +7,43 @@
  */
 import type { Troubles } from './troubles.js';
 
-/** One member's time with one partition. */
+/** One period in which a member owns a partition. */
 export interface Assignment {
   readonly member: string;
   readonly memberId: string;
   readonly partition: number;
   readonly atMs: number;
   readonly start: number;
-  /** Known to be committed when it began. */
+  /** The known committed offset at its start. */
   readonly committed: number;
-  /** Behind the last record that was given in it. */
+  /** The offset after the last record delivered in it. */
   next: number;
-  /** The member has said so. */
+  /** When the member reported the end of the assignment. */
   goneAtMs: number;
   wasLost: boolean;
-  /** Since then the coordinator says that another member owns the partition. */
+  /** When the coordinator first reported another owner of the partition. */
   deposedAtMs: number;
   wasReported: boolean;
 }
 
-/** How an owner let a partition go. `hindered`: it stood still, or was cut off, and has said nothing. */
+/** How an owner released a partition. `hindered` means that it was paused or isolated, and reported nothing. */
 export type Ending = 'killed' | 'hindered' | 'lost' | 'orderly';
 
-/** A partition has gone from one assignment to the next. */
+/** The transfer of a partition from one assignment to the next. */
 export interface HandOver {
   readonly partition: number;
-  /** Who has printed what is given twice; if nothing is, the owner before. */
+  /** The member that first printed the redelivered records, or the previous owner if there are none. */
   readonly from: string;
   readonly to: string;
-  /** How that owner let the partition go. */
+  /** How that owner released the partition. */
   readonly ending: Ending;
-  /** A node was in trouble at that time, or had just been. */
+  /** Whether a node had a fault at that time or shortly before. */
   readonly isDisturbed: boolean;
-  /** The first offset that is given to the new owner. */
+  /** The first offset delivered to the new owner. */
   readonly start: number;
-  /** Given twice. */
+  /** The number of redelivered records. */
   readonly repeated: number;
-  /** Printed and not known to be committed: so many may be given twice. */
+  /** The records printed but not known to be committed: the limit for redelivery. */
   readonly inFlight: number;
 }
 

@@ -4,17 +4,17 @@
  */
 
 export type GroupEvent =
-  /** The member owns the partition from now on, and is given records from this offset. */
+  /** The member now owns the partition, and receives records from this offset. */
   | {
       readonly kind: 'assigned';
       readonly atMs: number;
       readonly member: string;
-      /** As the coordinator knows it: its id. */
+      /** The member id that the coordinator assigned. */
       readonly memberId: string;
       readonly partition: number;
       readonly offset: number;
     }
-  /** It has given the partition up, or was told that it is not its own any more. */
+  /** The member has revoked the partition, or learned that it has lost it. */
   | {
       readonly kind: 'revoked' | 'lost';
       readonly atMs: number;
@@ -29,35 +29,35 @@ export type GroupEvent =
       readonly offset: number;
       readonly value: number;
     }
-  /** Their writer has been told that they are in the log. */
+  /** The writer has received an acknowledgement for these records. */
   | {
       readonly kind: 'acknowledged';
       readonly atMs: number;
       readonly partition: number;
       readonly values: readonly number[];
     }
-  /** The process was killed, told to leave, or has ended. */
+  /** The process was killed, was asked to leave, or has exited. */
   | { readonly kind: 'kill' | 'stop' | 'exit'; readonly atMs: number; readonly member: string }
-  /** What the group has committed, asked for after everything that members had printed was read. */
+  /** The group's committed offsets, requested after all member output so far had been read. */
   | { readonly kind: 'committed'; readonly atMs: number; readonly partition: number; readonly offset: number }
-  /** The member ids that the coordinator says own each partition that is owned. It was asked at `askedMs`. */
+  /** The owners of each assigned partition according to the coordinator, requested at `askedMs`. */
   | {
       readonly kind: 'owners';
       readonly askedMs: number;
       readonly atMs: number;
       readonly owners: readonly (readonly [partition: number, memberIds: readonly string[]])[];
     }
-  /** From here to the end the member's process stands still, or cannot reach whom it should. */
+  /** The start or end of a period in which the member's process is paused or isolated. */
   | { readonly kind: 'hindered' | 'free'; readonly atMs: number; readonly member: string }
-  /** From here to the end something is wrong with a node or its links. */
+  /** The start or end of a fault of a node or its links. */
   | { readonly kind: 'fault' | 'fault-over'; readonly atMs: number; readonly node: string };
 
-/** What a writer knows of a value in the end. */
+/** The final outcome of a write, as its writer knows it. */
 export interface Written {
   readonly value: number;
   readonly partition: number;
-  /** Acknowledged; of the others it is unknown whether they are in the log. */
+  /** If a write is not acknowledged, it is unknown whether it is in the log. */
   readonly isAcknowledged: boolean;
-  /** Where, if acknowledged and told. */
+  /** The offset, if the acknowledgement included it. */
   readonly offset: number | undefined;
 }

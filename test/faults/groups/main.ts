@@ -71,7 +71,7 @@ async function main(): Promise<number> {
   );
 }
 
-/** Who dials must be known, or it is not known whose link is to be cut. */
+/** Cutting a member's link requires knowing which process owns each connection. */
 function possible(kinds: readonly GroupFaultKind[]): readonly GroupFaultKind[] {
   if (canTellOwners || !kinds.some(isOfLink)) return kinds;
   console.log('faults of links are left out: they need Linux, where /proc tells which process dials');

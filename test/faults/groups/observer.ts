@@ -15,14 +15,14 @@ export interface ObserverOptions {
 
 const EVERY_MS = 250;
 const TIMEOUT_MS = 10_000;
-/** Of the event loop: after so many, what members had printed before the answer came is read. */
+/** The event loop turns after which all member output from before a response has been read. */
 const TURNS = 5;
 
 export class Observer {
   readonly #options: ObserverOptions;
   #isStopped = false;
   asked = 0;
-  /** The group as it was last told. */
+  /** The latest description of the group. */
   description: GroupDescription | undefined;
 
   constructor(options: ObserverOptions) {
@@ -34,7 +34,7 @@ export class Observer {
       try {
         await this.look();
       } catch {
-        // Asked again.
+        // The next poll retries.
       }
       await sleep(EVERY_MS);
     }
@@ -44,7 +44,7 @@ export class Observer {
     this.#isStopped = true;
   }
 
-  /** Once. Looks come one after another, or a late answer would look like a commit that goes back. */
+  /** Polls once. Polls never overlap, because a late response would look like a commit that moved backwards. */
   async look(): Promise<GroupDescription> {
     const { admin, group, topic, onEvent } = this.#options;
     const offsets = await admin.listGroupOffsets(group, { timeoutMs: TIMEOUT_MS });

@@ -26,23 +26,23 @@ import type { StageOptions } from './stage.js';
 import { Waits } from './waits.js';
 
 const ALLOWED_MS = 200;
-/** Of each partition. Until then some twenty programs that have just started compile what they run most. */
+/** Per partition. Until then, about twenty newly started programs are still warming up. */
 const WARM_UP_RECORDS = 250;
 const QUIET_MS = 10_000;
-/** Between two restarts, so that what follows on one is not counted for the next. */
+/** The pause between restarts, so that the effects of one are not attributed to the next. */
 const CALM_MS = 1_000;
 const MODES = ['static', 'dynamic'] as const;
 type Mode = (typeof MODES)[number];
 
-/** Longer than a restart takes: a static member's place is kept for so long. */
+/** How long a static member's assignment is kept. Longer than a restart takes. */
 const SESSION = { 'group.consumer.session.timeout.ms': '30000', 'group.consumer.heartbeat.interval.ms': '3000' };
 
 interface Watched {
-  /** Longest silences of members. */
+  /** The longest delivery gaps of members. */
   readonly members: Latencies;
-  /** And of the partitions that stay with them. */
+  /** The longest delivery gaps of the partitions that they keep. */
   readonly staying: Latencies;
-  /** The longest that a record of these waited for its member. */
+  /** The longest time that a record of those partitions waited for its member. */
   readonly waits: Latencies;
 }
 
@@ -84,7 +84,7 @@ class Rolling {
     }
   }
 
-  /** Good: nothing moved that should not, and nothing was found. */
+  /** Succeeds if no partition moved needlessly and there is no anomaly. */
   tell(isChecked: boolean): boolean {
     const { stage, mode } = this;
     const { anomalies, handOvers } = stage.checker.finish(stage.written());
@@ -145,13 +145,13 @@ class Rolling {
     );
   }
 
-  /** Partitions by the seat that owns them. */
+  /** Partitions by the slot that owns them. */
   #owners(): ReadonlyMap<number, string> {
     const { seats } = this.stage.fleet;
     return new Map(seats.flatMap(({ name, owned }) => [...owned].map((partition) => [partition, name] as const)));
   }
 
-  /** Partitions that another seat owns than before. */
+  /** Partitions whose owner has changed. */
   #judgeMoves(before: ReadonlyMap<number, string>, restarted: string): ReadonlySet<number> {
     const moved = new Set<number>();
     for (const [partition, owner] of this.#owners()) {
@@ -164,7 +164,7 @@ class Rolling {
     return moved;
   }
 
-  /** Longest silences of these members, and of partitions that stay with them. */
+  /** The longest delivery gaps of these members, and of the partitions that they keep. */
   #watch(seats: readonly Seat[]) {
     const { stage } = this;
     const gaps = new Gaps(
@@ -193,7 +193,7 @@ class Rolling {
     };
   }
 
-  /** The longest time for which no member was given records of each partition. */
+  /** For each partition, the longest time in which no member received its records. */
   #pausesOf(partitions: readonly number[]) {
     const lastMs = new Map(partitions.map((partition) => [partition, performance.now()]));
     const longest = new Map(partitions.map((partition) => [partition, 0]));
@@ -212,7 +212,7 @@ class Rolling {
     };
   }
 
-  /** Every partition has been read on from here, by so many offsets. */
+  /** Waits until every partition has advanced by this many offsets. */
   async #everybodyReads(records = 1): Promise<void> {
     const { checker } = this.stage;
     const before = [...checker.printedUntil];

@@ -52,7 +52,7 @@ export async function run(options: RunOptions): Promise<number> {
 
 class Run {
   #faultsByKind: ReadonlyMap<GroupFaultKind, number> = new Map();
-  /** Printed and not known to be committed as faults began, by kind: of the member that it befell, or of all. */
+  /** The uncommitted printed records when faults began, by kind: for the affected member, or for all members. */
   readonly #inFlightAt = new Map<GroupFaultKind, number>();
 
   constructor(
@@ -167,7 +167,7 @@ class Run {
       figures: () => `${stage.recorder.totalAcknowledged} acknowledged, ${stage.records} given`,
       onProblem: (text) => stage.problem(text),
     });
-    // Whatever faults that lay over each other have left behind.
+    // Repairs anything that overlapping faults have left behind.
     for (const node of cluster.nodes) node.process?.signal('SIGCONT');
     await cluster.startAll();
     for (const seat of fleet.seats) fleet.start(seat);
@@ -182,7 +182,7 @@ class Run {
       });
       return beginGroupFault(fault, context).finally(stopListening);
     }
-    // Whom it befalls is known when it has: from now on until it is over any node may be in trouble.
+    // The victim is known only once the fault has started, so any node counts as affected until it ends.
     const node = `${kind}@${fault.atMs}`;
     const over = () => stage.observe({ kind: 'fault-over', atMs: performance.now(), node });
     stage.observe({ kind: 'fault', atMs: performance.now(), node });
@@ -204,7 +204,7 @@ class Run {
     this.#inFlightAt.set(kind, (this.#inFlightAt.get(kind) ?? 0) + inFlight);
   }
 
-  /** Every partition is written and read again. */
+  /** Waits until every partition is written and read again. */
   async #progress(): Promise<void> {
     const { checker } = this.stage;
     const before = [...checker.printedUntil];

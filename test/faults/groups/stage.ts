@@ -32,13 +32,13 @@ export interface StageOptions {
   readonly set: Readonly<Record<string, string>>;
   readonly dataDir: string;
   readonly logLevel: string;
-  /** A network lies between the nodes and before the members that can be cut and slowed down. */
+  /** Routes nodes and members through a proxy network that can be cut and slowed down. */
   readonly isNetworkFaulty: boolean;
 }
 
 export const TOPIC = 'shared';
 export const GROUP = 'members';
-/** The TypeScript client, straight to the leaders; the others speak Subscribe through a gateway. */
+/** The TypeScript client connects directly to the leaders. The others use Subscribe through a gateway. */
 const DIRECT = 'direct';
 export const KNOWN_MEMBERS: readonly string[] = [DIRECT, ...LANGUAGES];
 export const DEFAULT_MEMBERS: readonly string[] = [DIRECT, 'python', 'go', 'typescript'];
@@ -55,15 +55,15 @@ const SETTLE_MS = 120_000;
 /** Longer than any writer waits for an outcome. */
 const OUTCOMES_MS = 150_000;
 
-/** What members can be, here and now. */
+/** The member programs that are available on this machine. */
 export interface Crew {
   /** By name. */
   readonly programs: ReadonlyMap<string, Program>;
-  /** Those that are left out, and why. */
+  /** The skipped languages, with the reasons. */
   readonly leftOut: ReadonlyMap<string, string>;
 }
 
-/** Builds the programs of these names, as far as their languages are installed. */
+/** Builds the named programs whose languages are installed. */
 export async function buildMembers(names: readonly string[]): Promise<Crew> {
   const programs = new Map<string, Program>();
   const leftOut = new Map<string, string>();
@@ -172,7 +172,7 @@ export class Stage {
     await this.client.router.view.ensureTopic(TOPIC, { timeoutMs: SETTLE_MS, allowAutoTopicCreation: false });
   }
 
-  /** Members join, and when they share everything the writers begin. */
+  /** Starts the members, and starts the writers once all partitions are assigned. */
   async begin(): Promise<void> {
     for (const seat of this.fleet.seats) this.fleet.start(seat);
     this.#observing = this.observer.run();
@@ -181,7 +181,7 @@ export class Stage {
     this.#startedMs = performance.now();
   }
 
-  /** Stops the writers; afterwards each knows what became of what it wrote. */
+  /** Stops the writers, and waits for the outcomes of their writes. */
   async stopWriting(): Promise<void> {
     for (const writer of this.#writers) writer.stop();
     let timer: NodeJS.Timeout | undefined;
@@ -194,7 +194,7 @@ export class Stage {
     clearTimeout(timer);
   }
 
-  /** Every seat is a member and knows what it owns, the group is stable, and all have equal shares. */
+  /** Waits until every slot is a member that knows its assignment, and the group is stable and balanced. */
   async settled(when: string): Promise<void> {
     const why = () => {
       const { description } = this.observer;
@@ -211,7 +211,7 @@ export class Stage {
     await this.until(why, `the group was not stable ${when}`);
   }
 
-  /** A member that believes to own something else than the coordinator says it does. */
+  /** Finds a member whose assignment differs from the one that the coordinator reports. */
   #whoErrs(members: GroupDescription['members']): string | undefined {
     for (const { memberName, memberId, owned } of this.fleet.seats) {
       const truly = members.find((member) => member.memberId === memberId)?.assignment ?? [];
@@ -222,7 +222,7 @@ export class Stage {
     return undefined;
   }
 
-  /** Everything that is in the log has been given out, and is committed. */
+  /** Waits until every record in the log has been delivered and committed. */
   async drained(): Promise<void> {
     const ends = await endOffsets(this.cluster.bootstrap, TOPIC, this.#options.partitions);
     const why = () => {
@@ -235,7 +235,7 @@ export class Stage {
     await this.until(why, 'the group has lag');
   }
 
-  /** Until there is no reason left, or a problem is written down. Returns how long it took. */
+  /** Waits until no reason to wait remains, or records a problem on timeout. Returns the elapsed time. */
   async until(why: () => string | undefined, problem: string, timeoutMs = SETTLE_MS): Promise<number> {
     const begunMs = performance.now();
     for (;;) {
@@ -260,7 +260,7 @@ export class Stage {
     for (const listener of this.#listeners) listener(event);
   }
 
-  /** Tells of every event until the function that is returned is called. */
+  /** Reports every event until the returned function is called. */
   listen(listener: (event: GroupEvent) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -270,7 +270,7 @@ export class Stage {
     return this.#options.partitions;
   }
 
-  /** Given to members. */
+  /** The number of records delivered to members. */
   get records(): number {
     return [...this.#records.values()].reduce((sum, count) => sum + count, 0);
   }
@@ -291,7 +291,7 @@ export class Stage {
     return this.#startedMs;
   }
 
-  /** What was written, for the checker. */
+  /** The writes and their outcomes, for the checker. */
   *written(): Iterable<Written> {
     for (const operation of this.recorder.history) {
       if (operation.kind !== 'send') continue;
@@ -300,7 +300,7 @@ export class Stage {
     }
   }
 
-  /** Members leave in good order; then one last look, and everything is stopped. */
+  /** Lets the members leave gracefully, polls the group once more, and stops everything. */
   async end(): Promise<void> {
     await this.fleet.stopAll();
     this.observer.stop();
@@ -315,7 +315,7 @@ export class Stage {
     await this.cluster.stopAll();
   }
 
-  /** Ends everything, in whatever state it is. */
+  /** Stops everything, regardless of its state. */
   async close(): Promise<void> {
     this.observer.stop();
     await this.fleet.close();

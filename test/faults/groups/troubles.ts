@@ -2,9 +2,9 @@
  * Tracks when faults affected the nodes and members of a run, and for how long they excuse otherwise invalid behaviour.
  */
 
-/** After a node serves again its effects on groups may last: elections, sessions, commits that are tried again. */
+/** A fault can affect groups after the node has recovered, through elections, sessions and retried commits. */
 const AFTERMATH_MS = 15_000;
-/** When nothing is in its way, a member hears of everything within so much: ten heartbeats. */
+/** An unaffected member learns of any change within this time: ten heartbeats. */
 const NOTICE_MS = 10_000;
 
 interface Trouble {
@@ -33,19 +33,19 @@ export class Troubles {
     end(this.#ofMembers, member, atMs);
   }
 
-  /** Some node was down or could not be reached, or had been shortly before. */
+  /** Whether a node was down or unreachable at this time or shortly before. */
   isDisturbed(atMs: number): boolean {
     return this.#ofNodes.some(({ fromMs, untilMs }) => fromMs <= atMs && atMs < untilMs);
   }
 
-  /** The member stood still or was cut off in this time, and not only long before its end. */
+  /** Whether the member was paused or isolated in this period, and not only long before its end. */
   wasHindered(member: string, fromMs: number, untilMs: number): boolean {
     return this.#ofMembers.some(
       (one) => one.who === member && one.fromMs <= untilMs && one.untilMs > fromMs && one.untilMs + NOTICE_MS > untilMs,
     );
   }
 
-  /** By when the member has heard of what came to pass at `atMs`: never as long as something is in its way. */
+  /** The time by which the member must know of an event at `atMs`. Unbounded while a fault blocks it. */
   heardBy(member: string, atMs: number): number {
     const inTheWay = [...this.#ofNodes, ...this.#ofMembers.filter(({ who }) => who === member)];
     return Math.max(atMs, ...inTheWay.map(({ untilMs }) => untilMs)) + NOTICE_MS;

@@ -4,12 +4,12 @@
  */
 import type { GroupEvent } from './history.js';
 
-/** A member had the record before its writer was told of it. */
+/** Marks a record that was delivered before its writer received the acknowledgement. */
 const NEVER = Number.POSITIVE_INFINITY;
 
-/** Hears of everything from the first record on: what was given before it listens would seem to wait for ever. */
+/** Must receive every event from the first record on. A missed delivery would look like an endless wait. */
 export class Waits {
-  /** Since when each value waits, by partition. */
+  /** The time since which each value has been waiting, by partition. */
   readonly #waiting: readonly Map<number, number>[];
   readonly #longestMs = new Map<number, number>();
 
@@ -22,7 +22,7 @@ export class Waits {
     else if (event.kind === 'record') this.#given(event);
   }
 
-  /** Forgets the longest waits. */
+  /** Resets the longest waits. */
   begin(): void {
     this.#longestMs.clear();
   }

@@ -15,10 +15,10 @@ import type { Site } from './site.js';
 
 const TOPICS = { orders: 3, clicks: 2 };
 const GROUPS: Readonly<Record<string, readonly string[]>> = { billing: ['orders'], audit: ['orders', 'clicks'] };
-/** Committed offsets are copied so often. */
+/** The interval at which committed offsets are copied. */
 const REFRESH = ['--set', 'refresh.interval.ms=1000'];
 const JOBS = 200;
-/** From the last job that is sent to the failover, beside the time of load. */
+/** The time from sending the last job to the failover, in addition to the load phase. */
 const JOB_DELAY_MS = 60_000;
 /** Longer than offsets.retention.minutes of the sites. */
 const QUIET_MS = 75_000;
@@ -42,10 +42,10 @@ export interface DrillOptions {
   readonly west: Site;
   readonly east: Site;
   readonly random: Random;
-  /** Of each of the three times of load. */
+  /** The duration of each of the three load phases. */
   readonly seconds: number;
   readonly recordsPerSecond: number;
-  /** Called with the step that begins. */
+  /** Called at the start of each step. */
   readonly step: (text: string) => void;
   readonly onProblem: (problem: string) => void;
 }
@@ -89,7 +89,7 @@ export class Drill {
     })();
     const line = new Line(east, west);
     await line.trouble(random, seconds * 1_000);
-    // So that there is something to lose.
+    // Builds up lag, so that the failover loses records.
     line.cut();
     const before = producers.sent.length;
     await waitFor('records are acknowledged that cannot be mirrored', async () => producers.sent.length > before + 100);
@@ -157,7 +157,7 @@ export class Drill {
     await this.#judgeJobs(worker, jobs, done);
   }
 
-  /** A queue whose state is copied before the cluster is lost; some of its jobs wait for a time after that. */
+  /** A queue whose state is mirrored before the cluster is lost. Some of its jobs are due only afterwards. */
   async #workAtFirst(): Promise<{ readonly jobs: readonly Job[]; readonly done: readonly Delivery[] }> {
     const { west, east, seconds, step } = this.options;
     step('workers of a queue do what can be done');
@@ -188,7 +188,7 @@ export class Drill {
     );
   }
 
-  /** With no record lost or read twice: both clusters run. */
+  /** Both clusters are running, so no record may be lost or read twice. */
   async #goBack(): Promise<void> {
     const { west, east, seconds, step } = this.options;
     step('fail over to the first cluster, as planned');
@@ -226,7 +226,7 @@ export class Drill {
     const { west, east, step } = this.options;
     step('both directions at once, under prefixes');
     const topics = { sensors: 1 };
-    // The second first: its link without a prefix would make a mirror of that name.
+    // Starts with the second cluster, whose unprefixed link would otherwise create a mirror with that name.
     for (const site of [east, west]) await site.run(['topics', 'create', 'sensors', '--partitions', '1']);
     const only = ['--topics', String.raw`(east\.|west\.)*sensors`, ...REFRESH];
     await east.run([...fromPage('mirrors create from-west', this.#names), ...only]);
@@ -260,7 +260,7 @@ export class Drill {
     await west.run(['mirrors', 'delete', 'to-itself']);
   }
 
-  /** A group that lives at the source outlasts the retention of the mirror's cluster, and goes when it is deleted there. */
+  /** A group that is active at the source outlives the mirror's offset retention, and is deleted with the original. */
   async #keepQuietGroup(): Promise<void> {
     const { west, east, step } = this.options;
     step('a group is quiet for longer than offsets are kept');
@@ -282,7 +282,7 @@ export class Drill {
     await west.letGo(client);
   }
 
-  /** An operator who turns the wrong cluster round is told so, and nothing changes. */
+  /** Reversing the wrong cluster fails with an explanation, and changes nothing. */
   async #refuseEarly(west: Site): Promise<void> {
     const { east, onProblem } = this.options;
     const refusal = await east.run(fromPage('mirrors reverse to-west')).then(
@@ -351,7 +351,7 @@ export class Drill {
     );
   }
 
-  /** As the page says: no lag, and commits that are younger than now. */
+  /** As the guide says: wait for zero lag, and for commits that are newer than this moment. */
   async #untilEqual(site: Site, link: string): Promise<void> {
     const beganAt = performance.now();
     await waitFor(`link ${link} has no lag`, async () => {

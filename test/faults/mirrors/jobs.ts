@@ -4,12 +4,12 @@ import type { Delivery, Job } from './judge.js';
 import type { Site } from './site.js';
 
 export const QUEUE = 'jobs';
-/** One in so many waits for its time, the next after it fails at first. */
+/** One job in this many is delayed, and the job after it fails on its first delivery. */
 const SPECIAL = 10;
 /** Longer than the drill: what has failed in the first cluster is not tried again there. */
 const RETRY_MS = 60_000;
 
-/** `delayMs`: of those that wait. */
+/** `delayMs` applies to the delayed jobs. */
 export async function sendJobs(site: Site, count: number, delayMs: number): Promise<readonly Job[]> {
   const client = site.client(`jobs-${site.name}`);
   const queue = client.queue(QUEUE);
@@ -30,7 +30,7 @@ export class Worker {
   readonly #consumer: QueueConsumer;
   readonly #work: Promise<void>;
 
-  /** `fails`: a job that it cannot do. */
+  /** `fails` selects the jobs that the worker fails. */
   constructor(
     private readonly site: Site,
     private readonly fails: (value: string) => boolean,
@@ -41,7 +41,7 @@ export class Worker {
     this.#work = this.#run();
   }
 
-  /** Rejects with what ended the worker. */
+  /** Rejects with the error that stopped the worker. */
   async stop(): Promise<void> {
     await this.#consumer.close();
     await this.#work;
@@ -57,7 +57,7 @@ export class Worker {
       const answered = this.#consumer.acknowledge(record, isDone ? 'ACCEPT' : 'RELEASE').then(() => {
         this.deliveries.push({ ...given, isDone });
       });
-      // What fails is thrown by `stop`.
+      // `stop` rethrows the error.
       answered.catch(() => {});
       answers.push(answered);
     }

@@ -1,4 +1,4 @@
-/** Each kind of damage that the drill is to find, planted in a good story. */
+/** Injects each kind of damage that the drill must detect into a correct history. */
 import { differences, hiddenLag, wrongCuts, wrongJobs, wrongPositions, wrongReads } from './judge';
 import type { LoggedRecord } from './judge';
 

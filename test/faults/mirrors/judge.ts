@@ -14,7 +14,7 @@ export interface LoggedRecord extends Place {
   readonly value: string;
 }
 
-/** A record that the first cluster has acknowledged; times are monotonic milliseconds of the judge's process. */
+/** A record that the first cluster has acknowledged. Times are monotonic milliseconds of the checker's process. */
 export interface Acknowledged extends Place {
   readonly offset: number;
   readonly value: string;
@@ -24,7 +24,7 @@ export interface Acknowledged extends Place {
 /** A position that a group has committed, or tried to. */
 export interface Commit extends Place {
   readonly offset: number;
-  /** When it was confirmed; undefined: never. */
+  /** When the commit was acknowledged, or undefined if it never was. */
   readonly at: number | undefined;
 }
 
@@ -32,13 +32,13 @@ export interface Position extends Place {
   readonly offset: number;
 }
 
-/** What a cluster says of a mirror partition. */
+/** The state that a cluster reports for a mirror partition. */
 export interface StatedLag extends Place {
-  /** When it was asked. */
+  /** When the state was requested. */
   readonly askedAt: number;
-  /** High watermark of the source as last heard. */
+  /** The last known high watermark of the source. */
   readonly sourceEndOffset: number;
-  /** Records. */
+  /** The lag in records. */
   readonly lag: number;
   readonly lagMs: number;
 }
@@ -47,7 +47,7 @@ const SHOWN = 5;
 const nameOf = ({ topic, partition }: Place) => `${topic}-${partition}`;
 const placeOf = (one: Place & { readonly offset: number }) => `${nameOf(one)}@${one.offset}`;
 
-/** M1 and M2: what the mirror has, the source has at the same place, and between its ends the mirror lacks nothing. */
+/** M1 and M2: every mirrored record is at the same offset in the source, and the mirror has no gaps. */
 export function differences(source: readonly LoggedRecord[], mirror: readonly LoggedRecord[]): string[] {
   const known = new Map(source.map((record) => [placeOf(record), record]));
   const there = new Set(mirror.map(placeOf));
@@ -70,10 +70,10 @@ function textOf({ key, value, timestamp }: LoggedRecord): string {
   return JSON.stringify([key, value, timestamp]);
 }
 
-/** What was acknowledged longer ago than the lag that is shown has to be in the mirror. */
+/** A record that was acknowledged longer ago than the reported lag must be in the mirror. */
 export function hiddenLag(sent: readonly Acknowledged[], stated: readonly StatedLag[]): string[] {
   return stated.flatMap((one) => {
-    // Nothing is claimed.
+    // No lag was reported.
     if (one.lagMs < 0) return [];
     const endOffset = one.sourceEndOffset - one.lag;
     const completeUntil = one.askedAt - one.lagMs;
@@ -87,7 +87,7 @@ export function hiddenLag(sent: readonly Acknowledged[], stated: readonly Stated
   });
 }
 
-/** Copied positions are of commits, none that was confirmed before `asOf` is passed over, and none is ahead of its group. */
+/** Mirrored offsets are real commits, skip none that was acknowledged before `asOf`, and are not ahead of the group. */
 export function wrongPositions(
   commits: readonly Commit[],
   positions: readonly Position[],
@@ -112,7 +112,7 @@ export function wrongPositions(
   });
 }
 
-/** M3: from its positions on, a group reads what the log holds for it, each record once and in order. */
+/** M3: from its committed offsets on, a group reads each record of the log once and in order. */
 export function wrongReads(
   log: readonly LoggedRecord[],
   positions: readonly Position[],
@@ -137,7 +137,7 @@ export function wrongReads(
 /** A record of a queue. Times are wall time. */
 export interface Job {
   readonly value: string;
-  /** It is not to be delivered before; 0: at once. */
+  /** The earliest delivery time, or 0 for immediate delivery. */
   readonly dueMs: number;
   /** Its first delivery fails. */
   readonly isHard: boolean;
@@ -147,11 +147,11 @@ export interface Delivery {
   readonly value: string;
   readonly deliveryCount: number;
   readonly at: number;
-  /** Its acknowledgement was answered. */
+  /** Whether its acknowledgement was confirmed. */
   readonly isDone: boolean;
 }
 
-/** M5: what was done in the first cluster is not delivered in the second, and all else is, at its time and counted on. */
+/** M5: jobs completed in the first cluster are not redelivered. All others arrive on time, with their counts. */
 export function wrongJobs(jobs: readonly Job[], first: readonly Delivery[], second: readonly Delivery[]): string[] {
   return jobs.flatMap(({ value, dueMs, isHard }) => {
     const wasDone = first.some((one) => one.value === value && one.isDone);
@@ -167,13 +167,13 @@ export function wrongJobs(jobs: readonly Job[], first: readonly Delivery[], seco
   });
 }
 
-/** Offsets that the way back says it has cut off, by partition. */
+/** The offsets that the failback reports as truncated, by partition. */
 export interface Cut extends Place {
   readonly fromOffset: number;
   readonly toOffset: number;
 }
 
-/** What is cut off is what the other cluster never had, all of it and nothing else. */
+/** Exactly the records that the other cluster never received must be truncated. */
 export function wrongCuts(
   old: readonly LoggedRecord[],
   current: readonly LoggedRecord[],

@@ -11,7 +11,7 @@ const SLOW = { delayMs: 80, bytesPerSecond: 4 * 1024 * 1024 };
 export class Line {
   readonly #nodes: readonly string[];
 
-  /** What `from` dials at `to` passes here. */
+  /** Routes the connections from `from` to `to` through this link. */
   constructor(
     private readonly from: Site,
     private readonly to: Site,
@@ -20,7 +20,7 @@ export class Line {
     this.#nodes = to.cluster.nodes.map(({ name }) => name);
   }
 
-  /** One trouble after another, until the time is over. The line is whole then, and fast. */
+  /** Injects one fault after another until the time is up, and then restores the link. */
   async trouble(random: Random, totalMs: number): Promise<void> {
     for (const endsAt = performance.now() + totalMs; performance.now() < endsAt; ) {
       const kind = ['slow', 'cut', 'reset'][random.below(3)] ?? '';
@@ -43,7 +43,7 @@ export class Line {
     }
   }
 
-  /** Until it is mended. */
+  /** Cuts the link until it is restored. */
   cut(): void {
     for (const link of this.#links()) link.cut();
   }
@@ -53,7 +53,7 @@ export class Line {
     this.to.cluster.network.dialPending();
   }
 
-  /** For measurements: each way takes so long. */
+  /** Sets a fixed one-way latency, for measurements. */
   delay(delayMs: number): void {
     for (const link of this.#links()) link.slow({ delayMs, bytesPerSecond: Number.POSITIVE_INFINITY });
   }

@@ -5,7 +5,7 @@ import type { Acknowledged, Commit, LoggedRecord } from './judge.js';
 import { placesOf, positionOf } from './site.js';
 import type { Site } from './site.js';
 
-/** Records of a transaction; every fourth is aborted. */
+/** Records per transaction. Every fourth transaction is aborted. */
 const TRANSACTION_RECORDS = 4;
 
 export interface LoadOptions {
@@ -37,7 +37,7 @@ export class Producers {
     await this.options.site.letGo(this.#client);
   }
 
-  /** Their cluster is gone: what was not acknowledged never will be. */
+  /** Abandons the pending sends, because their cluster is gone. */
   async abandon(): Promise<void> {
     for (const pace of this.#paces) pace.stop();
     await this.options.site.letGo(this.#client, 0);
@@ -79,7 +79,7 @@ export class Producers {
       const { offset } = await send({ ...place, key: `key ${number % 100}`, value });
       this.sent.push({ ...place, offset, value, at: performance.now() });
     } catch {
-      // The drill judges what was acknowledged.
+      // The drill checks only acknowledged records.
     }
   }
 }
@@ -113,7 +113,7 @@ export class Member {
     });
   }
 
-  /** After the batch at hand. */
+  /** Stops after the current batch. */
   async stop(): Promise<void> {
     this.#isStopping = true;
     this.#consumer.wakeup();
@@ -121,7 +121,7 @@ export class Member {
     await this.site.letGo(this.#client);
   }
 
-  /** Its cluster is gone. */
+  /** Abandons the member, because its cluster is gone. */
   async abandon(): Promise<void> {
     this.#isStopping = true;
     await this.site.letGo(this.#client, 0);

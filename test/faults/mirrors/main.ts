@@ -3,9 +3,9 @@
  * first is killed under load, groups continue on the second, and then everything fails back. The steps are taken
  * verbatim from docs/datacenters.md.
  *
- *   --seconds 20    how long each of the three times of load lasts
- *   --rate 300      records a second
- *   --brokers 2     of each cluster
+ *   --seconds 20    the duration of each of the three load phases
+ *   --rate 300      records per second
+ *   --brokers 2     brokers per cluster
  *
  * Exits with status 0 if all guarantees hold. Otherwise exits with status 1, and keeps the data and logs.
  */

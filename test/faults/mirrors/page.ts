@@ -5,10 +5,10 @@ import { repository } from '../../support/node-process.js';
 
 const PAGE = path.join('docs', 'datacenters.md');
 
-/** By names of the page, such as `west-1:7600`, and what they are here. */
+/** Maps names in the guide, such as `west-1:7600`, to their values in this run. */
 export type Names = Readonly<Record<string, string>>;
 
-/** The page's only command that begins so, as words after `barnabas`. */
+/** The arguments after `barnabas` of the guide's only command with this prefix. */
 export function fromPage(beginning: string, names: Names = {}): readonly string[] {
   const text = readFileSync(path.join(repository, PAGE), 'utf8');
   const commands = [...text.matchAll(/(?:^ *|`)barnabas ([^`#\n]+)/gm)].map(([, words = '']) => words.trim());

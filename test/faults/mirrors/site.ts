@@ -32,7 +32,7 @@ export class Site {
       set: {
         'offsets.topic.num.partitions': 3,
         'offsets.topic.replication.factor': brokers,
-        // The shortest: what is copied must outlast it.
+        // The minimum retention. Mirrored offsets must outlive it.
         'offsets.retention.minutes': 1,
         'offsets.retention.check.interval.ms': 5_000,
         'share.coordinator.state.topic.num.partitions': 3,
@@ -74,7 +74,7 @@ export class Site {
     await client.close(graceMs);
   }
 
-  /** What an operator types after `barnabas`. Prints it, and rejects if it fails. */
+  /** Prints and runs a `barnabas` command. Rejects if it fails. */
   async run(words: readonly string[], isQuiet = false): Promise<string> {
     const { code, out, err } = await command(words, { bootstrap: this.bootstrap });
     if (!isQuiet)
@@ -87,7 +87,7 @@ export class Site {
     return JSON.parse(await this.run([...words, '--json'], true)) as T;
   }
 
-  /** Every record from the beginning to the end of now, or only those that are committed. */
+  /** Reads all records, or only committed ones, up to the current end offsets. */
   async dump(topics: Readonly<Record<string, number>>, isolationLevel: 'read_committed' | 'read_uncommitted') {
     const client = this.client('dump');
     const consumer = client.consumer({ isolationLevel, fetchMaxWaitMs: 50 });

@@ -26,7 +26,7 @@ const RESTART_AFTER_MS = 300;
 export class Worker {
   process: ChildProcess | undefined;
   lives = 0;
-  /** While it is paused, and from its death until the next one begins. */
+  /** True while the worker is paused, and from its death until its replacement starts. */
   isHindered = false;
 
   constructor(

@@ -10,7 +10,7 @@ import { readAll } from './read-all.js';
 
 const PAGE_RECORDS = 256;
 
-/** Of a group that consumes one topic. */
+/** Assumes that the group consumes one topic. */
 export async function readFailures(client: BarnabasClient, groupId: string): Promise<(place: RecordPlace) => number> {
   const failures = new Map<string, number>();
   for await (const { key, value } of readAll(client, SHARE_GROUP_STATE_TOPIC)) {

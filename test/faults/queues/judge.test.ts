@@ -23,7 +23,7 @@ const kindsOf = (change: Partial<QueueHistory>) => judge({ ...GOOD, ...change })
 
 test('accepts a correct queue history', () => {
   expect(kindsOf({})).toEqual([]);
-  // A new coordinator does not know who has the record.
+  // A new coordinator does not know which worker holds the record.
   expect(kindsOf({ worked: [...GOOD.worked, worked(2, 6_000, 'python-1')] })).toEqual([]);
 });
 

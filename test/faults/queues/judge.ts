@@ -16,13 +16,13 @@ export interface RecordPlace {
 export interface Sent {
   readonly number: number;
   readonly key: string;
-  /** It fails at every worker. */
+  /** Every worker fails to process this record. */
   readonly isBad: boolean;
-  /** Undefined: not known to be in the log. */
+  /** Undefined if the write was not acknowledged. */
   offset: RecordPlace | undefined;
 }
 
-/** A worker has printed it. */
+/** A record that a worker has printed as processed. */
 export interface Worked {
   readonly worker: string;
   readonly atMs: number;
@@ -34,7 +34,7 @@ export interface Letter {
   readonly deliveries: number;
 }
 
-/** Something was in the way of coordinators or gateways: who has which record may have been forgotten. */
+/** A period in which coordinators or gateways had a fault, so record locks may have been lost. */
 export interface Trouble {
   readonly fromMs: number;
   untilMs: number;
@@ -59,7 +59,7 @@ export interface QueueHistory {
   readonly letters: readonly Letter[];
   readonly troubles: readonly Trouble[];
   readonly interruptions: readonly Interruption[];
-  /** How many deliveries have failed as the coordinator has written down: the lock has ended, or the worker was gone. */
+  /** The failed deliveries that the coordinator recorded, because a lock expired or a worker was gone. */
   readonly failuresOf: (place: RecordPlace) => number;
   readonly deliveryCountLimit: number;
 }
@@ -69,7 +69,7 @@ export interface Anomaly {
   readonly detail: string;
 }
 
-/** What two workers print at once comes here in any order. */
+/** Simultaneous output of two workers can arrive in either order. */
 const PRINTING_MS = 500;
 
 export function judge(history: QueueHistory): readonly Anomaly[] {

@@ -46,7 +46,7 @@ export class Reminders {
     void this.#send();
   }
 
-  /** No more are sent; resolves when all have come, or are late. */
+  /** Stops sending, and resolves when all reminders have arrived or are overdue. */
   async end(): Promise<readonly Anomaly[]> {
     this.#isSending = false;
     const lastMs = Math.max(0, ...this.#all.map(({ dueMs }) => dueMs)) + LATE_MS;

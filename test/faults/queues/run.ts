@@ -45,9 +45,9 @@ const QUEUE = 'jobs';
 const DEAD = `${QUEUE}.dead`;
 const PARTITIONS = 6;
 const KEYS = 400;
-/** Every so many records one fails at every worker. */
+/** One record in this many fails at every worker. */
 const BAD_EVERY = 50;
-/** Short, so that a run sees many elections; long enough for a busy machine, on which brokers would be fenced all the time. */
+/** Short enough for many elections per run, and long enough that a busy machine does not keep fencing brokers. */
 const SETTINGS = {
   'broker.session.timeout.ms': 6_000,
   'broker.heartbeat.interval.ms': 1_000,
@@ -59,10 +59,10 @@ const SETTINGS = {
   // Failed deliveries are counted in the whole of the coordinators' log: see failures.ts.
   'log.cleaner.min.compaction.lag.ms': 86_400_000,
 };
-/** After a node serves again: streams that are opened again, locks that end. Metadata may come as late. */
+/** The time after a node recovers for streams to reopen, locks to expire and metadata to propagate. */
 const AFTERMATH_MS = 15_000;
 const EMPTY_MS = 180_000;
-/** Then no more are sent for now: so a busy machine gets through them in the end. */
+/** Sending pauses at this backlog, so that a busy machine can still finish. */
 const MOST_WAITING = 2_000;
 const CALM_MS = 60_000;
 const SHOWN = 20;
@@ -182,7 +182,7 @@ class Run {
     const startMs = performance.now();
     for (let number = 0; this.#isSending; number++) {
       const isBad = number % BAD_EVERY === BAD_EVERY - 1;
-      // Records that fail stand alone: the others of their key would wait for all their retries.
+      // Failing records have unique keys, because other records with the same key would wait for all their retries.
       const key = isBad ? `bad ${number}` : `key ${number % KEYS}`;
       const one: Sent = { number, key, isBad, offset: undefined };
       this.#sent.push(one);

@@ -3,8 +3,8 @@
  * record must be delivered within a second of its due time. After a kill, the group first rereads its queue. That time
  * is reported, and the one-second limit applies again afterwards.
  *
- *   --records 1000000   that wait for an hour
- *   --due 2000          that come due in each of the two trials, over 20 seconds
+ *   --records 1000000   records that are delayed for an hour
+ *   --due 2000          records that become due over 20 seconds, in each of the two trials
  *
  * Exits with status 0 if these conditions hold, or 1 otherwise.
  */
@@ -19,24 +19,24 @@ const QUEUE = 'reminders';
 const PLAIN = 'plain';
 const HOUR_MS = 3_600_000;
 const TRIAL_MS = 20_000;
-/** The times begin so long after the records are sent: all are to be there. */
+/** The first record is due this long after sending, so that all are written by then. */
 const LEAD_MS = 5_000;
 const LATEST_MS = 1_000;
 const AT_ONCE = 5_000;
-/** A million records are read again in half of this, on a machine that does nothing else. */
+/** An idle machine rereads a million records in half of this time. */
 const READ_AGAIN_MS = 15_000;
 
 const { values } = parseArgs({
   options: { records: { type: 'string', default: '1000000' }, due: { type: 'string', default: '2000' } },
 });
 
-/** In MB, without the pages of files, which the system takes back when it needs them. */
+/** In MB, excluding file-backed pages, which the system can reclaim. */
 function memoryOf({ pid }: Server): number {
   const status = readFileSync(`/proc/${pid}/status`, 'utf8');
   return Number(/RssAnon:\s+(\d+)/.exec(status)?.[1] ?? 0) / 1024;
 }
 
-/** Sends records that wait for an hour and more, where the topic is a queue. */
+/** Sends records that are delayed by at least an hour if the topic is a queue. */
 async function fill(client: BarnabasClient, topic: string, count: number): Promise<void> {
   const producer = client.producer({ lingerMs: 5 });
   const value = Buffer.alloc(100, 'x');
@@ -52,7 +52,7 @@ async function fill(client: BarnabasClient, topic: string, count: number): Promi
 }
 
 interface Trial {
-  /** Of each record, in order; early ones are negative. */
+  /** The lateness of each record, sorted. Negative for early records. */
   readonly lateness: readonly number[];
   /** From the start of the worker to the last record that was late. */
   readonly lateForMs: number;
@@ -108,7 +108,7 @@ async function main(): Promise<number> {
   };
   try {
     await client.admin().createTopics([QUEUE, PLAIN].map((name) => ({ name, partitions: 4 })));
-    // What so many records cost in a topic that is no queue.
+    // The baseline: the memory for the same records in an ordinary topic.
     await fill(client, PLAIN, records);
     judge('an empty queue', await trial(client, due, () => Promise.resolve()));
     const before = memoryOf(node);

@@ -18,7 +18,7 @@ import { Controllers } from './controllers.js';
 import { Workload } from './workload.js';
 
 const WORKERS = { writers: 6, readers: 6, creators: 1 };
-/** Queries that the stopped leader finds when it goes on, one after another. */
+/** Queries that queue up at the suspended leader until it resumes. */
 const QUERY_STOPPED_EVERY_MS = 50;
 
 interface Options {
@@ -77,7 +77,7 @@ class Run {
     );
   }
 
-  /** SIGSTOP and SIGCONT. Queries to the stopped leader must not get an old answer when it goes on. */
+  /** SIGSTOP and SIGCONT. The resumed leader must not return stale results for queued queries. */
   async pause(): Promise<void> {
     const { controllers, workload, given } = this;
     const leaderId = await controllers.untilLevel();
@@ -151,7 +151,7 @@ async function main(): Promise<number> {
   const controllers = await Controllers.start({
     dataDir,
     electionTimeoutMs: given.electionTimeoutMs,
-    // The broker on paper is never heard from; snapshots are made all the time.
+    // The dummy broker never sends heartbeats, and snapshots are taken constantly.
     set: { 'broker.session.timeout.ms': 3_600_000, 'metadata.log.max.record.bytes.between.snapshots': 20_000 },
   });
   const random = new SeededRandom(given.seed + 1);

@@ -13,9 +13,9 @@ import type { Controllers } from './controllers.js';
 const REGISTERS = ['r0', 'r1', 'r2', 'r3'];
 const KEY = 'retention.ms';
 const FIRST_VALUE = 1_000_000;
-/** Short, so that a client of a leader that stands still soon asks the next controller. */
+/** Short, so that the client of a stalled leader soon tries the next controller. */
 const CALL_TIMEOUT_MS = 2_000;
-/** After these nothing has happened. */
+/** These errors guarantee that the request had no effect. */
 const SURELY_REFUSED = new Set(['NOT_CONTROLLER', 'THROTTLING_QUOTA_EXCEEDED']);
 
 interface Recorded {
@@ -47,19 +47,19 @@ export class Workload {
     return this.#acknowledged;
   }
 
-  /** Queries answered so far. */
+  /** Queries completed so far. */
   get answered(): number {
     return this.#answered;
   }
 
-  /** Reads without an answer say nothing. */
+  /** Reads without a response are omitted. */
   get history(): readonly RegisterOperation[] {
     return this.#recorded
       .map(({ operation }) => operation)
       .filter(({ action, endedAt }) => action.type === 'write' || endedAt !== undefined);
   }
 
-  /** Registers a broker that exists on paper, so that topics have a place, and creates the topics whose retention is read. */
+  /** Registers a dummy broker to host the topics, and creates the topics whose retention is read. */
   async prepare(): Promise<void> {
     this.#leaderId = (await this.controllers.leader()).leaderId;
     const channel = this.controllers.connector.channel(this.controllers.address(this.#leaderId));
@@ -93,18 +93,18 @@ export class Workload {
     await this.#workers;
   }
 
-  /** Sends later calls to this leader. A call that is refused looks for the leader by itself. */
+  /** Sends later calls to this leader. A rejected call finds the new leader by itself. */
   turnTo(leaderId: number): void {
     this.#leaderId = leaderId;
   }
 
-  /** Resolves when so many changes more have been acknowledged. */
+  /** Resolves when N more changes have been acknowledged. */
   async progress(changes: number): Promise<void> {
     const goal = this.#acknowledged + changes;
     while (this.#acknowledged < goal) await sleep(5);
   }
 
-  /** One query at one controller, recorded like any other. True if it was answered. */
+  /** Sends one query to one controller, and records it. Returns true if it succeeded. */
   async readAt(id: number, timeoutMs: number): Promise<boolean> {
     const register = REGISTERS[this.pick(REGISTERS.length)] ?? '';
     const recorded = this.#invoke({ type: 'read', register, value: undefined });
@@ -121,7 +121,7 @@ export class Workload {
     return true;
   }
 
-  /** Acknowledged topics that are not there. Every controller that answers has to know all of them. */
+  /** Acknowledged topics that are missing. Every controller that responds must know all of them. */
   async missingTopics(): Promise<string[]> {
     const { leaderId } = await this.controllers.leader();
     const missing: string[] = [];
@@ -160,7 +160,7 @@ export class Workload {
   }
 
   async #read(): Promise<void> {
-    // Now and then another controller than the leader, as far as that is known.
+    // Occasionally picks a controller other than the known leader.
     const ids = this.controllers.ids;
     const id = this.pick(5) === 0 ? (ids[this.pick(ids.length)] ?? 1) : this.#leaderId;
     await this.readAt(id, CALL_TIMEOUT_MS);
@@ -195,7 +195,7 @@ export class Workload {
     }
   }
 
-  /** After a refusal the next call goes to any controller; an error that no quorum in trouble gives is a fault. */
+  /** After a rejection, the next call goes to any controller. An error that a quorum fault cannot explain is a failure. */
   #learnFrom(error: unknown): void {
     if (!(error instanceof BarnabasError)) {
       this.faults.push(String(error));

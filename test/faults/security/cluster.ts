@@ -23,7 +23,7 @@ export const BROKERS = ['b1', 'b2', 'b3'];
 export const GATEWAYS = ['g1', 'g2'];
 const HOSTS = [...CONTROLLERS, ...BROKERS, ...GATEWAYS];
 const HOST = new RegExp(`\\b(${HOSTS.join('|')})\\b`, 'g');
-/** Of 127.0.0.0/8, and of this process alone. */
+/** A part of 127.0.0.0/8 that belongs to this process. */
 const NETWORK = `127.${1 + ((process.pid >> 8) % 254)}.${process.pid & 255}`;
 export const addressOf = (host: string): string => `${NETWORK}.${10 + HOSTS.indexOf(host)}`;
 export const NODE_ADDRESSES: readonly string[] = HOSTS.map(addressOf);
@@ -37,7 +37,7 @@ const BASE = {
   'http.port': '0',
   'broker.http.port': '0',
   'controller.http.port': '0',
-  // Connections are made again and again, so that each state of the certificates is really used.
+  // Connections are renewed constantly, so that every state of the certificates is exercised.
   'barnabas.connections.max.age.ms': '30000',
   'barnabas.connections.max.age.grace.ms': '10000',
   'controller.listeners': 'CONTROLLER://c1:7800',
@@ -63,7 +63,7 @@ export class Cluster {
     this.#environment = { PATH: searched, HOME: directory, BARNABAS_BOOTSTRAP: `${addressOf('g1')}:7600` };
   }
 
-  /** The page's hosts and folder are those of this run. */
+  /** Replaces the guide's hosts and directory with those of this run. */
   here(text: string): string {
     return text.replace(HOST, addressOf).replaceAll('/etc/barnabas', this.directory);
   }
@@ -73,7 +73,7 @@ export class Cluster {
     await Promise.all([...BROKERS, ...GATEWAYS].map((host) => this.#start(host, config)));
   }
 
-  /** As a person does who administers the cluster by this configuration of a client. */
+  /** Runs an administrator's command with this client configuration. */
   administer(client: Values): void {
     const file = path.join(this.directory, 'admin.properties');
     const lines = [...client].map(([key, value]) => `${key}=${value}`);
@@ -143,7 +143,7 @@ export class Cluster {
   async #start(host: string, config: Values): Promise<void> {
     const file = path.join(this.directory, `${host}.yaml`);
     const values = new Map([...Object.entries(BASE), ['node.id', host.slice(1)] as const, ...config]);
-    // The page shows the first node of each kind.
+    // The guide shows the first node of each kind.
     const own = (value: string) => this.here(value.replaceAll(`//${host.charAt(0)}1:`, `//${host}:`));
     const lines = [...values].map(([key, value]) => `${key}: ${JSON.stringify(own(value))}`);
     writeFileSync(file, `${lines.join('\n')}\n`);

@@ -31,10 +31,10 @@ export class Load {
   #next = 0;
   #crew: Crew | undefined;
   readonly #unread = new Set<number>();
-  /** Read before its sender was told of its success. */
+  /** Records that were read before their sender received the acknowledgement. */
   readonly #early = new Set<number>();
 
-  /** Clients of this configuration take the place of those before, one by one. */
+  /** Replaces the clients one by one with clients that use this configuration. */
   async use(client: Values): Promise<void> {
     const before = this.#crew;
     const { 'bootstrap.servers': bootstrap = '', ...security } = Object.fromEntries(client);
@@ -49,13 +49,13 @@ export class Load {
     if (before !== undefined) await this.#end(before);
   }
 
-  /** Resolves when so many more requests have been answered. */
+  /** Resolves when N more requests have succeeded. */
   async progress(count: number): Promise<void> {
     const goal = this.requests + count;
     await until(`${count} more requests`, async () => this.requests >= goal);
   }
 
-  /** Ends all clients when everything that was written has been read. */
+  /** Stops all clients once every written record has been read. */
   async finish(): Promise<void> {
     const crew = this.#crew;
     if (crew === undefined) return;

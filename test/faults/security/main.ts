@@ -23,12 +23,12 @@ import { letsIn, renewAll } from './renewal.js';
 const PASSWORDS = { admin: 'admin-secret', ann: 'ann-secret' };
 /** Requests between two steps. */
 const PROGRESS = 300;
-/** After which all connections have been made again: see barnabas.connections.max.age.ms in cluster.ts. */
+/** All connections are renewed within this time. See barnabas.connections.max.age.ms in cluster.ts. */
 const CONNECTIONS_MS = 45_000;
 
 class Rollout {
   readonly problems: string[] = [];
-  /** The nodes' configuration after each step, the beginning first. */
+  /** The initial node configuration, followed by the configuration after each step. */
   readonly #configs: Values[] = [new Map()];
   readonly #startedAt = performance.now();
   readonly #openClient: Values;
@@ -92,7 +92,7 @@ class Rollout {
     await this.#pause('All certificates and their authority are renewed');
   }
 
-  /** Each step's way back is the configuration of the one before. */
+  /** Each step is rolled back by restoring the previous step's configuration. */
   async back(): Promise<void> {
     const { cluster, load, steps } = this;
     for (let index = steps.length - 1; index > 0; index--) {
@@ -111,7 +111,7 @@ class Rollout {
     return new Map([...here, ['sasl.username', user], ['sasl.password', PASSWORDS[user]]]);
   }
 
-  /** The page has left one out, so that the audit log has something to say. */
+  /** The guide omits one ACL on purpose, so that the audit log has a denial to report. */
   async #missingRule(): Promise<void> {
     await until('the audit log names what would be denied', async () =>
       [...BROKERS, ...GATEWAYS].some((host) =>
@@ -122,7 +122,7 @@ class Rollout {
     );
   }
 
-  /** No port takes plaintext, and a client's certificate is none of a node. */
+  /** No port accepts plaintext, and a client certificate does not authenticate as a node. */
   async #checkClosed(): Promise<void> {
     const file = (name: string) => readFileSync(path.join(this.cluster.directory, name), 'utf8');
     const authority = { certificate: file('ca.pem'), key: file('ca.key') };
@@ -153,7 +153,7 @@ class Rollout {
     }
   }
 
-  /** Clients go on for a while, and what has gone wrong is told. */
+  /** Lets the clients run for a while, and reports any failures. */
   async #pause(title: string): Promise<void> {
     await this.load.progress(PROGRESS);
     this.problems.push(...this.load.problems.splice(0));

@@ -5,16 +5,16 @@ import { repository } from '../../support/node-process.js';
 
 export interface Step {
   readonly title: string;
-  /** Keys that nodes get in this step, or get another value for. */
+  /** The node configuration keys that this step adds or changes. */
   readonly config: readonly (readonly [key: string, value: string])[];
-  /** What clients are configured with from this step on. */
+  /** The client configuration from this step on. */
   readonly client: readonly (readonly [key: string, value: string])[];
   readonly commands: readonly string[];
-  /** The configuration of this step concerns brokers and gateways alone. */
+  /** Whether this step's configuration applies only to brokers and gateways. */
   readonly sparesControllers: boolean;
 }
 
-/** What comes before the first step, and the steps. */
+/** The introduction before the first step, and the steps. */
 export function readPage(): readonly Step[] {
   const text = readFileSync(path.join(repository, 'docs/security-rollout.md'), 'utf8');
   const steps = text.split(/^## /m).map((section): Step => {

@@ -23,7 +23,7 @@ const PORTS = [
   ...[...BROKERS, ...GATEWAYS].map((host) => `${addressOf(host)}:${host < 'c' ? 7701 : 7601}`),
 ];
 
-/** In one step, as a node may read it at any time. */
+/** Replaces the file atomically, because a node may read it at any time. */
 function replace(file: string, text: string): void {
   writeFileSync(`${file}.new`, text, { mode: 0o600 });
   renameSync(`${file}.new`, file);
@@ -32,7 +32,7 @@ function replace(file: string, text: string): void {
 const nodeKey = (authority: CertifiedKey) =>
   makeCertificate({ commonName: 'node', hosts: NODE_ADDRESSES, days: DAYS }, authority);
 
-/** Resolves when every port uses what is new, and refuses what is old. */
+/** Resolves when every port uses the new certificates and rejects the old ones. */
 export async function renewAll(directory: string): Promise<void> {
   const [ca, caKey, node] = ['ca.pem', 'ca.key', 'node.pem'].map((name) => path.join(directory, name));
   if (ca === undefined || caKey === undefined || node === undefined) throw new Error('there are three files');
@@ -57,7 +57,7 @@ export async function renewAll(directory: string): Promise<void> {
   );
 }
 
-/** Whether a call with this certificate is answered. */
+/** Whether a call with this certificate succeeds. */
 export async function letsIn(address: string, own: CertifiedKey | undefined, trusted: CertifiedKey): Promise<boolean> {
   const keys = own === undefined ? {} : { certificateChain: own.certificate, key: own.key };
   const certificates = new CertificateStore({

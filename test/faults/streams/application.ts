@@ -5,10 +5,10 @@
 import type { StreamsOptions } from '@barnabas/streams';
 import { APPLICATION, topology as build } from './topology.js';
 
-/** What an instance prints, a line each. */
+/** The events that an instance prints, one per line. */
 export interface Report {
   readonly state?: string;
-  /** Offsets of a changelog that the store of a task lacked when it was opened. */
+  /** The changelog offsets that a task's store had to restore when it was opened. */
   readonly restored?: number;
   readonly taskId?: string;
 }

@@ -17,12 +17,12 @@ export interface InstanceOptions {
   readonly guarantee: string;
   readonly threads: number;
   readonly standbys: number;
-  /** The process has ended, and the test did not stop it. */
+  /** Called when the process exits unexpectedly. */
   readonly onUnexpectedExit: (how: string) => void;
 }
 
 export class Instance {
-  /** Of its process; empty while there is none. */
+  /** The client id of its process, or empty while none is running. */
   state = '';
   /** Offsets of changelogs that this process had to read, by task. */
   readonly restored = new Map<string, number>();
@@ -35,7 +35,7 @@ export class Instance {
     return this.options.name;
   }
 
-  /** `isStatic`: with an instance id, so that the group waits for it. */
+  /** `isStatic` sets an instance id, so that the group waits for a restart. */
   start(isStatic: boolean): void {
     const { name, bootstrap, directory, guarantee, threads, standbys } = this.options;
     const log = fs.openSync(path.join(directory, `${name}.log`), 'a');
@@ -81,7 +81,7 @@ export class Instance {
     this.#child?.kill('SIGCONT');
   }
 
-  /** As when its machine is lost: another life begins without local state. */
+  /** Deletes the local state, as if the machine had been lost. */
   loseDisk(): void {
     fs.rmSync(this.#stateDir, { recursive: true, force: true });
   }

@@ -44,7 +44,7 @@ async function readTopic(client: BarnabasClient, topic: string): Promise<readonl
   const ends = await consumer.endOffsets(all);
   await consumer.assign(all.map((partition) => ({ ...partition, position: 'earliest' })));
   const found: WrittenRecord[] = [];
-  // Markers of transactions move the position and bring no record.
+  // Transaction markers advance the position without delivering a record.
   const isRead = () => all.every((partition, index) => positionOf(partition) >= (ends[index]?.offset ?? 0));
   const positionOf = (partition: { topic: string; partition: number }) => {
     try {

@@ -40,7 +40,7 @@ faults:
 ${KILL_KINDS.map((kind) => `  ${kind.padEnd(22)}${KILLS[kind]}`).join('\n')}
 `;
 const SESSION_MS = 10_000;
-/** Short, so that a run sees many elections and rebalances, and not so short that a busy machine brings its own. */
+/** Short enough for many elections and rebalances per run, and long enough that a busy machine causes none. */
 const SETTINGS = {
   'broker.session.timeout.ms': 6_000,
   'broker.heartbeat.interval.ms': 1_000,
@@ -144,7 +144,7 @@ async function settled(instances: readonly Instance[]): Promise<void> {
   problem(`not all instances run: ${instances.map(({ name, state }) => `${name} ${state}`).join(', ')}`);
 }
 
-/** Static members that come back in time have their tasks and state again, and the others hear of nothing. */
+/** Static members that restart in time keep their tasks and state, and the others see no rebalance. */
 async function restartOneByOne(instances: readonly Instance[], client: BarnabasClient): Promise<void> {
   log('restarting all instances as static members');
   for (const instance of instances) await instance.end('SIGTERM');
@@ -152,7 +152,7 @@ async function restartOneByOne(instances: readonly Instance[], client: BarnabasC
   log('waiting for a balanced assignment');
   const members = instances.length * Number(values.threads);
   const before = await division(client, members);
-  // Their state may still be on its way to the instances.
+  // The instances may still be restoring their state.
   const restored = () => new Set(instances.flatMap((instance) => [...instance.restored.keys()])).size;
   if (!(await comesTrue(() => restored() === 2 * PARTITIONS && instances.every(({ state }) => state === 'RUNNING')))) {
     const states = instances.map(
@@ -168,10 +168,10 @@ async function restartOneByOne(instances: readonly Instance[], client: BarnabasC
       problem(`${instance.name} does not run after a restart`);
     }
     const tookMs = Math.round(performance.now() - wasMs);
-    // Behind the last change there is the marker of its transaction.
+    // The last change is followed by its transaction marker.
     const read = [...instance.restored].filter(([, offsets]) => offsets > 2);
     log(`${instance.name} was restarted in ${tookMs} ms and had to restore ${read.length} tasks`);
-    // The group waits for it no longer than that.
+    // The group waits no longer than this for the member.
     if (read.length > 0 && tookMs < SESSION_MS) {
       problem(`${instance.name} had to restore ${read.map(([task, n]) => `${task}: ${n}`).join(', ')}`);
     }
@@ -181,7 +181,7 @@ async function restartOneByOne(instances: readonly Instance[], client: BarnabasC
   else log(`no partition has moved: ${after}`);
 }
 
-/** Partitions by instance, once each has its share. */
+/** Returns the partitions by instance, once the assignment is balanced. */
 async function division(client: BarnabasClient, members: number): Promise<string> {
   let found = '';
   let groupState: string | undefined;
@@ -196,7 +196,7 @@ async function division(client: BarnabasClient, members: number): Promise<string
       .map(({ text }) => text)
       .sort()
       .join(', ');
-    // Tasks whose state is still copied are where they were.
+    // Tasks whose state is still being restored stay with their old owner.
     const sizes = shares.map(({ size }) => size);
     return group?.state === 'Stable' && sizes.length === members && Math.max(...sizes) - Math.min(...sizes) <= 1;
   });
@@ -204,7 +204,7 @@ async function division(client: BarnabasClient, members: number): Promise<string
   return found;
 }
 
-/** When nothing is wrong, or nothing changes any more. */
+/** Waits until the output is correct or has stopped changing. */
 async function finalAnomalies(client: BarnabasClient): Promise<readonly Anomaly[]> {
   let anomalies: readonly Anomaly[] = [];
   let outputs = -1;

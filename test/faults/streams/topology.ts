@@ -7,7 +7,7 @@ export const PARTITIONS = 4;
 export const INPUTS = ['lines', 'clicks', 'views'] as const;
 export const OUTPUTS = ['word-counts', 'pairs'] as const;
 export const WINDOW_MS = 1_000;
-/** Longer than any record is held up. */
+/** Longer than any record is delayed. */
 const GRACE_MS = 600_000;
 
 export function topology(): Topology {

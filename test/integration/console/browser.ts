@@ -1,4 +1,4 @@
-/** Chromium for tests: the one that is installed, or Debian's where apt may install it. */
+/** Finds an installed Chromium for tests, or installs Debian's if apt is usable. */
 import { spawnSync } from 'node:child_process';
 import { chromium } from 'playwright-core';
 import type { Browser } from 'playwright-core';

@@ -1,4 +1,4 @@
-/** What the console's test looks at: a node that asks for passwords, one that it mirrors, a Connect worker, and data of every kind. */
+/** The console suite's fixture: a node with passwords, a node that it mirrors, a Connect worker, and sample data. */
 import path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import type { RunningNode } from '@barnabas/cli/node';
@@ -8,9 +8,9 @@ import type { Connector, SourceTask } from '@barnabas/connect';
 import { Serdes, Streams, StreamsBuilder } from '@barnabas/streams';
 import { reservePorts, Nodes, until } from '../../support/nodes.js';
 
-/** Runs if anything takes it for HTML: the browser then shows a dialog, and the test fails. */
+/** Executes if it is treated as HTML. The browser then shows a dialog, and the test fails. */
 export const HTML = '<img src=x onerror=alert(1)>';
-/** Quotation marks, and one that turns the direction of what follows. */
+/** Quotation marks, and a character that reverses the text direction. */
 export const ODD = 'a"b\'c\u202Ed';
 export const PASSWORDS = { admin: 'admin-secret', ann: 'ann-secret' };
 export const BIG = 'clicks';
@@ -23,7 +23,7 @@ const SMALL = {
 
 export interface Cluster {
   readonly client: BarnabasClient;
-  /** Of the console. */
+  /** The URL of the console. */
   readonly url: string;
   close(): Promise<void>;
 }
@@ -43,7 +43,7 @@ export async function startCluster(bigRecords: number, isHostile: boolean): Prom
         .map((pair) => pair.join(':'))
         .join(','),
       'authorizer.class.name': 'StandardAuthorizer',
-      // Brokers' own listener asks for nothing: what the test makes goes there.
+      // The broker's own listener needs no credentials, so the test creates its data there.
       'super.users': 'User:admin;User:ANONYMOUS',
       'console.connect.url': `http://127.0.0.1:${connectPort}`,
     },
@@ -118,7 +118,7 @@ async function fill(client: BarnabasClient, bigRecords: number, isHostile: boole
   await client.admin().alterClientQuotas([{ entity: { user: HTML }, quotas: { producer_byte_rate: 1_000_000 } }]);
 }
 
-/** Something that goes on while people look: payments come in waves, and a group reads them too slowly. */
+/** Background traffic: payments arrive in waves, and a group reads them too slowly. */
 function startTraffic(client: BarnabasClient): NodeJS.Timeout {
   const producer = client.producer();
   let second = 0;
@@ -128,7 +128,7 @@ function startTraffic(client: BarnabasClient): NodeJS.Timeout {
     let records = 0;
     for await (const _ of consumer) if ((records += 1) % 20 === 0) await setTimeout(250);
   };
-  // Ends with the client.
+  // Stops when the client closes.
   read().catch(() => undefined);
   return setInterval(() => {
     second += 1;

@@ -1,9 +1,9 @@
 /**
- * Uses the console as people do, in a real browser, on a node with passwords and access rules:
+ * Drives the console in a real browser, on a node with passwords and ACLs:
  *
  *   npm run suite -- console [-- --screenshots] [--topics 1000] [--records 100000] [--first-page-ms 1000]
  *
- * --screenshots only renews those of docs/console.md. Exit: 0 all is well, 1 it is not; then a picture of the page is kept.
+ * --screenshots only regenerates those of docs/console.md. A failure exits with status 1, and saves a screenshot.
  */
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,6 +1,6 @@
 /**
- * A browser's tab with the console in it. Whatever runs as a script of the cluster's text opens a dialog; that, an error
- * of the page and a broken Content-Security-Policy are kept, and fail the next `check`.
+ * A browser tab with the console. Cluster data that executes as a script opens a dialog. Dialogs, page errors and
+ * Content-Security-Policy violations are recorded, and fail the next `check`.
  */
 import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync } from 'node:fs';
@@ -24,7 +24,7 @@ export class Visitor {
     page.on('pageerror', (error) => this.#problems.push(`error of the page: ${error.stack ?? error.message}`));
     page.on('console', (message) => {
       const text = message.text();
-      // Refusals of the gateway are looked at where they are expected.
+      // Error responses from the gateway are checked by the steps that expect them.
       if (message.type() === 'error' && !text.startsWith('Failed to load resource')) this.#problems.push(text);
     });
   }
@@ -62,7 +62,7 @@ export class Visitor {
     return this.page.getByRole('button', { name, exact: true });
   }
 
-  /** Fills the open dialog and sends it; it closes when the gateway has done what it says. */
+  /** Fills in and submits the open dialog, which closes when the gateway has applied the change. */
   async send(fields: Readonly<Record<string, string>>, action: string): Promise<void> {
     const dialog = this.page.getByRole('dialog');
     for (const [label, value] of Object.entries(fields)) {

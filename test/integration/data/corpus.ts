@@ -1,7 +1,7 @@
 /**
- * Real text to send: the files of installed npm packages, one after another, again and again until
- * the size is reached. Code, prose, messages in many languages and some bytes that are no text at
- * all, so that nothing on the way can rely on lines being UTF-8.
+ * Real text to send: the files of installed npm packages, concatenated and repeated up to the requested size. They
+ * contain code, prose, many languages and some binary data, so that no component can rely on lines being valid
+ * UTF-8.
  *
  * Invariants: every chunk ends with a newline, and no line is longer than MAX_LINE_BYTES.
  */
@@ -58,7 +58,7 @@ export function* linesOf(chunk: Buffer): Generator<Buffer, void, undefined> {
   }
 }
 
-/** By name, so that every run sends the same. */
+/** Sorted by name, so that every run sends the same data. */
 function filesOf(folder: string): string[] {
   const entries = fs.readdirSync(folder, { withFileTypes: true, recursive: true });
   return entries

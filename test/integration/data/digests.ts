@@ -1,6 +1,6 @@
 /**
- * What two streams of lines have in common: a digest of all their bytes in order, or one for each
- * key's lines in order. Pure but for the hashing.
+ * Compares two streams of lines by a digest of all their bytes, or by one digest for each key's lines. Pure, except
+ * for the hashing.
  */
 import { createHash } from 'node:crypto';
 import type { Hash } from 'node:crypto';
@@ -9,18 +9,18 @@ import { linesOf } from './corpus.js';
 const NEWLINE = 0x0a;
 export const KEY_SEPARATOR = '|';
 
-/** What was hashed, and its digest; sorted by name. */
+/** The digests by name, sorted. */
 export type Digests = readonly (readonly [name: string, digest: string])[];
 
-/** Takes the chunks of a stream; cut anywhere. */
+/** Adds a chunk of the stream. Chunk boundaries are arbitrary. */
 export interface Digest {
   readonly bytes: number;
   add(chunk: Buffer): void;
-  /** Once, at the end of the stream. */
+  /** Call once, at the end of the stream. */
   finish(): Digests;
 }
 
-/** Of all bytes, as they come. */
+/** A digest of all bytes, in order. */
 export class WholeDigest implements Digest {
   readonly #hash = createHash('sha256');
   #bytes = 0;
@@ -39,7 +39,7 @@ export class WholeDigest implements Digest {
   }
 }
 
-/** Of each key's lines: what is before the first separator is the key. */
+/** One digest for each key's lines. The key is the text before the first separator. */
 export class KeyedDigest implements Digest {
   readonly #hashes = new Map<string, Hash>();
   #pending: Buffer[] = [];
@@ -77,7 +77,7 @@ export class KeyedDigest implements Digest {
   }
 }
 
-/** How they differ, in words; empty if they do not. */
+/** Describes the differences. Empty if the digests are equal. */
 export function differences(sent: Digests, received: Digests): string[] {
   const wanted = new Map(sent);
   const got = new Map(received);

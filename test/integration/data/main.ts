@@ -1,8 +1,8 @@
 /**
- * `npm run suite -- data --megabytes N`: real text through a real node, by the shell commands that users
- * have. `barnabas produce` takes it from a pipe, `barnabas consume` gives it back: of one partition
- * the same bytes in the same order, of eight partitions with keys the same lines of each key in the
- * same order. Prints sizes, rates and digests; ends with 1 on any difference, keeping the data.
+ * `npm run suite -- data --megabytes N`: pipes real text through `barnabas produce` and `barnabas consume` on a real
+ * node. One partition must return the same bytes in the same order. Eight partitions with keys must return the same
+ * lines for each key in the same order. Prints sizes, rates and digests. On any difference, exits with status 1 and
+ * keeps the data.
  */
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -125,7 +125,7 @@ function* noted(chunks: Iterable<Buffer>, digest: Digest): Generator<Buffer, voi
   }
 }
 
-/** One digest as it is; of many, their number and the digest of all. */
+/** A single digest as it is. For several, their count and a combined digest. */
 function summary(digests: Digests): string {
   const [first] = digests;
   if (first !== undefined && digests.length === 1) return `${first[0]}, SHA-256 ${first[1]}`;
@@ -139,7 +139,7 @@ async function timed(work: () => Promise<void>): Promise<number> {
   return performance.now() - started;
 }
 
-/** Runs the command as a child with this standard input; fails unless it ends with 0. */
+/** Runs the command as a child process with this standard input. Rejects on a nonzero exit status. */
 async function barnabas(
   args: readonly string[],
   input: Iterable<Buffer>,

@@ -18,7 +18,7 @@ export interface Answer {
   readonly body: { readonly message?: string; readonly resources?: readonly { name: string; kind: string }[] };
 }
 
-/** The two programs. The first time micromamba fetches them in a minute, where it is there; building them takes several. */
+/** Returns the two programs. On first use, micromamba fetches them in a minute. Building them takes several. */
 export function serverPrograms(): { readonly etcd: string; readonly server: string } {
   const directory = path.join(repository, '.cache', 'k8s', `server-${KUBERNETES}`);
   const programs = (of: string) => ({ etcd: path.join(of, 'etcd'), server: path.join(of, 'kube-apiserver') });
@@ -43,7 +43,7 @@ export function serverPrograms(): { readonly etcd: string; readonly server: stri
   }
   go(parts.etcd, 'get', `go.etcd.io/etcd/server/v3@${ETCD}`);
   go(parts.etcd, 'build', '-mod=mod', '-o', etcd, 'go.etcd.io/etcd/server/v3');
-  // Its own libraries stand in its repository, and are published under versions of their own.
+  // Kubernetes' libraries are in its repository, but are published under separate versions.
   const module = `k8s.io/kubernetes@v${KUBERNETES}`;
   const { GoMod } = JSON.parse(go(parts.server, 'list', '-m', '-json', module)) as { GoMod: string };
   const own = [...fs.readFileSync(GoMod, 'utf8').matchAll(/^\s*(k8s\.io\/\S+) => \.\/staging/gm)].map(
@@ -60,10 +60,10 @@ export class ApiServer {
   private constructor(
     private server: ServerProcess,
     private readonly etcd: ServerProcess,
-    /** Starts the server as it was started first. */
+    /** Starts the server with its original arguments. */
     private readonly startServer: () => ServerProcess,
     private readonly port: number,
-    /** File of the certificate that the server has made for itself. */
+    /** The file with the server's self-signed certificate. */
     readonly authority: string,
   ) {}
 
@@ -100,7 +100,7 @@ export class ApiServer {
           ...[`--cert-dir=${file('certificates')}`, `--token-auth-file=${file('tokens.csv')}`],
           ...['--service-account-issuer=https://localhost', `--service-account-key-file=${file('accounts.pub')}`],
           ...[`--service-account-signing-key-file=${file('accounts.key')}`, '--service-cluster-ip-range=10.0.0.0/16'],
-          // What controllers would make is not there: accounts, and addresses of the server itself.
+          // No controllers run, so nothing creates service accounts or the server's own endpoints.
           ...['--disable-admission-plugins=ServiceAccount', '--endpoint-reconciler-type=none'],
           '--authorization-mode=RBAC',
         ],
@@ -109,7 +109,7 @@ export class ApiServer {
     const server = startServer();
     try {
       const api = new ApiServer(server, etcd, startServer, port, file('certificates/apiserver.crt'));
-      // Neither writes to its standard output: `ready` only tells of one that has ended.
+      // Neither writes to standard output, so `ready` only reports an early exit.
       await Promise.race([etcd.ready, server.ready, until(() => api.#isReady())]);
       return api;
     } catch (error) {
@@ -118,7 +118,7 @@ export class ApiServer {
     }
   }
 
-  /** For Helm. Returns the file. */
+  /** Writes a kubeconfig for Helm, and returns its path. */
   kubeconfig(directory: string): string {
     const file = path.join(directory, 'kubeconfig.json');
     const config = {
@@ -133,7 +133,7 @@ export class ApiServer {
     return file;
   }
 
-  /** Breaks all connections and watches, and forgets what was watched. */
+  /** Breaks all connections and watches, and discards the watch history. */
   async restart(): Promise<void> {
     process.kill(this.server.pid, 'SIGKILL');
     await this.server.stop();

@@ -1,4 +1,4 @@
-/** The chart as Helm renders it, and a Kubernetes API server that takes the result. */
+/** Renders the chart with Helm, and applies the result to a Kubernetes API server. */
 import { spawnSync } from 'node:child_process';
 import path from 'node:path';
 import { parseAllDocuments } from 'yaml';
@@ -26,9 +26,9 @@ export const helm = [process.env['HELM'], 'helm', path.join(repository, '.cache/
 );
 
 interface RenderOptions {
-  /** Its folder. */
+  /** The chart's directory. */
   readonly chart?: string;
-  /** Of a server that the chart may ask what runs, as `helm upgrade` lets it. */
+  /** The kubeconfig of a server that the chart may query, as during `helm upgrade`. */
   readonly kubeconfig?: string;
 }
 
@@ -46,7 +46,7 @@ export function render(
   const { status, stdout, stderr } = spawnSync(helm ?? '', args, { cwd: repository, encoding: 'utf8' });
   if (status !== 0) throw new Error(stderr);
   const all = parseAllDocuments(stdout).map((document) => document.toJS() as Manifest | null);
-  // Kinds of operators (cert-manager, Prometheus) are not known to Kubernetes itself.
+  // Kubernetes itself does not know the resource kinds of cert-manager and Prometheus.
   return all
     .filter((one) => one !== null)
     .filter(({ apiVersion }) => /^(v1|\w+\/v\d|[a-z.]+\.k8s\.io\/\w+)$/.test(apiVersion));
@@ -66,14 +66,14 @@ export class Cluster {
     if (status !== 201) throw new Error(`namespace ${name}: ${answer.message}`);
   }
 
-  /** What the server refuses of them. */
+  /** Returns the errors for the manifests that the server rejects. */
   async apply(namespace: string, manifests: readonly Manifest[]): Promise<string[]> {
     const refused: string[] = [];
     for (const manifest of manifests) {
       const { kind, metadata, apiVersion } = manifest;
       const object = `${await this.#urlOf(apiVersion, kind, namespace)}/${metadata.name}`;
       const url = `${object}?fieldManager=helm&force=true`;
-      // Helm makes hooks anew.
+      // Helm recreates hooks.
       if (annotationsOf(manifest)['helm.sh/hook'] !== undefined) {
         await this.server.request('DELETE', `${object}?gracePeriodSeconds=0`);
       }
@@ -89,7 +89,7 @@ export class Cluster {
     return refused;
   }
 
-  /** As `helm uninstall` does it. What the server refuses of it. */
+  /** Deletes the release like `helm uninstall`, and returns the server's errors. */
   async remove(namespace: string, manifests: readonly Manifest[]): Promise<string[]> {
     const refused: string[] = [];
     for (const manifest of manifests) {
@@ -102,7 +102,7 @@ export class Cluster {
     return refused;
   }
 
-  /** A pod of its template, which its controller would make. */
+  /** The pod that the workload's controller would create from its template. */
   async #admit(namespace: string, { kind, metadata, spec }: Manifest): Promise<string[]> {
     if (spec?.template === undefined) return [];
     const claims = (spec.volumeClaimTemplates ?? []).map(({ metadata: { name } }) => ({ name, emptyDir: {} }));

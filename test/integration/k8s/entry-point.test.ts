@@ -1,4 +1,4 @@
-/** The image's entry point, with a stand-in for Node that shows what it is given. */
+/** The image's entry point, with a stub for Node that prints its arguments. */
 import { spawnSync } from 'node:child_process';
 import { chmodSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,11 +1,11 @@
 /**
- * `npm run suite -- k8s:server`: what the chart renders, judged by a real API server: the manifests and the examples are created,
- * releases are upgraded from one set of values to another, and pods are admitted under the restricted Pod Security
- * Standard. Nothing runs: there are no machines. Needs Helm, and micromamba or Go, with which the first run builds the
- * server in some minutes.
+ * `npm run suite -- k8s:server`: validates the chart with a real API server. Creates the manifests and the examples,
+ * upgrades releases from one set of values to another, and admits pods under the restricted Pod Security Standard.
+ * No pod runs, because there are no nodes. Needs Helm, and micromamba or Go. With Go, the first run builds the server
+ * in a few minutes.
  *
  *   --install         only fetches or builds the server
- *   --from REVISION   a release of the chart of that revision is upgraded to today's, too (default: the last tag)
+ *   --from REVISION   also upgrades a release of that revision's chart to the current one (default: the last tag)
  */
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
@@ -19,7 +19,7 @@ import type { Manifest } from './chart.js';
 
 const SECURE = ['tls.enabled=true', 'tls.secretName=tls', 'auth.enabled=true', 'auth.secretName=users'];
 
-/** From the first values to the others, one after another. */
+/** Each entry is a sequence of values to upgrade through. */
 const UPGRADES: Readonly<Record<string, readonly (readonly string[])[]>> = {
   cluster: [
     [],
@@ -39,7 +39,7 @@ const UPGRADES: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ],
   development: [['mode=development'], ['mode=development', 'development.resources.limits.memory=4Gi']],
 };
-/** Kubernetes does not let claims of a StatefulSet change: k8s/README.md has the way round. */
+/** Kubernetes does not allow changing a StatefulSet's volume claims. k8s/README.md has the workaround. */
 const REFUSED = [
   { from: [], to: ['broker.storage=100Gi'] },
   { from: [], to: ['broker.disks=2'] },
@@ -58,7 +58,7 @@ function chartOf(revision: string, directory: string): string {
   return path.join(folder, 'k8s', 'chart');
 }
 
-/** What the chart does by what it finds running. Returns what is wrong. */
+/** Checks the chart's behaviour that depends on existing resources. Returns the problems. */
 async function lookUp(server: ApiServer, cluster: Cluster, directory: string): Promise<string[]> {
   const namespace = 'looked-up';
   const problems: string[] = [];
@@ -98,7 +98,7 @@ async function lookUp(server: ApiServer, cluster: Cluster, directory: string): P
 
   const shrunk = rendered(3);
   expect('brokers that go are emptied and forgotten', jobsOf(shrunk) === '3 4 empty 1, 3 4 forget 1', jobsOf(shrunk));
-  // That did not end in time: Helm leaves it.
+  // Helm leaves a resource behind if it timed out.
   await cluster.apply(
     namespace,
     shrunk.filter(({ metadata }) => metadata.name === 'barnabas-broker-empty'),

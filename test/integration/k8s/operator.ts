@@ -1,6 +1,6 @@
 /**
- * `npm run suite -- k8s:operator`: the operator as the chart installs it, with the rights that the chart gives it, between a real
- * API server of Kubernetes and a real node whose clients log in. Each step says what must become true, and waits for it.
+ * `npm run suite -- k8s:operator`: runs the operator with the chart's permissions, between a real Kubernetes API server
+ * and a real node that requires authentication. Each step waits for a stated condition.
  */
 import fs from 'node:fs';
 import os from 'node:os';
@@ -18,7 +18,7 @@ import { Cluster, helm, render } from './chart.js';
 const NAMESPACE = 'operated';
 const API = `/apis/barnabas.internal/v1/namespaces/${NAMESPACE}`;
 const LEASE = 'barnabas-operator';
-/** The Secret of the authority of users' certificates. */
+/** The Secret with the CA for user certificates. */
 const CLIENTS_CA = 'clients-ca';
 const TIMEOUT_MS = 40_000;
 const NODE = {
@@ -55,10 +55,10 @@ class Proof {
   constructor(
     private readonly server: ApiServer,
     private readonly directory: string,
-    /** Starts the node with the data that it has, at the same address. */
+    /** Restarts the node with its data, at the same address. */
     private readonly startNode: () => Promise<RunningNode>,
     private node: RunningNode,
-    /** Where the first operator answers probes. */
+    /** The probe port of the first operator. */
     readonly probes: string,
   ) {}
 
@@ -80,7 +80,7 @@ class Proof {
     return command([...argv, '--profile', this.file('admin.properties')], { bootstrap: this.node.bootstrap ?? '' });
   }
 
-  /** As `kubectl apply` does it, which refuses fields that are not known. */
+  /** Applies like `kubectl apply`, which rejects unknown fields. */
   apply(plural: string, kind: string, name: string, spec: object) {
     const body = JSON.stringify({ apiVersion: 'barnabas.internal/v1', kind, metadata: { name }, spec });
     const url = `${API}/${plural}/${name}?fieldManager=kubectl&force=true&fieldValidation=Strict`;
@@ -109,7 +109,7 @@ class Proof {
     await Promise.all(this.#operators.map((one) => one.stop()));
   }
 
-  /** Asks until it is so. */
+  /** Polls until the condition holds. */
   async becomes(what: string, holds: () => Promise<unknown>): Promise<void> {
     const began = performance.now();
     for (;;) {
@@ -124,7 +124,7 @@ class Proof {
     }
   }
 
-  /** What is so already, or never will be. */
+  /** Asserts a condition that must already hold. */
   is(what: string, holds: boolean, found: unknown): void {
     if (!holds) this.failures++;
     console.log(holds ? `ok      ${what}` : `FAILED  ${what}: ${JSON.stringify(found)}`);
@@ -151,7 +151,7 @@ class Proof {
   }
 }
 
-/** The service account of the chart, and a token as a pod has it. */
+/** The chart's service account, and a token like a pod's. */
 async function install(server: ApiServer, directory: string): Promise<void> {
   const cluster = new Cluster(server);
   await cluster.namespace(NAMESPACE);
@@ -168,7 +168,7 @@ async function install(server: ApiServer, directory: string): Promise<void> {
   fs.writeFileSync(path.join(directory, 'token'), body.status.token);
 }
 
-/** Resources with the fields of Strimzi's quick start, and a certificate as it issues them. */
+/** Resources with the fields of Strimzi's quick start, and a certificate like those that Strimzi issues. */
 async function quickStart(proof: Proof, server: ApiServer): Promise<void> {
   const config = { 'retention.ms': 7_200_000, 'segment.bytes': 1_073_741_824 };
   await proof.apply('topics', 'Topic', 'my-topic', { partitions: 1, replicas: 1, config });
@@ -193,7 +193,7 @@ async function quickStart(proof: Proof, server: ApiServer): Promise<void> {
   await server.request('PATCH', `${API}/connectors/my-source`, RELEASE, 'application/merge-patch+json');
 }
 
-/** Lets a resource go without its operator. */
+/** Deletes a resource without its operator. */
 const RELEASE = JSON.stringify({ metadata: { finalizers: null } });
 
 async function prove(proof: Proof, server: ApiServer): Promise<void> {

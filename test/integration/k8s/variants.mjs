@@ -1,10 +1,10 @@
 /**
- * Clusters that differ, as values say it, and what the chart must make of them. `npm run check -- k8s` renders each, checks
- * what is said here, and validates the result against the schemas of Kubernetes.
+ * Sets of chart values, and the objects that each must produce. `npm run check -- k8s` renders each set, checks these
+ * assertions, and validates the result against the Kubernetes schemas.
  */
 import assert from 'node:assert/strict';
 
-/** name: { values as --set takes them, further arguments of `helm template`, what must hold of the objects }. */
+/** name: { values for --set, extra arguments of `helm template`, assertions on the objects }. */
 export const variants = {
   defaults: {
     holds({ text, pods }) {
@@ -74,7 +74,7 @@ export const variants = {
       }
     },
   },
-  /** Where a ResourceQuota counts CPU limits, a container without one is refused. */
+  /** A ResourceQuota on CPU limits rejects a container without one. */
   quota: {
     values: [
       ...['controller', 'broker', 'gateway', 'kafka', 'connect', 'operator', 'jobs'].map(
@@ -100,7 +100,7 @@ export const variants = {
       assert.deepEqual(claims.map(({ spec }) => spec.storageClassName).sort(), ['fast', 'faster']);
     },
   },
-  /** The remote store is behind a proxy, images come from a registry with a login, and are pinned. */
+  /** Remote storage is behind a proxy, and images are pinned and come from a private registry. */
   closed: {
     values: [
       ...[
@@ -125,7 +125,7 @@ export const variants = {
       assert(podOf('broker').spec.containers[0].env.some(({ name }) => name === 'HTTPS_PROXY'));
     },
   },
-  /** Pods see the authority's certificate, and the operator alone its key. */
+  /** Pods see the CA's certificate, and only the operator sees its key. */
   'certificates-of-users': {
     values: [
       ...['tls.enabled=true', 'tls.secretName=t', 'auth.enabled=true', 'auth.secretName=u', 'kafka.enabled=true'],
@@ -268,7 +268,7 @@ export const variants = {
   },
 };
 
-/** Values that must be refused, since they would do nothing, or harm. */
+/** Values that must be rejected, because they would have no effect or cause harm. */
 export const refused = [
   'controller.founders=5',
   'gateway.storage=5Gi',
@@ -297,7 +297,7 @@ export const refused = [
   'kafka.config.kafka\\.listener=a:1',
 ];
 
-/** What `holds` is given. */
+/** The argument of `holds`. */
 export function readObjects(text, parseAllDocuments) {
   const all = parseAllDocuments(text)
     .map((document) => document.toJS())

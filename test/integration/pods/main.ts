@@ -1,7 +1,7 @@
 /**
- * `npm run suite -- pods`: the chart's production example as processes of this machine, with TLS, passwords, access rules and
- * racks. Founds the cluster, runs `helm test` and a connector, replaces gateways under their clients, loses a controller's
- * volume, replaces a broker, and takes one out.
+ * `npm run suite -- pods`: runs the chart's production example as local processes, with TLS, passwords, ACLs and
+ * racks. Bootstraps the cluster, runs `helm test` and a connector, replaces gateways under load, loses a controller's
+ * volume, replaces a broker, and removes one.
  * Needs Helm: $HELM, `helm`, or what `node scripts/k8s.mjs` has built.
  */
 import { spawnSync } from 'node:child_process';
@@ -26,7 +26,7 @@ const helm = [process.env['HELM'], 'helm', path.join(repository, '.cache/k8s/hel
   (one) => one !== undefined && spawnSync(one, ['version']).status === 0,
 );
 
-/** What the chart gives for the example with further values. */
+/** Renders the example with additional values. */
 function render(...values: readonly string[]): readonly Manifest[] {
   const args = ['template', 'castle', 'k8s/chart', '--namespace', 'barnabas', '--kube-version', '1.31.0', ...EXAMPLE];
   const set = values.flatMap((value) => ['--set', value]);
@@ -52,7 +52,7 @@ barnabas backup create $HOME/backup --node-config $HOME/node.yaml
 grep -q SCRAM $HOME/backup/backup.json
 barnabas topics delete kept`;
 
-/** In a pod that knows the workers, as the operator does. */
+/** Runs in a pod that knows the workers, like the operator's. */
 const CONNECTOR = `
 echo hello > $HOME/lines.txt
 barnabas topics create lines
@@ -65,7 +65,7 @@ class Release {
 
   constructor(private readonly pods: Pods) {}
 
-  /** Takes new manifests; pods have them from their next start on. */
+  /** Applies new manifests, which take effect at each pod's next start. */
   upgrade(...values: readonly string[]): void {
     this.#manifests = render(...values);
   }
@@ -91,7 +91,7 @@ class Release {
     return this.pods.run(`castle-${name}`, pod);
   }
 
-  /** Commands of an operator, in a pod like that of `helm test`. */
+  /** Runs an operator's commands in a pod like that of `helm test`. */
   shell(commands: string): Promise<string> {
     const [container] = (this.#find('test').spec as unknown as PodSpec).containers;
     const [profile = ''] = container?.command?.[2]?.split('# `helm test`') ?? [];
@@ -135,7 +135,7 @@ async function play(release: Release, pods: Pods, authority: string): Promise<vo
   for (const zone of ['zone-0', 'zone-1']) if (!described.includes(zone)) throw new Error(`no broker is in ${zone}`);
   step('helm test passes');
 
-  // The chart's notes begin with it.
+  // The chart's notes start with this command.
   const seen = await pods.exec('castle-gateway-0', 'cluster', 'describe');
   if (!seen.includes('zone-1')) throw new Error(`a command in a gateway's pod shows ${seen}`);
   step("a command in a gateway's pod reaches the cluster, with TLS and a password");

@@ -1,7 +1,7 @@
 /**
- * Pods of rendered manifests as processes of this machine: the same commands, variables, files and order of start.
- * What Kubernetes gives is put in its place: each pod's name and port becomes a port of 127.0.0.1, each mounted path a
- * directory, and the API server a small one that knows the labels of machines.
+ * Runs the pods of rendered manifests as local processes, with the same commands, variables, files and startup order.
+ * Each pod's name and port becomes a port on 127.0.0.1, each mount becomes a directory, and the API server is a stub
+ * that serves node labels.
  *
  * Only what the chart uses is understood; anything else throws.
  */
@@ -48,11 +48,11 @@ export interface Manifest {
 
 export interface PodsOptions {
   readonly directory: string;
-  /** Free ports, enough for all that listen. */
+  /** Enough free ports for all listeners. */
   readonly ports: readonly number[];
   /** By name and key. */
   readonly secrets: Readonly<Record<string, Readonly<Record<string, string>>>>;
-  /** Where the API of Kubernetes is. */
+  /** The address of the Kubernetes API. */
   readonly api: string;
 }
 
@@ -65,7 +65,7 @@ export class Pods {
   readonly #ports = new Map<string, number>();
   readonly #startAgain = new Map<string, () => Promise<void>>();
   readonly #containers = new Map<string, Container>();
-  /** Whose probes go by HTTPS. */
+  /** The pods whose probes use HTTPS. */
   readonly #isSecure = new Set<string>();
   readonly #bin: string;
   #isClosed = false;
@@ -82,7 +82,7 @@ export class Pods {
     }
   }
 
-  /** Where a pod's port is on this machine. */
+  /** The local port for a pod's port. */
   addressOf(name: string, port: number): string {
     return `127.0.0.1:${this.#port(name, String(port))}`;
   }
@@ -91,7 +91,7 @@ export class Pods {
     return [...this.#running.keys()];
   }
 
-  /** Runs the containers that go first, then starts the pod's own. Its volume is as the last run left it. */
+  /** Runs the init containers, then starts the main container. The volume persists between runs. */
   async start(name: string, pod: PodSpec, configMaps: ReadonlyMap<string, Manifest>): Promise<void> {
     if (this.#isClosed) throw new Error('the run is over');
     const home = this.home(name);
@@ -122,7 +122,7 @@ export class Pods {
     this.#startAgain.set(name, () => this.start(name, pod, configMaps));
   }
 
-  /** Resolves when the pod's readiness probe says so. What ends before is started again, a few times. */
+  /** Resolves when the pod's readiness probe succeeds. A pod that exits earlier is restarted a few times. */
   async ready(name: string): Promise<void> {
     const port = this.#port(name, 'http');
     for (let restarts = 0; ; ) {
@@ -138,7 +138,7 @@ export class Pods {
     }
   }
 
-  /** To its end, as Kubernetes does it. */
+  /** Terminates the pod as Kubernetes does, and waits for it to exit. */
   async stop(name: string): Promise<void> {
     const child = this.#running.get(name);
     this.#running.delete(name);
@@ -147,12 +147,12 @@ export class Pods {
     await once(child, 'exit');
   }
 
-  /** The pod's volume is lost. */
+  /** Deletes the pod's volume. */
   loseVolume(name: string): void {
     fs.rmSync(path.join(this.home(name), 'var/lib/barnabas'), { recursive: true, force: true });
   }
 
-  /** A job or test: runs to its end, and gives what it has printed. Rejects if it fails. */
+  /** Runs a job or test to completion, and returns its output. Rejects if it fails. */
   async run(name: string, pod: PodSpec): Promise<string> {
     await this.start(name, pod, new Map());
     const child = this.#running.get(name);
@@ -172,7 +172,7 @@ export class Pods {
     return stdout;
   }
 
-  /** Controllers last: brokers say goodbye to them. */
+  /** Stops controllers last, because the brokers' controlled shutdown needs them. */
   async close(): Promise<void> {
     this.#isClosed = true;
     const isController = (name: string) => name.includes('-controller-');
@@ -211,12 +211,12 @@ export class Pods {
       );
       variables[variable.name] = variable.name === 'BARNABAS_HTTP_HOST' ? '127.0.0.1' : this.#placed(value, name);
     }
-    // There is no certificate of a Kubernetes here.
+    // There is no Kubernetes CA certificate here.
     delete variables['NODE_EXTRA_CA_CERTS'];
     return variables;
   }
 
-  /** Paths that a script has as a default. */
+  /** Default paths in the scripts. */
   #mounted(name: string): Record<string, string> {
     const home = this.home(name);
     return {
@@ -246,7 +246,7 @@ export class Pods {
     }
   }
 
-  /** Names and paths of the pod, as they are on this machine. */
+  /** Translates the pod's host names and paths to local ones. */
   #placed(text: string, pod: string): string {
     const home = this.home(pod);
     return text
@@ -275,7 +275,7 @@ export class Pods {
   }
 }
 
-/** As Kubernetes asks, which checks no certificate. */
+/** Probes like Kubernetes, which does not verify certificates. */
 function isReady(port: number, isSecure: boolean): Promise<boolean> {
   return new Promise((resolve) => {
     const options = { host: '127.0.0.1', port, path: '/readyz', agent: false };

@@ -1,13 +1,13 @@
 /**
- * Gateways are replaced one after another, as their Deployment does it, under clients that connect all the time. None may be
- * refused, and none of their calls may fail.
+ * Replaces gateways one by one, like their Deployment, while clients keep connecting. No connection may be refused, and
+ * no call may fail.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
 import type { Pods } from './pods.js';
 import { Service } from './service.js';
 
-/** Kubernetes tells a pod to stop at once, and machines only then that it has gone. */
+/** Kubernetes signals a pod immediately, but updates the endpoints only after this delay. */
 const ENDPOINT_LAG_MS = 2_000;
 const CLIENTS = 4;
 
@@ -17,7 +17,7 @@ export interface RollingOptions {
   readonly authority: string;
 }
 
-/** `castle-gateway-0` runs, before and afterwards. Returns how many clients have connected. */
+/** `castle-gateway-0` is running before and after. Returns the number of clients that connected. */
 export async function replaceGateways({ pods, start, authority }: RollingOptions): Promise<number> {
   const service = new Service();
   const bootstrap = await service.listen();
@@ -33,7 +33,7 @@ export async function replaceGateways({ pods, start, authority }: RollingOptions
   let isOver = false;
   const connect = async () => {
     while (!isOver) {
-      // Each has a connection of its own. What it tries again is counted by the service.
+      // Each client has its own connection. The service counts its retries.
       const client = new BarnabasClient({ bootstrap, security });
       const answer = client.admin().describeCluster();
       await answer.catch((error: unknown) => void failures.push(String(error)));

@@ -1,6 +1,6 @@
 /**
- * A Service of Kubernetes on this machine: connections go to one of its endpoints. Machines learn late that a pod has left
- * the endpoints, and send it connections until then.
+ * A local imitation of a Kubernetes Service, which forwards each connection to one endpoint. As in Kubernetes, a removed
+ * endpoint keeps receiving connections for a while.
  */
 import { once } from 'node:events';
 import net from 'node:net';
