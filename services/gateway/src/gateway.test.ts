@@ -1,7 +1,7 @@
 import { BarnabasError, ERRORS, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import { createConnector, LocalNetwork, service } from '@barnabas/rpc';
-import { silentLogger } from '@barnabas/common';
+import { silentLogger, VirtualTime } from '@barnabas/common';
 import type { MakeEdge } from '@barnabas/edge';
 import { PrometheusMetrics, systemClock, systemRandom, systemTimers } from '@barnabas/common/node';
 import { until } from '../../../test/support/until.js';
@@ -80,11 +80,11 @@ test('rejects ListOffsets with a leader epoch or topic id that the gateway does 
 });
 
 test('returns LEADER_NOT_AVAILABLE if a partition gets no leader before the caller’s deadline', async () => {
-  cluster = await new TestCluster().start(1);
+  cluster = await new TestCluster({}, undefined, new VirtualTime()).start(1);
   cluster.controller.createTopic('clicks', [-1]);
   const entries = [{ topic: 'clicks', partition: 0, spec: { $case: 'earliest' as const, earliest: true } }];
   // The gateway responds before the caller's deadline expires.
-  const { results } = await cluster.log.listOffsets({ entries, isolationLevel: 0 }, { timeoutMs: 400 });
+  const { results } = await cluster.run(cluster.log.listOffsets({ entries, isolationLevel: 0 }, { timeoutMs: 400 }));
   expect(results[0]?.error?.code).toBe(code('LEADER_NOT_AVAILABLE'));
 });
 

@@ -1,4 +1,5 @@
 /** Isolation between the clients of a gateway: one client's load and errors do not affect the others. */
+import { VirtualTime } from '@barnabas/common';
 import { BarnabasError, ERRORS, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import { until } from '../../../../test/support/until.js';
@@ -11,8 +12,8 @@ const KiB = 1024;
 let cluster: TestCluster;
 afterEach(() => cluster.close());
 
-async function start(config: Record<string, unknown> = {}): Promise<void> {
-  cluster = await new TestCluster(config).start(2);
+async function start(config: Record<string, unknown> = {}, time?: VirtualTime): Promise<void> {
+  cluster = await new TestCluster(config, undefined, time).start(2);
   cluster.controller.createTopic('alive', [1]);
 }
 
@@ -65,7 +66,7 @@ describe('a record that its topic rejects', () => {
 
   test.each(cases)('rejects only a record %s, and writes the rest of its entry and batch', async (...each) => {
     const [, config, flaw, name] = each;
-    await start({ 'linger.ms': 20 });
+    await start({ 'linger.ms': 20 }, new VirtualTime(now));
     for (const [key, value] of Object.entries(config)) cluster.controller.setConfig('alive', key, value);
     const record = (value: string) => v1.Record.create({ key: Buffer.from('k'), value: Buffer.from(value) });
     const entry = (records: v1.Record[]) => ({
@@ -74,11 +75,13 @@ describe('a record that its topic rejects', () => {
       payload: { $case: 'records' as const, records: { records } },
     });
     const client = cluster.client('one');
-    const responses = await Promise.all([
-      client.produce(request(entry([record('a')]))),
-      client.produce(request(entry([record('b'), { ...record('bad'), ...flaw }, record('c')]))),
-      client.produce(request(entry([record('d')]))),
-    ]);
+    const responses = await cluster.run(
+      Promise.all([
+        client.produce(request(entry([record('a')]))),
+        client.produce(request(entry([record('b'), { ...record('bad'), ...flaw }, record('c')]))),
+        client.produce(request(entry([record('d')]))),
+      ]),
+    );
     expect(responses.map(codes)).toEqual([[0], [0, code(name)], [0]]);
     expect(responses[1]?.results.map(({ recordIndexes }) => recordIndexes)).toEqual([[0, 2], [1]]);
     expect(cluster.broker(1).values('alive', 0)).toEqual(['a', 'b', 'c', 'd']);
@@ -86,7 +89,7 @@ describe('a record that its topic rejects', () => {
   });
 
   test('isolates the record that a broker rejects, and writes the rest of its batch', async () => {
-    await start({ 'linger.ms': 20 });
+    await start({ 'linger.ms': 20 }, new VirtualTime());
     cluster.broker(1).refuseValue = (value) =>
       value === 'bad' ? new BarnabasError('INVALID_RECORD', 'a rule of the broker') : undefined;
     const client = cluster.client('one');
@@ -94,7 +97,7 @@ describe('a record that its topic rejects', () => {
     // Use acks=leader: ordering with acks=all relies on sequence numbers, which the fake broker ignores.
     const write = (value: string) =>
       client.produce({ ...request(recordsEntry('alive', [value], { partition: 0 })), acks: v1.Acks.LEADER });
-    const results = (await Promise.all(values.map(write))).flatMap((response) => response.results);
+    const results = (await cluster.run(Promise.all(values.map(write)))).flatMap((response) => response.results);
     expect(results.map(({ error }) => error?.code)).toEqual(
       values.map((value) => (value === 'bad' ? code('INVALID_RECORD') : undefined)),
     );
@@ -148,10 +151,10 @@ describe('record size limits', () => {
 });
 
 test('in-flight records count against queued bytes even after their request has timed out', async () => {
-  await start();
+  await start({}, new VirtualTime());
   cluster.broker(1).hold();
   const late = { ...request(recordsEntry('alive', ['late'.repeat(1000)])), timeoutMs: 20 };
-  expect(codes(await cluster.client('one').produce(late))).toEqual([code('REQUEST_TIMED_OUT')]);
+  expect(codes(await cluster.run(cluster.client('one').produce(late)))).toEqual([code('REQUEST_TIMED_OUT')]);
   const queued = async () =>
     Number(/barnabas_gateway_queued_request_bytes (\d+)/.exec(await cluster.metrics.expose())?.[1]);
   expect(await queued()).toBeGreaterThan(4000);

@@ -1,5 +1,5 @@
 import { partitionForKey } from '@barnabas/client';
-import { deferred } from '@barnabas/common';
+import { deferred, VirtualTime } from '@barnabas/common';
 import { BarnabasError, decodeRecords, ERRORS, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import { until } from '../../../../test/support/until.js';
@@ -11,8 +11,8 @@ const codes = (response: v1.ProduceResponse) => response.results.map(({ error })
 let cluster: TestCluster;
 afterEach(() => cluster.close());
 
-async function twoBrokers(config: Record<string, unknown> = {}): Promise<void> {
-  cluster = await new TestCluster(config).start(2);
+async function twoBrokers(config: Record<string, unknown> = {}, time?: VirtualTime): Promise<void> {
+  cluster = await new TestCluster(config, undefined, time).start(2);
   cluster.controller.createTopic('clicks', [1, 2]);
 }
 
@@ -72,9 +72,11 @@ describe('producing batches', () => {
   });
 
   test('fails with REQUEST_TIMED_OUT if the partition gets no leader in time', async () => {
-    await twoBrokers();
+    await twoBrokers({}, new VirtualTime());
     cluster.controller.moveLeader('clicks', 0, -1);
-    const response = await cluster.log.produce({ ...request(batchEntry('clicks', 0, batchOf('x'))), timeoutMs: 50 });
+    const response = await cluster.run(
+      cluster.log.produce({ ...request(batchEntry('clicks', 0, batchOf('x'))), timeoutMs: 50 }),
+    );
     expect(codes(response)).toEqual([code('REQUEST_TIMED_OUT')]);
   });
 
@@ -202,42 +204,44 @@ describe('producing records', () => {
   });
 
   test('fails with REQUEST_TIMED_OUT when the request timeout expires', async () => {
-    await twoBrokers();
+    await twoBrokers({}, new VirtualTime());
     cluster.broker(1).hold();
-    const response = await cluster.log.produce({
-      ...request(recordsEntry('clicks', ['late'], { partition: 0 })),
-      timeoutMs: 50,
-    });
+    const response = await cluster.run(
+      cluster.log.produce({
+        ...request(recordsEntry('clicks', ['late'], { partition: 0 })),
+        timeoutMs: 50,
+      }),
+    );
     expect(codes(response)).toEqual([code('REQUEST_TIMED_OUT')]);
     cluster.broker(1).release();
   });
 
   test('returns NOT_ENOUGH_REPLICAS after a few retries, then without retries while it persists', async () => {
-    await twoBrokers();
+    await twoBrokers({}, new VirtualTime());
     let attempts = 0;
     cluster.broker(1).refuse = () => {
       attempts += 1;
       return new BarnabasError('NOT_ENOUGH_REPLICAS', 'one is not enough');
     };
     for (const expected of [3, 4]) {
-      const response = await cluster.log.produce(request(recordsEntry('clicks', ['a'], { partition: 0 })));
+      const response = await cluster.run(cluster.log.produce(request(recordsEntry('clicks', ['a'], { partition: 0 }))));
       expect([codes(response), attempts]).toEqual([[code('NOT_ENOUGH_REPLICAS')], expected]);
       expect(response.results[0]?.error?.message).toBe('one is not enough');
     }
   });
 
   test('returns NOT_ENOUGH_REPLICAS for records queued after a batch that the leader has not answered', async () => {
-    await twoBrokers();
+    await twoBrokers({}, new VirtualTime());
     const broker = cluster.broker(1);
     broker.hold(1);
     const send = (timeoutMs: number) =>
-      cluster.log.produce({ ...request(recordsEntry('clicks', ['a'], { partition: 0 })), timeoutMs });
+      cluster.run(cluster.log.produce({ ...request(recordsEntry('clicks', ['a'], { partition: 0 })), timeoutMs }));
     expect(codes(await send(50))).toEqual([code('REQUEST_TIMED_OUT')]);
     broker.refuse = () => new BarnabasError('NOT_ENOUGH_REPLICAS', 'one is not enough');
     for (let time = 0; time < 3; time++) expect(codes(await send(20_000))).toEqual([code('NOT_ENOUGH_REPLICAS')]);
     broker.refuse = undefined;
     const ofOther = request(recordsEntry('clicks', ['b'], { partition: 0 }));
-    expect(codes(await cluster.client('other').produce(ofOther))).toEqual([0]);
+    expect(codes(await cluster.run(cluster.client('other').produce(ofOther)))).toEqual([0]);
     broker.release();
     await until(async () => codes(await send(20_000))[0] === 0);
     expect(broker.values('clicks', 0)).toEqual(['a', 'b', 'a']);
@@ -273,10 +277,10 @@ describe('producing records', () => {
   });
 
   test('includes the last retriable error in the timeout message', async () => {
-    await twoBrokers();
+    await twoBrokers({}, new VirtualTime());
     cluster.broker(1).refuse = () => new BarnabasError('LEADER_NOT_AVAILABLE', 'wait for it');
     const asked = request(recordsEntry('clicks', ['a'], { partition: 0 }));
-    const response = await cluster.log.produce(asked, { timeoutMs: 1_000 });
+    const response = await cluster.run(cluster.log.produce(asked, { timeoutMs: 1_000 }));
     expect(codes(response)).toEqual([code('REQUEST_TIMED_OUT')]);
     expect(response.results[0]?.error?.message).toMatch(
       /within \d+ ms.* The last error was LEADER_NOT_AVAILABLE: wait/,

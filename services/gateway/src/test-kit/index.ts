@@ -1,5 +1,6 @@
 /** A gateway in front of a fake controller and fake brokers, all in one process, for the gateway's tests. */
 import { deferred, silentLogger } from '@barnabas/common';
+import type { VirtualTime } from '@barnabas/common';
 import { PrometheusMetrics, systemClock, systemRandom, systemTimers } from '@barnabas/common/node';
 import { BatchBuilder, v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
@@ -17,23 +18,31 @@ export { CLUSTER_ID, FakeController } from './fake-controller.js';
 
 const GATEWAY_ADDRESS = 'gateway.invalid:7600';
 const CONTROLLER_ADDRESS = 'controller.invalid:7800';
+const MAX_VIRTUAL_MS = 600_000;
 
 /** A running gateway. `log` and the other service fields are clients of its public API. */
 export class TestCluster {
-  readonly local = new LocalNetwork();
+  readonly local: LocalNetwork;
   readonly controller = new FakeController();
   readonly brokers: FakeBroker[] = [];
   readonly metrics = new PrometheusMetrics({ processMetrics: false });
-  readonly connector: Connector = createConnector({ local: this.local, clientId: 'test' });
+  readonly connector: Connector;
   readonly gateway: Gateway;
   #server: RunningServer | undefined;
   #overGrpc: Connector | undefined;
   readonly #others: Connector[] = [];
 
-  constructor(config: Readonly<Record<string, unknown>> = {}, edges?: readonly MakeEdge[]) {
+  /** With `time`, timeouts and backoffs expire only during `run`, so the machine's speed cannot affect a test. */
+  constructor(
+    config: Readonly<Record<string, unknown>> = {},
+    edges?: readonly MakeEdge[],
+    private readonly time?: VirtualTime,
+  ) {
+    this.local = new LocalNetwork(time);
+    this.connector = createConnector({ local: this.local, clientId: 'test' });
     const environment: Environment = {
-      clock: systemClock,
-      timers: systemTimers,
+      clock: time ?? systemClock,
+      timers: time ?? systemTimers,
       random: systemRandom,
       logger: silentLogger,
       metrics: this.metrics,
@@ -58,6 +67,21 @@ export class TestCluster {
     this.local.register(GATEWAY_ADDRESS, this.gateway.services);
     await this.gateway.start({ host: 'gateway.invalid', port: 7600 });
     return this;
+  }
+
+  /** Awaits `work`. Virtual time advances to the next timer whenever all in-process messages have arrived. */
+  async run<T>(work: Promise<T>): Promise<T> {
+    const { time } = this;
+    const finished = work.then(
+      () => true,
+      () => true,
+    );
+    while (time !== undefined && !(await Promise.race([finished, settled()]))) {
+      const deadline = time.nextDeadline() ?? Infinity;
+      if (deadline > MAX_VIRTUAL_MS) throw new Error(`The work did not finish within ${MAX_VIRTUAL_MS} virtual ms`);
+      time.advance(Math.ceil(deadline - time.monotonic()));
+    }
+    return work;
   }
 
   addBroker(id: number): FakeBroker {
@@ -113,7 +137,7 @@ export class TestCluster {
     this.connector.close();
     this.#overGrpc?.close();
     for (const connector of this.#others) connector.close();
-    await this.gateway.stop(0);
+    await this.run(this.gateway.stop(0));
     await this.#server?.stop(0);
   }
 }

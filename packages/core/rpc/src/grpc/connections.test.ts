@@ -103,12 +103,19 @@ sinceNode22('many cancelled calls do not end the connection that others use', as
 });
 
 test('closes a connection at its maximum age without failing unary calls, and ends streams after the grace', async () => {
-  const client = await start({ connectionAge: { maxAgeMs: 150, maxAgeGraceMs: 150 } });
+  // The test ends each grace period itself, between calls: a real one could expire during a call on a busy machine.
+  const maxAgeGraceMs = 654_321;
+  const timers = jest.spyOn(globalThis, 'setTimeout');
+  const client = await start({ connectionAge: { maxAgeMs: 150, maxAgeGraceMs } });
   const chat = new Ear(client.chat());
   let isOver = false;
   void chat.closed.then(() => (isOver = true));
-  let calls = 0;
-  while (!isOver || calls < 50) expect(text(await client.ask(record(`${calls}`)))).toBe(`${calls++}`);
+  for (let calls = 0; !isOver || calls < 50; calls++) {
+    const graceTimers = timers.mock.calls.filter(([, delayMs]) => delayMs === maxAgeGraceMs);
+    expect(text(await client.ask(record(`${calls}`)))).toBe(`${calls}`);
+    for (const [expire] of graceTimers) expire();
+  }
+  timers.mockRestore();
   expect((await chat.closed)?.errorName).toBe('NETWORK_EXCEPTION');
 });
 
@@ -124,12 +131,17 @@ test('pings are answered during the grace period, so keepalive does not end its 
     });
   const services = [service(TestDefinition, { ...rejectAll(TestDefinition), chat: echoAfterPing })];
   const connected = jest.spyOn(http2, 'connect');
-  const chat = new Ear((await start({ services, connectionAge: { maxAgeMs: 500, maxAgeGraceMs: 600_000 } })).chat());
+  const timers = jest.spyOn(globalThis, 'setTimeout');
+  const connectionAge = { maxAgeMs: 1e9, maxAgeGraceMs: 600_000 };
+  const chat = new Ear((await start({ services, connectionAge })).chat());
   chat.stream.write(record('before'));
   await chat.until(() => chat.messages.length === 1);
   const session = connected.mock.results[0]?.value as http2.ClientHttp2Session;
   connected.mockRestore();
-  if (!session.closed) await once(session, 'goaway');
+  // The connection reaches its maximum age only now, when the stream is known to be open.
+  for (const [expire, delayMs = 0] of timers.mock.calls) if (delayMs > connectionAge.maxAgeMs / 2) expire();
+  timers.mockRestore();
+  await once(session, 'goaway');
   await nextTurn();
   expect(session.closed).toBe(true);
   expect(await new Promise((resolve) => session.ping(resolve))).toBeNull();
