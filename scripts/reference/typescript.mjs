@@ -17,9 +17,25 @@ function resolve(root, from, specifier) {
 }
 
 const hasModifier = (node, kind) => node.modifiers?.some((modifier) => modifier.kind === kind) === true;
+const declarationsOf = (statement) =>
+  ts.isVariableStatement(statement) ? statement.declarationList.declarations : [statement];
 const parsed = new Map();
 
-/** The declaration of each name that a file exports. */
+/** The declaration of a name that a file imports, or declares without exporting it. */
+function localDeclaration(root, source, name) {
+  for (const statement of source.statements) {
+    const imported = statement.importClause?.namedBindings?.elements?.find((element) => element.name.text === name);
+    if (imported !== undefined) {
+      const target = resolve(root, source.fileName, statement.moduleSpecifier.text);
+      return target && exportsOf(root, target).get((imported.propertyName ?? imported.name).text);
+    }
+    const declared = declarationsOf(statement).find((node) => node.name?.getText() === name);
+    if (declared !== undefined) return declared;
+  }
+  return undefined;
+}
+
+/** The declaration of each name that a file exports. That of a namespace is its `export * as` statement. */
 function exportsOf(root, file) {
   if (parsed.has(file)) return parsed.get(file);
   const found = new Map();
@@ -30,16 +46,20 @@ function exportsOf(root, file) {
       const { exportClause, moduleSpecifier } = statement;
       const target = moduleSpecifier && resolve(root, file, moduleSpecifier.text);
       if (exportClause !== undefined && ts.isNamespaceExport(exportClause))
-        found.set(exportClause.name.text, undefined);
+        found.set(exportClause.name.text, statement);
       else if (exportClause === undefined)
         for (const entry of target ? exportsOf(root, target) : []) found.set(...entry);
       else {
         for (const { name, propertyName = name } of exportClause.elements) {
-          found.set(name.text, target && exportsOf(root, target).get(propertyName.text));
+          const node =
+            moduleSpecifier === undefined
+              ? localDeclaration(root, source, propertyName.text)
+              : target && exportsOf(root, target).get(propertyName.text);
+          found.set(name.text, node);
         }
       }
     } else if (hasModifier(statement, ts.SyntaxKind.ExportKeyword)) {
-      for (const node of ts.isVariableStatement(statement) ? statement.declarationList.declarations : [statement]) {
+      for (const node of declarationsOf(statement)) {
         if (!found.has(node.name.getText())) found.set(node.name.getText(), node);
       }
     }
@@ -86,8 +106,9 @@ const isPublic = (member) =>
   ![ts.SyntaxKind.PrivateKeyword, ts.SyntaxKind.ProtectedKeyword].some((kind) => hasModifier(member, kind));
 
 function sectionOf(name, node) {
-  if (node === undefined) return [`## ${name}`, 'Re-exported from another module.'];
+  if (node === undefined) throw new Error(`Cannot find the declaration of the export "${name}" in the workspaces.`);
   const { description, examples } = textOf(node);
+  if (ts.isExportDeclaration(node)) return [`## ${name}`, code(`namespace ${name}`), description, examples];
   const members = (node.members ?? [])
     .filter(isPublic)
     .map((member) => [code(signatureOf(member)), textOf(member).description]);

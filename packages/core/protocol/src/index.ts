@@ -1,11 +1,12 @@
 /// <reference types="node" preserve="true" />
-/**
- * Messages generated from proto/: `v1` (public API), `internal` (between services), `keda` (KEDA) and `otlp`
- * (OpenTelemetry).
- */
+
+/** The messages, enums and service definitions of the public gRPC API, generated from `proto/barnabas/v1`. */
 export * as v1 from './messages/v1.js';
+/** The messages and service definitions that nodes use between themselves, from `proto/barnabas/internal/v1`. */
 export * as internal from './messages/internal.js';
+/** The messages and service definition of KEDA's external scaler API, which gateways serve. */
 export * as keda from './gen/externalscaler/external_scaler.js';
+/** The OpenTelemetry protocol (OTLP): the export services that gateways serve, and functions that read telemetry. */
 export * as otlp from './otlp/index.js';
 
 export * from './error-table.js';

@@ -6,7 +6,7 @@ import type { Clock, Logger, Metrics, PortProbe, Random, Timers, Tracer } from '
 import { BarnabasError } from '@barnabas/protocol';
 import type { FaultListener, Handlers, MessageStream, MethodDefinition, ServiceDefinition } from './types.js';
 
-/** A role's external dependencies, injected by its composition root. */
+/** The dependencies that a role or a client gets from outside: time, randomness, logging, metrics and tracing. */
 export interface Environment {
   readonly clock: Clock;
   readonly timers: Timers;

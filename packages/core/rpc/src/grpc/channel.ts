@@ -28,6 +28,7 @@ export interface ClientTls {
   readonly ca?: Buffer | undefined;
   /** The client certificate, used with `key` if servers request one. */
   readonly cert?: Buffer | undefined;
+  /** The private key of `cert`. */
   readonly key?: Buffer | undefined;
   /** The name expected in the server's certificate, if it differs from the address. */
   readonly serverName?: string | undefined;
