@@ -5,7 +5,7 @@ const fs = require('node:fs');
 const path = require('node:path');
 const { sourceOf } = require('./resolver.cjs');
 
-/** The name under which environment.cjs provides `importNames` to the sandbox. */
+/** The name under which patched-environment.cjs provides `importNames` to the sandbox. */
 const HELPER = '__importNames';
 const IMPORT = /^const (\w+) = require\(("(?:@barnabas\/[^"]+|\.[^"]*\/index\.js)")\);$/gm;
 

@@ -1,49 +1,31 @@
-// Jest's Node environment, with changes that reduce the sandbox's cost per test file, and the hooks behind
-// ../test-scope.ts.
-const vm = require('node:vm');
+// Jest's Node environment, with the hooks behind ../test-scope.ts and the check for open handles.
+const path = require('node:path');
 const { TestEnvironment } = require('jest-environment-node');
-const { HELPER, importNames } = require('./direct-imports.cjs');
+const { watchHandles } = require('./open-handles.cjs');
 
-// In the sandbox, each use of a global leaves V8 and passes through a proxy, which costs more than `Math.min` or
-// `Buffer.from` do. Constants of the same names hide the globals. The list omits what tests or fake timers replace:
-// Date, performance, the timers, process, console and fetch.
-const BUILT_INS = `Array ArrayBuffer BigInt Boolean Buffer DataView Error Float64Array Int32Array JSON Map Math Number
-  Object Promise Reflect RegExp Set String Symbol Uint8Array Uint16Array Uint32Array WeakMap WeakSet`.split(/\s+/);
-
-// Jest compiles every module again for each test file. A `vm.Script` keeps its bytecode and can run in any context,
-// so each worker compiles a module once. Every test file still gets its own instance of the module.
-const sandboxes = new WeakSet();
-const scripts = new Map();
-const { compileFunction } = vm;
-
-vm.compileFunction = (source, parameters, options) => {
-  if (!sandboxes.has(options?.parsingContext) || source.startsWith('#!')) {
-    return compileFunction(source, parameters, options);
-  }
-  const { filename, parsingContext } = options;
-  let cached = scripts.get(filename);
-  if (cached?.source !== source) {
-    const wrapped = `(function (${parameters.join(', ')}) {\n${source}\n})`;
-    cached = { source, script: new vm.Script(wrapped, { filename, lineOffset: -1 }) };
-    scripts.set(filename, cached);
-  }
-  return cached.script.runInContext(parsingContext);
-};
+/** These files use third-party clients and programs, whose timers they do not control. A leak there is a warning. */
+const WARN_ONLY = /^test[\\/](?:integration|compatibility)[\\/]|\.integration\.test\.ts$/;
 
 module.exports = class extends TestEnvironment {
   #scope = { reports: new Set(), cleanups: new Set() };
+  #findOpenHandles;
+  #file;
 
   constructor(config, context) {
     super(config, context);
-    vm.runInContext(`const { ${BUILT_INS.join(', ')} } = globalThis;`, this.context);
-    this.global[HELPER] = importNames;
-    sandboxes.add(this.context);
+    this.#file = path.relative(config.projectConfig.rootDir, context.testPath);
     // Jest captures and maps 100 frames for every error, which dominates tests of invalid input.
     this.global.Error.stackTraceLimit = 20;
     this.global[Symbol.for('barnabas.test-scope')] = this.#scope;
   }
 
-  handleTestEvent({ name, test, hook }) {
+  async setup() {
+    await super.setup();
+    this.#findOpenHandles = await watchHandles();
+  }
+
+  handleTestEvent({ name, test, hook }, state) {
+    if (name === 'run_finish') return this.#checkHandles(state);
     // For a debugger, or a run at idle priority: replaces every timeout, including those that tests set themselves.
     const timeout = Number(process.env.TEST_TIMEOUT_MS);
     if (timeout > 0 && (name === 'test_fn_start' || name === 'hook_start')) (hook ?? test).timeout = timeout;
@@ -55,7 +37,24 @@ module.exports = class extends TestEnvironment {
   }
 
   async teardown() {
-    for (const cleanup of this.#scope.cleanups) cleanup();
+    // A file that fails to load never reaches `run_finish`.
+    this.#cleanUp();
     await super.teardown();
+  }
+
+  #cleanUp() {
+    for (const cleanup of this.#scope.cleanups) cleanup();
+    this.#scope.cleanups.clear();
+  }
+
+  async #checkHandles(state) {
+    this.#cleanUp();
+    const open = await this.#findOpenHandles();
+    if (open.length === 0) return;
+    const message =
+      `${this.#file} left handles open: ${open.join(', ')}. Close every client, server and timer that it creates. ` +
+      `To see where they were created, run: npx jest --detectOpenHandles ${this.#file}`;
+    if (WARN_ONLY.test(this.#file)) this.global.console.warn(message);
+    else state.unhandledErrors.push(new Error(message));
   }
 };

@@ -13,7 +13,7 @@ const recipe = createHash('sha1')
   .digest('hex');
 
 module.exports = {
-  createTransformer({ syntax }) {
+  createTransformer({ syntax, directImports }) {
     const swc = createTransformer({
       jsc: { parser: { syntax }, target: 'es2022' },
       module: { type: 'commonjs' },
@@ -22,10 +22,10 @@ module.exports = {
     return {
       process(...parameters) {
         const { code, map } = swc.process(...parameters);
-        return { code: rewriteImports(code), map };
+        return { code: directImports ? rewriteImports(code) : code, map };
       },
       getCacheKey: (source, file, { instrument }) =>
-        createHash('sha1').update(`${recipe} ${file} ${instrument}\n`).update(source).digest('hex'),
+        createHash('sha1').update(`${recipe} ${file} ${instrument} ${directImports}\n`).update(source).digest('hex'),
     };
   },
 };

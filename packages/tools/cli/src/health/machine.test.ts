@@ -15,7 +15,8 @@ async function addressOf(server: Server): Promise<string> {
 
 test('a probe returns the clock of a node, and distinguishes other servers from closed ports', async () => {
   const node = createServer((_, response) => response.end());
-  const other = createTcpServer((socket) => socket.end('HTTP/1.1 400 Bad Request\r\n\r\n'));
+  // A socket that is never read does not see the end of its connection, and stays open.
+  const other = createTcpServer((socket) => socket.resume().end('HTTP/1.1 400 Bad Request\r\n\r\n'));
   const [address, wrong] = [await addressOf(node), await addressOf(other)];
   const found = await reach({ name: 'broker 1', address });
   expect(found).toMatchObject({ problem: undefined, clockMs: [expect.any(Number), expect.any(Number)] });
@@ -24,7 +25,7 @@ test('a probe returns the clock of a node, and distinguishes other servers from 
   await expect(mustAnswer([wrong])).rejects.toThrow(`${wrong} does not respond like a Barnabas node`);
   node.close();
   other.close();
-  await once(node, 'close');
+  await Promise.all([once(node, 'close'), once(other, 'close')]);
   expect(judgeReach([await reach({ name: 'broker 1', address })])).toMatchObject([
     { check: 'addresses', text: `broker 1 does not respond at ${address} (ECONNREFUSED)` },
   ]);
