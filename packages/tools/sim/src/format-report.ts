@@ -10,7 +10,7 @@ export function describeProgress(scenario: string, soFar: Omit<Summary, 'failed'
 
 export function describeSummary(scenario: string, summary: Summary): string {
   const { seeds, events, virtualMs, seconds, failed, missing } = summary;
-  const speed = `${count(events / seconds)} events/s, ${count(virtualMs / 1000 / seconds)} virtual seconds a second`;
+  const speed = `${count(events / seconds)} events/s, ${count(virtualMs / 1000 / seconds)} virtual seconds per second`;
   const end = failed === undefined ? 'no violation' : `seed ${failed.seed} failed`;
   const runs = `${scenario}: ${count(seeds)} seeds, ${count(events)} events in ${seconds.toFixed(1)} s (${speed}): ${end}`;
   return [runs, ...missing.map((what) => `  low coverage: ${what}`)].join('\n');
@@ -25,7 +25,7 @@ export function describeFailure(
   const replay = `npm run sim -- --scenario ${scenario} --seed ${seed} --events ${options.events}${bugFlag}`;
   const last = options.trace === 0 ? [] : failure.trace.slice(-options.trace);
   return [
-    `${scenario}: seed ${seed} failed at event ${count(events)}${bug === undefined ? '' : ` (planted: ${bug})`}`,
+    `${scenario}: seed ${seed} failed at event ${count(events)}${bug === undefined ? '' : ` (injected bug: ${bug})`}`,
     ...last.map((line) => `  | ${line}`),
     failure.stack === '' ? failure.message : failure.stack,
     `replay: ${replay}`,

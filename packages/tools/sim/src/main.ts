@@ -27,7 +27,7 @@ interface Options {
 
 function wholeNumber(text: string): number {
   const number = Number(text);
-  if (!Number.isSafeInteger(number) || number < 0) throw new InvalidArgumentError('a whole number, 0 or more');
+  if (!Number.isSafeInteger(number) || number < 0) throw new InvalidArgumentError('Expected a non-negative integer.');
   return number;
 }
 
@@ -37,20 +37,20 @@ function program(): Command {
     scenario.bugs.map(({ name, description }) => `  ${scenario.name}  ${name.padEnd(28)} ${description}`),
   );
   return new Command('sim')
-    .description('Runs whole systems in virtual time, seeded, under faults, with checks after every event.')
-    .option('--seed <S>', 'the first seed', wholeNumber, 1)
-    .option('--seeds <N>', 'how many seeds (1000; 1 if --seed alone is given)', wholeNumber)
+    .description('Runs seeded simulations in virtual time, injects faults, and checks invariants after every event.')
+    .option('--seed <S>', 'first seed', wholeNumber, 1)
+    .option('--seeds <N>', 'number of seeds (default: 1000, or 1 if only --seed is given)', wholeNumber)
     .option(
       '--events <N>',
-      'events of a seed before all is healed (broker 600, raft 2000, queues 4000, others 6000)',
+      'events per seed before faults are healed (default: broker 600, raft 2000, queues 4000, healing 12000, others 6000)',
       wholeNumber,
     )
-    .addOption(new Option('--scenario <NAME>', 'only this one').choices(names))
-    .option('--plant <NAME>', 'turns a planted bug on, and runs until a check catches it')
-    .option('--trace <N>', 'how many of the last events a failure shows', wholeNumber, 60)
-    .option('--twice', 'runs each seed twice and compares the hashes of what happened', false)
-    .option('--require-coverage', 'fails if an expected event was too rare in 40 or more seeds', false)
-    .addHelpText('after', `\nPlanted bugs:\n${bugs.join('\n')}`);
+    .addOption(new Option('--scenario <NAME>', 'run only this scenario').choices(names))
+    .option('--plant <NAME>', 'enable an injected bug, and run until a check catches it')
+    .option('--trace <N>', 'number of recent events to print on failure', wholeNumber, 60)
+    .option('--twice', 'run each seed twice and compare the trace hashes', false)
+    .option('--require-coverage', 'fail if an expected event was too rare in 40 or more seeds', false)
+    .addHelpText('after', `\nInjected bugs:\n${bugs.join('\n')}`);
 }
 
 function chosen(options: Options): readonly Scenario[] {
@@ -58,7 +58,7 @@ function chosen(options: Options): readonly Scenario[] {
   const byName = SCENARIOS.filter(({ name }) => scenario === undefined || name === scenario);
   if (bug === undefined) return byName;
   const withBug = byName.filter(({ bugs }) => bugs.some(({ name }) => name === bug));
-  if (withBug.length === 0) throw new InvalidArgumentError(`no planted bug is called ${bug}: --help lists them`);
+  if (withBug.length === 0) throw new InvalidArgumentError(`Unknown injected bug "${bug}". --help lists them.`);
   return withBug;
 }
 

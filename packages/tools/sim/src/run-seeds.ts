@@ -64,6 +64,6 @@ async function runOne(scenario: Scenario, range: SeedRange, seed: number): Promi
   if (!range.twice || report.failure !== undefined) return report;
   const again = await scenario.run(options);
   if (again.hash === report.hash) return report;
-  const message = `the seed gave ${report.hash} and then ${again.hash}: something under test does not depend on it alone`;
+  const message = `the seed gave ${report.hash} and then ${again.hash}: the code under test is not deterministic`;
   return { ...report, failure: { check: 'determinism', message, stack: message, trace: [] } };
 }

@@ -38,17 +38,21 @@ export class Admin {
     trace.note(`  deletes ${partition.topicPartition} before ${beforeOffset}`);
     const { results } = await broker.deleteRecords({ entries: [entry] });
     const [result] = results;
-    trace.note(`  answered ${result?.logStartOffset} for ${partition.topicPartition} before ${beforeOffset}`);
+    trace.note(`  got log start ${result?.logStartOffset} for ${partition.topicPartition} before ${beforeOffset}`);
     if (result === undefined || result.error !== undefined || !broker.isAlive) return;
     // A topic that was recreated in the meantime is a different topic, and the response may apply to it instead.
     if (history.partition(partition.topicId, partition.partition) === undefined) return;
-    counters.count('deletions of records');
+    counters.count('record deletions');
     if (result.logStartOffset < beforeOffset) {
-      throw new Violation('log-start', 'records were said to be deleted, but the log start is below', {
-        partition: partition.topicPartition,
-        beforeOffset,
-        logStartOffset: result.logStartOffset,
-      });
+      throw new Violation(
+        'log-start',
+        'a deletion was acknowledged, but the log start offset is lower than requested',
+        {
+          partition: partition.topicPartition,
+          beforeOffset,
+          logStartOffset: result.logStartOffset,
+        },
+      );
     }
     partition.deletedBefore = Math.max(partition.deletedBefore, beforeOffset);
   }
@@ -73,12 +77,16 @@ export class Admin {
     if (replica?.topicId !== topicId) return;
     const isTooLate = spec.$case === 'timestampMs' && result.offset !== -1 && result.timestampMs < timestampMs;
     if (result.offset > replica.highWatermark || isTooLate) {
-      throw new Violation('offsets', 'an offset was listed that is not committed or not what was asked for', {
-        partition: partition.topicPartition,
-        asked: spec.$case,
-        offset: result.offset,
-        timestampMs: result.timestampMs,
-      });
+      throw new Violation(
+        'offsets',
+        'ListOffsets returned an uncommitted offset, or one that does not match the request',
+        {
+          partition: partition.topicPartition,
+          asked: spec.$case,
+          offset: result.offset,
+          timestampMs: result.timestampMs,
+        },
+      );
     }
   }
 }

@@ -43,7 +43,7 @@ export function makeBatch(plan: BatchPlan): Buffer {
 export interface TaggedRecord {
   readonly offset: number;
   readonly timestamp: number;
-  readonly mark: RecordTag;
+  readonly tag: RecordTag;
 }
 
 export interface ReadBatch {
@@ -55,14 +55,14 @@ export interface ReadBatch {
 export function readBatches(bytes: Buffer): ReadBatch[] {
   return [...splitBatches(bytes)].map(({ header, bytes: batch }) => ({
     header,
-    records: decodeRecords(batch).map(({ offset, timestamp, value }) => ({ offset, timestamp, mark: tagOf(value) })),
+    records: decodeRecords(batch).map(({ offset, timestamp, value }) => ({ offset, timestamp, tag: tagOf(value) })),
   }));
 }
 
 function tagOf(value: Uint8Array | null): RecordTag {
   const [session, topicPartition, number] = value === null ? [] : Buffer.from(value).toString('latin1').split(' ', 3);
   if (session === undefined || topicPartition === undefined || number === undefined) {
-    throw new Violation('contents', 'a record is none that a producer made');
+    throw new Violation('contents', 'a record was not written by any producer');
   }
   return { session: Number(session), topicPartition, number: Number(number) };
 }

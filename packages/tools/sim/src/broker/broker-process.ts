@@ -122,7 +122,7 @@ export class BrokerProcess {
       follower: this,
       metrics: new BrokerMetrics(noMetrics),
       allocateProducerIds: async () => ({ firstProducerId: this.world.metadataController.producerId(), count: 1 }),
-      // There is one broker: it has no leader to follow, and no follower to admit.
+      // There is only one broker, so there is no replication.
       replication: {
         openStream: () => undefined,
         controller: {
@@ -202,7 +202,7 @@ export class BrokerProcess {
       if (this.#node !== undefined && this.#isServing) handle(end, this.#node.serving);
       else end.end(notServing());
     };
-    this.#scope.after(rng.between(0, plan.networkLatencyMs), accept, 'takes a stream');
+    this.#scope.after(rng.between(0, plan.networkLatencyMs), accept, 'accepts a stream');
   }
 
   #serving(): ReplicaNode['serving'] {
@@ -234,7 +234,7 @@ export class BrokerProcess {
         this.#publisher.publish(pendingMetadata.changes, pendingMetadata.image);
         if (this.#pendingMetadata.length > 0) this.#scheduleMetadataDelivery();
       },
-      'hears of metadata',
+      'receives metadata',
     );
   }
 

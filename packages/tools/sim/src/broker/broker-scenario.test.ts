@@ -1,7 +1,7 @@
 import { testScenario } from '../test-kit/scenario-tests.js';
 import { brokerScenario } from './scenario.js';
 
-// Generous: what else runs on the machine must not fail a simulation.
+// The timeout is generous, so that a busy machine does not fail the simulation.
 jest.setTimeout(300_000);
 
 testScenario(brokerScenario);

@@ -86,7 +86,7 @@ export class SimulatedConsumer {
 
   #scheduleDisruption(): void {
     const { scheduler, rng } = this.world;
-    scheduler.after(rng.between(1, this.#style.disruptionIntervalMs), `${this.name} has a mood`, () => {
+    scheduler.after(rng.between(1, this.#style.disruptionIntervalMs), `${this.name} is disrupted`, () => {
       if (this.world.isWindingDown) this.#connection?.link.client.resume();
       else this.#disrupt();
       this.#scheduleDisruption();
@@ -180,7 +180,8 @@ export class SimulatedConsumer {
 
   #receive(connection: Connection, served: Map<number, ServedSubscription>, message: v1.FetchResponse): void {
     const cursor = connection.subscribed.get(message.subscriptionId);
-    if (cursor === undefined) throw new Violation('served', 'a message of no subscription', { name: this.name });
+    if (cursor === undefined)
+      throw new Violation('served', 'a fetch response has an unknown subscription id', { name: this.name });
     if (message.ended) {
       connection.subscribed.delete(message.subscriptionId);
       this.#ended(connection, served, cursor, message);
@@ -214,7 +215,7 @@ export class SimulatedConsumer {
     const mayBeGone =
       partition === undefined || partition.plan.hasRetention || partition.plan.isDeletable || partition.isUnreliable;
     if (!mayBeGone && cursor.position >= partition.requestedDeleteOffset) {
-      throw new Violation('durable', 'a place that a consumer had reached is no longer in the log', {
+      throw new Violation('durable', 'an offset that a consumer had reached is no longer in the log', {
         partition: partition.topicPartition,
         position: cursor.position,
       });

@@ -59,21 +59,21 @@ export class History {
    */
   partitionUnlessDeleted(topicId: string, partition: number): PartitionHistory | undefined {
     if (this.#removed.has(topicId)) return undefined;
-    return present(this.partition(topicId, partition), 'the partition that the broker speaks of', { topicId });
+    return present(this.partition(topicId, partition), 'the partition that the broker refers to', { topicId });
   }
 
   /** Records that the broker reported this record to a client at this offset. */
-  recordReported(partition: PartitionHistory, offset: number, mark: RecordTag): void {
-    const session = this.#sessions.get(mark.session);
-    const made = session?.made.get(mark.topicPartition) ?? 0;
-    if (session === undefined || mark.topicPartition !== partition.topicPartition || mark.number >= made) {
+  recordReported(partition: PartitionHistory, offset: number, tag: RecordTag): void {
+    const session = this.#sessions.get(tag.session);
+    const created = session?.made.get(tag.topicPartition) ?? 0;
+    if (session === undefined || tag.topicPartition !== partition.topicPartition || tag.number >= created) {
       throw new Violation('contents', 'a record was never sent to this partition', {
         partition: partition.topicPartition,
         offset,
-        record: nameOf(mark),
+        record: nameOf(tag),
       });
     }
-    partition.recordReported(offset, mark, session.isIdempotent);
+    partition.recordReported(offset, tag, session.isIdempotent);
   }
 
   /** Records a power loss. */

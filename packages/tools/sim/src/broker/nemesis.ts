@@ -73,7 +73,7 @@ export class Nemesis {
         return this.#fence();
       case 'deletedTopic':
         return this.#deleteTopic();
-      case 'rot':
+      case 'corruption':
         return this.#corruptRandomByte();
       default:
         unreachable(fault);

@@ -12,7 +12,7 @@ import type { TopicPlan } from './topics.js';
 export class PartitionHistory {
   /** `<topic>-<partition>`, as producers call it. */
   readonly topicPartition: string;
-  readonly #marks = new Map<number, RecordTag>();
+  readonly #tags = new Map<number, RecordTag>();
   /** The offsets of idempotent producers' records. */
   readonly #offsets = new Map<string, number>();
   /** The exclusive end offset of the records reported to clients. */
@@ -46,17 +46,17 @@ export class PartitionHistory {
   }
 
   at(offset: number): RecordTag | undefined {
-    return this.#marks.get(offset);
+    return this.#tags.get(offset);
   }
 
-  recordReported(offset: number, mark: RecordTag, isIdempotent: boolean): void {
+  recordReported(offset: number, tag: RecordTag, isIdempotent: boolean): void {
     // Damage at the end is truncated like a torn write, and other records reuse those offsets.
     if (this.isCorrupt) return;
-    const name = nameOf(mark);
-    const known = this.#marks.get(offset);
-    const knownName = known === undefined ? name : nameOf(known);
+    const name = nameOf(tag);
+    const existing = this.#tags.get(offset);
+    const knownName = existing === undefined ? name : nameOf(existing);
     if (knownName !== name) {
-      throw new Violation('one-record-an-offset', 'an offset has another record than before', {
+      throw new Violation('one-record-an-offset', 'the record at an offset has changed', {
         partition: this.topicPartition,
         offset,
         before: knownName,
@@ -64,7 +64,7 @@ export class PartitionHistory {
       });
     }
     if (isIdempotent) this.#toldOnce(offset, name);
-    this.#marks.set(offset, mark);
+    this.#tags.set(offset, tag);
     this.#reportedEndOffset = Math.max(this.#reportedEndOffset, offset + 1);
   }
 
@@ -85,21 +85,21 @@ export class PartitionHistory {
     if (offset >= this.#reportedEndOffset) return;
     this.hasLost = true;
     for (let at = offset; at < this.#reportedEndOffset; at++) {
-      const mark = this.#marks.get(at);
-      if (mark === undefined) continue;
-      this.#marks.delete(at);
-      this.#offsets.delete(nameOf(mark));
+      const tag = this.#tags.get(at);
+      if (tag === undefined) continue;
+      this.#tags.delete(at);
+      this.#offsets.delete(nameOf(tag));
     }
     this.#reportedEndOffset = offset;
   }
 
   #toldOnce(offset: number, name: string): void {
-    const known = this.#offsets.get(name) ?? offset;
-    if (known !== offset) {
-      throw new Violation('no-duplicates', 'a record of an idempotent producer stands at two offsets', {
+    const existing = this.#offsets.get(name) ?? offset;
+    if (existing !== offset) {
+      throw new Violation('no-duplicates', 'an idempotent producer’s record appears at two offsets', {
         partition: this.topicPartition,
         record: name,
-        first: known,
+        first: existing,
         second: offset,
       });
     }

@@ -28,7 +28,7 @@ export class PartitionWriter {
   /** The unacknowledged batches, in sequence order. */
   readonly pending: PendingBatch[] = [];
   #sequence = 0;
-  #made = 0;
+  #created = 0;
 
   constructor(
     readonly topic: TopicPlan,
@@ -50,8 +50,15 @@ export class PartitionWriter {
     const bytes = makeBatch({ ...style, session: this.session.id, topicPartition: this.name, firstNumber, producer });
     this.#sequence += style.records;
     this.session.made.set(this.name, firstNumber + style.records);
-    this.pending.push({ writer: this, firstNumber, records: style.records, index: this.#made, bytes, inFlight: false });
-    this.#made += 1;
+    this.pending.push({
+      writer: this,
+      firstNumber,
+      records: style.records,
+      index: this.#created,
+      bytes,
+      inFlight: false,
+    });
+    this.#created += 1;
   }
 
   /**

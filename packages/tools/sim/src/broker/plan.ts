@@ -22,12 +22,12 @@ export const FAULTS = [
   'election',
   'fencing',
   'deletedTopic',
-  'rot',
+  'corruption',
 ] as const;
 export type Fault = (typeof FAULTS)[number];
 
 /** A condition that a run needs in order to trigger an injected bug. */
-export type Need = Fault | 'relaxedTopic' | 'mortalTopic';
+export type Need = Fault | 'relaxedTopic' | 'deletableTopic';
 
 export interface BrokerPlan {
   readonly topics: readonly TopicPlan[];
@@ -44,10 +44,13 @@ export interface BrokerPlan {
 
 export function planRun(rng: Rng, needs: readonly Need[]): BrokerPlan {
   return {
-    topics: planTopics(rng, { isRelaxed: needs.includes('relaxedTopic'), isDeletable: needs.includes('mortalTopic') }),
+    topics: planTopics(rng, {
+      isRelaxed: needs.includes('relaxedTopic'),
+      isDeletable: needs.includes('deletableTopic'),
+    }),
     producers: rng.between(1, 4),
     consumers: rng.between(1, 3),
-    faults: FAULTS.filter((fault) => rng.chance(fault === 'rot' ? 0.2 : 0.5) || needs.includes(fault)),
+    faults: FAULTS.filter((fault) => rng.chance(fault === 'corruption' ? 0.2 : 0.5) || needs.includes(fault)),
     faultEveryMs: rng.between(30, 400),
     latency: { maxReadMs: rng.between(0, 2), maxWriteMs: rng.between(0, 4), maxSyncMs: rng.between(0, 20) },
     networkLatencyMs: rng.between(0, 10),

@@ -92,8 +92,8 @@ export class SimulatedProducer {
 
   /** Abandons the pending batches and continues with a new producer id. */
   #startNewSession(reason: string): void {
-    this.world.trace.note(`  ${this.name} begins again: ${reason}`);
-    this.world.counters.count('sessions given up');
+    this.world.trace.note(`  ${this.name} starts a new session: ${reason}`);
+    this.world.counters.count('producer sessions abandoned');
     this.#session = this.#begin();
   }
 
@@ -101,7 +101,7 @@ export class SimulatedProducer {
 
   #scheduleSend(): void {
     const { scheduler, rng } = this.world;
-    scheduler.after(rng.between(1, this.#style.maxIdleMs), `${this.name} thinks`, () => {
+    scheduler.after(rng.between(1, this.#style.maxIdleMs), `${this.name} wakes up`, () => {
       if (this.world.isWindingDown) return;
       this.#make();
       this.#scheduleSend();
@@ -226,16 +226,17 @@ export class SimulatedProducer {
   }
 
   #onRejected(batch: PendingBatch, error: BarnabasError): void {
-    this.world.counters.count(`refused ${error.errorName}`);
+    this.world.counters.count(`rejected ${error.errorName}`);
     const { writer } = batch;
     batch.inFlight = false;
     const isRecreated = this.world.metadataController.topicId(writer.topic.name) !== writer.topicId;
-    if (isRecreated) this.#startNewSession('the topic is another');
+    if (isRecreated) this.#startNewSession('the topic was recreated');
     else if (error.retriable || error.errorName === 'KAFKA_STORAGE_ERROR') this.#scheduleRetry();
     // A batch whose predecessor was rejected waits for that one to be retried.
     else if (SEQUENCE_GAP_ERRORS.has(error.errorName) && writer.pending[0] !== batch) this.#scheduleRetry();
     else if (SEQUENCE_GAP_ERRORS.has(error.errorName)) this.#checkSequenceGap(writer, error);
-    else if (error.errorName === 'INVALID_TIMESTAMP') this.#startNewSession('a clock is far off');
+    else if (error.errorName === 'INVALID_TIMESTAMP')
+      this.#startNewSession('the timestamp was rejected because of clock skew');
     else throw unexpected(writer, error);
   }
 
@@ -248,7 +249,7 @@ export class SimulatedProducer {
 }
 
 function unexpected(writer: PartitionWriter, error: BarnabasError): Violation {
-  return new Violation('answers', 'a producer that kept the rules was refused for good', {
+  return new Violation('produce-response', 'a well-behaved producer received a non-retriable error', {
     topicPartition: writer.name,
     session: writer.session.id,
     error: error.errorName,

@@ -26,10 +26,10 @@ export const brokerScenario: Scenario = {
     'batches acknowledged': 1000,
     'batches acknowledged again': 30,
     'records served': 3000,
-    'deletions of records': 20,
-    'refused OUT_OF_ORDER_SEQUENCE_NUMBER': 1,
-    'refused REQUEST_TIMED_OUT': 10,
-    'refused KAFKA_STORAGE_ERROR': 20,
+    'record deletions': 20,
+    'rejected OUT_OF_ORDER_SEQUENCE_NUMBER': 1,
+    'rejected REQUEST_TIMED_OUT': 10,
+    'rejected KAFKA_STORAGE_ERROR': 20,
     'restarts for an offline partition': 3,
     powerLoss: 3,
     kill: 3,
@@ -42,7 +42,7 @@ export const brokerScenario: Scenario = {
     election: 3,
     fencing: 3,
     deletedTopic: 3,
-    rot: 1,
+    corruption: 1,
   },
   run: (options: RunOptions) => run('broker', options, () => new BrokerRun(options)),
 };
@@ -76,7 +76,8 @@ class BrokerRun implements ScenarioRun {
     sim.isWindingDown = true;
     this.#nemesis.heal();
     for (let attempts = 1; !(await this.#finishes(events)); attempts++) {
-      if (attempts > MAX_RECOVERY_ATTEMPTS) throw new Violation('progress', 'the broker goes down again and again');
+      if (attempts > MAX_RECOVERY_ATTEMPTS)
+        throw new Violation('progress', 'the broker keeps failing after all faults were healed');
     }
   }
 
@@ -84,16 +85,16 @@ class BrokerRun implements ScenarioRun {
   async #finishes(events: Events): Promise<boolean> {
     const { sim } = this;
     await events.until(
-      'everything that was begun ends',
+      'all pending operations complete',
       () => this.#isDone(),
       () => this.#describePending(),
     );
     const { broker } = sim;
     if (broker === undefined) return false;
-    const isGone = (): boolean => sim.broker !== broker || !broker.isSettled;
-    const failure = await events.of('every log can be read', audit(sim, broker), isGone);
+    const isRemoved = (): boolean => sim.broker !== broker || !broker.isSettled;
+    const failure = await events.of('every log can be read', audit(sim, broker), isRemoved);
     // A write that failed before the faults were healed may only now have reported its error.
-    if (isGone() || !this.#isDone()) return false;
+    if (isRemoved() || !this.#isDone()) return false;
     if (failure !== undefined) throw failure;
     return true;
   }
@@ -104,6 +105,8 @@ class BrokerRun implements ScenarioRun {
 
   #describePending(): string {
     const waiting = this.#clients.filter(({ isDone }) => !isDone).map((client) => client.describe());
-    return [this.sim.broker?.isSettled === true ? 'the broker serves' : 'the broker is down', ...waiting].join('; ');
+    return [this.sim.broker?.isSettled === true ? 'the broker is serving' : 'the broker is down', ...waiting].join(
+      '; ',
+    );
   }
 }

@@ -40,7 +40,8 @@ async function checkReplica(replica: Replica, committed: ReadonlyMap<string, str
   for (const record of records) applyRecord(state, topic, record);
   for (const key of topic === EVENTS ? [] : new Set([...committed.keys(), ...state.keys()])) {
     const [expected, found] = [committed.get(key), state.get(key)];
-    if (expected !== found) return violation('same-keys', 'a replica has another state', { key, expected, found });
+    if (expected !== found)
+      return violation('same-keys', 'a replica’s keys differ from the committed state', { key, expected, found });
   }
   if (topic === TABLE && records.length > state.size) {
     return violation('compaction', 'obsolete records remain', { records: records.length, keys: state.size });

@@ -10,9 +10,9 @@ function eachLog(overrides: (log: PartitionLog) => Partial<PartitionLog>): NonNu
   return (logs) => {
     const wrapped = new WeakMap<PartitionLog, PartitionLog>();
     const wrap = (log: PartitionLog): PartitionLog => {
-      const known = wrapped.get(log) ?? withOverrides(log, overrides(log));
-      wrapped.set(log, known);
-      return known;
+      const existing = wrapped.get(log) ?? withOverrides(log, overrides(log));
+      wrapped.set(log, existing);
+      return existing;
     };
     return withOverrides(logs, { openLog: async (...args) => wrap(await logs.openLog(...args)) });
   };

@@ -77,7 +77,7 @@ class CleanupRun implements ScenarioRun {
   }
 
   #missing(): string[] {
-    if (!this.sim.isReady) return ['not every topic is there'];
-    return this.#writer.isDone ? this.sim.unmetConditions() : ['the writer waits'];
+    if (!this.sim.isReady) return ['some topics do not exist yet'];
+    return this.#writer.isDone ? this.sim.unmetConditions() : ['the writer has sends in flight'];
   }
 }

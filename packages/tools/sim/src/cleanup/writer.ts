@@ -7,7 +7,7 @@ import type { CleanupWorld } from './world.js';
 const MINUTE_MS = 60_000;
 /** Just below max.message.bytes. */
 const MAX_VALUE_BYTES = 1_048_000;
-/** They dominate the running time. */
+/** Large records dominate the running time. */
 const MAX_LARGE_RECORDS = 4;
 
 export class CleanupWriter {
@@ -48,7 +48,7 @@ export class CleanupWriter {
     return this.#pending === 0;
   }
 
-  /** Spaces: the cluster's checks take the text before the first one for a producer's mark. */
+  /** Filled with spaces, because the cluster's checks treat the text before the first space as a record tag. */
   #value(): Buffer {
     const { rng, counters } = this.world;
     if (this.#large >= MAX_LARGE_RECORDS || !rng.chance(0.03)) return Buffer.alloc(rng.pick([10, 500, 5000]), ' ');

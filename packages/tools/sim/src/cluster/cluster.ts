@@ -57,7 +57,7 @@ export class Cluster extends Simulation implements ClusterEnvironment {
       plan.topics.some(({ name, isRelaxed }) => name === topic && isRelaxed),
     );
     this.truth = new GroundTruth({
-      onLoss: () => this.counters.count('losses that are allowed'),
+      onLoss: () => this.counters.count('permitted losses'),
       onCommitted: (partition, batch) => observer.committed?.(partition, batch),
       isExcused: (...replica) => this.#relaxed.isExcused(...replica),
       leaderOf: (brokerId, ...at) => this.brokers[brokerId - 1]?.node?.driver.findById(...at)?.leader,
@@ -144,12 +144,12 @@ export class Cluster extends Simulation implements ClusterEnvironment {
     const { image } = this;
     const down = this.nodes
       .filter(({ isServing, isAbsent }) => !isServing && !isAbsent)
-      .map(({ name }) => `${name} does not serve`);
+      .map(({ name }) => `${name} is not serving`);
     if (down.length > 0 || image === undefined) return down;
     const late = [...this.controllers, ...this.brokers].filter(
       (node) => !node.isAbsent && node.image?.offset !== image.offset,
     );
-    if (late.length > 0) return late.map(({ name }) => `${name} has not heard the latest`);
+    if (late.length > 0) return late.map(({ name }) => `${name} does not have the latest metadata`);
     return [...image.topics.values()].flatMap((topic) =>
       topic.partitions.flatMap((partition, number) => this.#unmetPartitionConditions(topic, partition, number)),
     );
@@ -164,12 +164,12 @@ export class Cluster extends Simulation implements ClusterEnvironment {
     const here = replicas.map((id) => this.brokers[id - 1]?.node?.driver.find(topic.name, number));
     const ends = here.map((replica) => (replica?.log.kind === 'online' ? replica.logEndOffset : -1));
     const lead = here.find((replica) => replica?.isLeader);
-    if (lead === undefined) return [`${name}: its leader does not know it`];
+    if (lead === undefined) return [`${name}: the leader has not taken over yet`];
     const starts = here.map((replica) => replica?.logStartOffset ?? -1);
     // If the leader died during a deletion, only one replica's log start may have advanced.
     if (starts.some((start) => start < lead.logStartOffset)) return [`${name} begins at ${starts.join(', ')}`];
     const isCaughtUp = ends.every((end) => end === lead.highWatermark) || lead.logEndOffset === 0;
-    return isCaughtUp ? [] : [`${name} is not level: ${ends.join(', ')}, high watermark ${lead.highWatermark}`];
+    return isCaughtUp ? [] : [`${name} has unequal log ends: ${ends.join(', ')}, high watermark ${lead.highWatermark}`];
   }
 
   /** Whether the topic allows unclean elections, or an operator has requested one. */

@@ -21,8 +21,8 @@ export function corruptReplica(cluster: Cluster): void {
   const file = location === undefined ? undefined : files?.disk(location);
   const entries = file?.synced.range({ chunkBytes: 1 }).slice(0, -1) ?? [];
   if (broker === undefined || entries.length === 0) return;
-  trace.note(`  ${topic}-${partition} of ${broker.name} rots`);
-  counters.count('logs that rotted');
+  trace.note(`  ${topic}-${partition} of ${broker.name} is corrupted`);
+  counters.count('logs corrupted');
   truth.replica(broker.id, topicId, partition).markCorrupt();
   file?.corrupt(rng.pick(entries).key, (value) => {
     const at = rng.below(value.length);

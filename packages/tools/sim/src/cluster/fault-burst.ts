@@ -49,10 +49,10 @@ class FaultBurst {
 
   #target(): Target | undefined {
     const { brokers, image, rng } = this.cluster;
-    const known = image?.topics.named(this.at.topic)?.partitions[this.at.partition];
-    if (known === undefined || known.leader === NO_LEADER || known.replicas.length < 2) return undefined;
-    const leader = brokers[known.leader - 1];
-    const follower = brokers[rng.pick(known.replicas.filter((id) => id !== known.leader)) - 1];
+    const existing = image?.topics.named(this.at.topic)?.partitions[this.at.partition];
+    if (existing === undefined || existing.leader === NO_LEADER || existing.replicas.length < 2) return undefined;
+    const leader = brokers[existing.leader - 1];
+    const follower = brokers[rng.pick(existing.replicas.filter((id) => id !== existing.leader)) - 1];
     return leader === undefined || follower === undefined ? undefined : { leader, follower };
   }
 
@@ -63,7 +63,7 @@ class FaultBurst {
     trace.note(
       `  burst at ${this.at.topic}-${this.at.partition}: ${what} (${target.leader.name}, ${target.follower.name})`,
     );
-    counters.count('faults of bursts');
+    counters.count('faults in bursts');
     inject();
   }
 
@@ -72,25 +72,34 @@ class FaultBurst {
     const { leader, follower } = target;
     const { brokers, controllers, network, rng } = cluster;
     return [
-      ['they part', () => outages.separate([leader], [follower], this.#ms(20, 5000))],
-      ['the follower is alone', () => outages.separate([follower], brokers, this.#ms(20, 5000))],
-      ['the leader has no controllers', () => outages.separate([leader], controllers, this.#ms(50, 5000))],
+      ['leader and follower are partitioned', () => outages.separate([leader], [follower], this.#ms(20, 5000))],
+      ['the follower is isolated from the brokers', () => outages.separate([follower], brokers, this.#ms(20, 5000))],
+      [
+        'the leader is isolated from the controllers',
+        () => outages.separate([leader], controllers, this.#ms(50, 5000)),
+      ],
       ['controllers are slow', () => outages.slow(leader, controllers, this.#ms(50, 3000), this.#ms(100, 5000))],
       ['all brokers are slow', () => outages.slow(leader, brokers, this.#ms(20, 800), this.#ms(100, 3000))],
-      ['they are slow', () => outages.slow(leader, [follower], this.#ms(20, 800), this.#ms(100, 3000))],
-      ['a call is held up', () => this.#delayNext(leader, controllers, rng.pick(CALLS), this.#ms(300, 6000))],
-      ['they part while a change of the ISR is late', () => this.#partitionDuringIsrChange(target)],
-      ['a word to followers is held up', () => this.#delayReplication(leader)],
-      ['a connection breaks', () => network.resetBetween(leader.name, rng.pick(controllers).name)],
-      ['the leader goes', () => this.#failBroker(leader)],
       [
-        'the leader goes when next a follower is admitted',
+        'the link to the follower is slow',
+        () => outages.slow(leader, [follower], this.#ms(20, 800), this.#ms(100, 3000)),
+      ],
+      [
+        'a controller request is delayed',
+        () => this.#delayNext(leader, controllers, rng.pick(CALLS), this.#ms(300, 6000)),
+      ],
+      ['leader and follower are partitioned during a delayed ISR change', () => this.#partitionDuringIsrChange(target)],
+      ['replication is delayed', () => this.#delayReplication(leader)],
+      ['a connection breaks', () => network.resetBetween(leader.name, rng.pick(controllers).name)],
+      ['the leader fails', () => this.#failBroker(leader)],
+      [
+        'the leader fails at the next ISR expansion',
         () => onIsrExpansion(cluster, at, 1, (node) => this.#failBroker(node)),
       ],
-      ['the follower goes', () => this.#failBroker(follower)],
-      ['another is to lead', () => admin.lead(at, rng.chance(0.7) ? follower.id : undefined)],
-      ['another is to lead in the midst', () => this.#electDuringReplication(target)],
-      ['another leads for a moment', () => this.#electAndRevert(target)],
+      ['the follower fails', () => this.#failBroker(follower)],
+      ['another replica is elected', () => admin.lead(at, rng.chance(0.7) ? follower.id : undefined)],
+      ['another replica is elected during replication', () => this.#electDuringReplication(target)],
+      ['leadership moves and then moves back', () => this.#electAndRevert(target)],
     ];
   }
 
@@ -100,7 +109,7 @@ class FaultBurst {
     this.#delayNext(
       leader,
       brokers.filter(() => rng.chance(0.5)),
-      'Replicate answer',
+      'Replicate response',
       this.#ms(20, 2000),
     );
   }
@@ -109,7 +118,7 @@ class FaultBurst {
   #partitionDuringIsrChange({ leader, follower }: Target): void {
     const { cluster, outages } = this;
     this.#delayNext(leader, cluster.controllers, 'AlterPartition', this.#ms(300, 6000));
-    cluster.scheduleFault(this.#ms(50, 2000), 'they part', () => {
+    cluster.scheduleFault(this.#ms(50, 2000), 'leader and follower are partitioned', () => {
       outages.separate([leader], [follower], this.#ms(100, 5000));
     });
   }
@@ -118,17 +127,17 @@ class FaultBurst {
   #electDuringReplication({ leader, follower }: Target): void {
     const { cluster, admin, at } = this;
     for (const broker of cluster.brokers) {
-      if (cluster.rng.chance(0.7)) this.#delayNext(leader, [broker], 'Replicate answer', this.#ms(100, 2000));
+      if (cluster.rng.chance(0.7)) this.#delayNext(leader, [broker], 'Replicate response', this.#ms(100, 2000));
     }
-    cluster.scheduleFault(this.#ms(1, 200), 'another leads', () => admin.lead(at, follower.id));
+    cluster.scheduleFault(this.#ms(1, 200), 'another replica is elected', () => admin.lead(at, follower.id));
   }
 
   /** Re-elects the first leader, which may remember follower progress that has since been truncated. */
   #electAndRevert({ leader, follower }: Target): void {
     const { cluster, admin, at } = this;
     this.#electDuringReplication({ leader, follower });
-    cluster.scheduleFault(this.#ms(200, 1000), 'the first leads again', () => admin.lead(at, leader.id));
-    cluster.scheduleFault(this.#ms(300, 2000), 'and goes', () => this.#failBroker(leader));
+    cluster.scheduleFault(this.#ms(200, 1000), 'the first leader is re-elected', () => admin.lead(at, leader.id));
+    cluster.scheduleFault(this.#ms(300, 2000), 'the re-elected leader fails', () => this.#failBroker(leader));
   }
 
   #delayNext(from: BrokerNode, to: Cluster['nodes'], kind: string, extraMs: number): void {
@@ -143,7 +152,7 @@ class FaultBurst {
     else if (how === 2) this.outages.separate([broker], nodes, this.#ms(50, 4000));
     else broker.kill();
     // A broker can fail a second time only if it restarts soon.
-    if (rng.chance(0.5)) scheduler.after(this.#ms(20, 2000), `${broker.name} is wanted`, () => broker.start());
+    if (rng.chance(0.5)) scheduler.after(this.#ms(20, 2000), `${broker.name} is restarted`, () => broker.start());
   }
 
   /** Log-uniform: as likely between 1 and 10 as between 100 and 1,000. */

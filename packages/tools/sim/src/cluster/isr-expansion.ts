@@ -19,11 +19,11 @@ export function onIsrExpansion(
   act: (leader: BrokerNode) => void,
 ): void {
   let left = times;
-  let known = isrOf(cluster, at);
+  let existing = isrOf(cluster, at);
   cluster.watch((image) => {
     const { leader, isr } = image.topics.named(at.topic)?.partitions[at.partition] ?? { leader: NO_LEADER, isr: [] };
-    if (isr.some((id) => !known.includes(id))) left -= 1;
-    known = isr;
+    if (isr.some((id) => !existing.includes(id))) left -= 1;
+    existing = isr;
     const node = cluster.brokers[leader - 1];
     if (left > 0 || node === undefined) return false;
     cluster.scheduleFault(cluster.rng.between(0, 40), 'a follower was admitted', () => act(node));

@@ -54,7 +54,7 @@ export class ClusterNemesis {
   #inject(fault: ClusterFault): void {
     const { rng, trace, counters, nodes, controllers, brokers } = this.cluster;
     const node = this.#victim();
-    trace.note(`  ${fault}, perhaps of ${node.name}`);
+    trace.note(`  ${fault}, candidate target ${node.name}`);
     counters.count(fault);
     switch (fault) {
       case 'kill':
@@ -73,7 +73,7 @@ export class ClusterNemesis {
         return node.disk.stall(rng.between(50, 2000));
       case 'fullDisk':
         return node.disk.fill(rng.between(50, 5000));
-      case 'rot':
+      case 'corruption':
         return corruptReplica(this.cluster);
       case 'clockStep':
         // Stay below message.timestamp.after.max.ms, which leaders check against their own clocks.

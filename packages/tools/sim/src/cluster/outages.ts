@@ -12,9 +12,9 @@ export class Outages {
     const beyond = others.filter((node) => !side.includes(node));
     this.#cut(
       side.flatMap((here) =>
-        beyond.flatMap((there): Direction[] => [
-          [here.name, there.name],
-          [there.name, here.name],
+        beyond.flatMap((target): Direction[] => [
+          [here.name, target.name],
+          [target.name, here.name],
         ]),
       ),
       ms,
@@ -42,7 +42,7 @@ export class Outages {
       [to, from],
     ]);
     for (const [from, to] of directions) links.slow(from, to, extraMs);
-    this.env.scheduler.after(ms, 'links are quick again', () => {
+    this.env.scheduler.after(ms, 'link latency is restored', () => {
       for (const [from, to] of directions) links.slow(from, to, 0);
     });
   }
@@ -50,7 +50,7 @@ export class Outages {
   #cut(directions: readonly Direction[], ms: number): void {
     const { network, scheduler } = this.env;
     for (const [from, to] of directions) network.cut(from, to);
-    scheduler.after(ms, 'links are whole again', () => {
+    scheduler.after(ms, 'links are restored', () => {
       for (const [from, to] of directions) network.links.restoreLink(from, to);
     });
   }

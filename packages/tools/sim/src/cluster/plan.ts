@@ -24,7 +24,7 @@ export const CLUSTER_FAULTS = [
   'olderDisk',
   'olderControllerDisk',
   'fullDisk',
-  'rot',
+  'corruption',
   'clockStep',
   'deletedRecords',
   'reset',
@@ -121,7 +121,7 @@ function configs(rng: Rng, controllers: number) {
       'broker.session.timeout.ms': sessionMs,
     }),
     brokerConfig: brokerConfig.parse(
-      known({
+      existing({
         'node.id': 0,
         'log.dir': 'logs',
         'controller.quorum.voters': voters,
@@ -142,6 +142,6 @@ function configs(rng: Rng, controllers: number) {
 }
 
 /** Keeps only the keys that this broker supports. */
-function known(entries: Readonly<Record<string, string | number>>): Readonly<Record<string, string | number>> {
+function existing(entries: Readonly<Record<string, string | number>>): Readonly<Record<string, string | number>> {
   return Object.fromEntries(Object.entries(entries).filter(([key]) => brokerConfig.names.has(key)));
 }

@@ -29,7 +29,7 @@ export const clusterScenario: Scenario = {
   minCounts: {
     'records acknowledged': 3000,
     'records read': 4000,
-    'topics made': 40,
+    'topics created': 40,
     'logs read': 100,
     reassignment: 2,
     deletedTopic: 2,
@@ -60,7 +60,7 @@ export const clusterScenario: Scenario = {
     leaderWithoutFollowers: 2,
     fullDisk: 2,
     clockStep: 2,
-    'logs that rotted': 1,
+    'logs corrupted': 1,
     'deletion of records': 1,
   },
   run: (options: RunOptions) => run('cluster', options, () => createRun(options)),
@@ -109,14 +109,14 @@ export class ClusterRun implements ScenarioRun {
     const { sim } = this;
     await this.#nemesis.healAfter(events, this.options.events);
     await events.until(
-      'every topic is there and every node serves',
+      'all topics exist and all nodes are serving',
       () => this.#admin.isDone && sim.nodes.every(({ isServing, isAbsent }) => isServing || isAbsent),
       () => this.sim.unmetConditions().join('; '),
     );
     for (const producer of this.#producers) producer.finish(this.#partitions());
     for (const consumer of this.#consumers) consumer.renew();
     await events.until(
-      'everything that was begun ends',
+      'all pending operations complete',
       () => this.#isDone(),
       () => this.#describePending(),
     );
@@ -134,9 +134,9 @@ export class ClusterRun implements ScenarioRun {
       if (failure === undefined) return;
       const isRot = failure instanceof BarnabasError && failure.facts?.['corrupt'] === true && sim.truth.isAnyCorrupt();
       if (!isRot) throw failure;
-      sim.counters.count('rot found by reading everything');
+      sim.counters.count('corruption found by the audit');
       await events.until(
-        'what has rotted is whole again',
+        'corrupted replicas are rebuilt',
         () => sim.unmetConditions().length === 0,
         () => sim.unmetConditions().join('; '),
       );

@@ -15,7 +15,7 @@ export interface TopicPlan {
 }
 
 /** A topic property that a run needs in order to trigger an injected bug. */
-export type TopicNeed = 'relaxed' | 'mortal' | 'minIsr2' | 'minIsr1' | 'manyPartitions';
+export type TopicNeed = 'relaxed' | 'deletable' | 'minIsr2' | 'minIsr1' | 'manyPartitions';
 
 type WeakenedGuarantees = Pick<TopicPlan, 'isRelaxed' | 'isUnclean' | 'isDeletable'>;
 
@@ -29,9 +29,9 @@ export function planTopics(rng: Rng, needs: readonly TopicNeed[]): readonly Topi
   const other = topic(rng, 'other', replicas, rng.pick([1, 2]), {
     isRelaxed: rng.chance(0.3) || needs.includes('relaxed'),
     isUnclean: rng.chance(0.05),
-    isDeletable: rng.chance(0.3) || needs.includes('mortal'),
+    isDeletable: rng.chance(0.3) || needs.includes('deletable'),
   });
-  const wantsOther = needs.includes('relaxed') || needs.includes('mortal');
+  const wantsOther = needs.includes('relaxed') || needs.includes('deletable');
   return rng.chance(0.5) || wantsOther ? [strict, other] : [strict];
 }
 

@@ -24,17 +24,17 @@ export function unsteadyFollower(cluster: Cluster, outages: Outages): void {
   outages.separate([leader], [follower], awayMs);
   if (rng.chance(0.4)) outages.slow(leader, controllers, rng.between(50, 1500), awayMs + 2000);
   else if (rng.chance(0.7))
-    cluster.scheduleFault(awayMs, 'an admission will be late', () => delayIsrExpansion(cluster, outages, pair));
+    cluster.scheduleFault(awayMs, 'an ISR expansion is delayed', () => delayIsrExpansion(cluster, outages, pair));
   const later = awayMs + rng.between(5, 500);
   if (rng.chance(0.6)) {
-    cluster.scheduleFault(later, 'the follower goes again', () => {
+    cluster.scheduleFault(later, 'the follower disconnects again', () => {
       outages.separate([leader], [follower], rng.between(100, 3000));
     });
   }
   const end = rng.float();
   if (end < 0.3) return;
   const fail = (node: BrokerNode): void => failBroker(cluster, outages, node);
-  if (end < 0.6) cluster.scheduleFault(later + rng.between(0, 800), 'the leader goes', () => fail(leader));
+  if (end < 0.6) cluster.scheduleFault(later + rng.between(0, 800), 'the leader fails', () => fail(leader));
   else onIsrExpansion(cluster, pair, rng.pick([1, 2]), fail);
 }
 
@@ -49,14 +49,18 @@ function delayIsrExpansion(cluster: Cluster, outages: Outages, { leader, followe
   for (const { name } of controllers) {
     network.links.delayNext(leader.name, name, 'AlterPartition', extraMs, () => {
       if (disconnectsMeanwhile)
-        cluster.scheduleFault(rng.between(0, 2 * requestTimeoutMs), 'the follower goes meanwhile', disconnect);
+        cluster.scheduleFault(
+          rng.between(0, 2 * requestTimeoutMs),
+          'the follower disconnects during the delay',
+          disconnect,
+        );
     });
   }
 }
 
 function failBroker({ rng, nodes, trace }: Cluster, outages: Outages, leader: BrokerNode): void {
   if (leader.isDown) return;
-  trace.note(`  ${leader.name} goes`);
+  trace.note(`  ${leader.name} fails`);
   const how = rng.below(4);
   if (how === 0) leader.losePower(rng.chance(0.5));
   else if (how === 1) outages.separate([leader], nodes, rng.between(500, 5000));

@@ -19,12 +19,12 @@ export class GroupNemesis {
     this.#outages = new Outages(world);
     this.#admin = new ClientProcess(world, 'group-admin');
     this.#scheduleCoordinatorFault();
-    if (world.groups.actions.includes('siesta')) this.#scheduleIdlePeriod();
+    if (world.groups.actions.includes('idleGroup')) this.#scheduleIdlePeriod();
   }
 
   #scheduleCoordinatorFault(): void {
     const { scheduler, rng, groups } = this.world;
-    scheduler.after(rng.between(300, 2 * groups.coordinatorEveryMs), 'a coordinator is in danger', () => {
+    scheduler.after(rng.between(300, 2 * groups.coordinatorEveryMs), 'coordinator fault', () => {
       if (this.world.isWindingDown) return;
       this.#failCoordinator();
       this.#scheduleCoordinatorFault();
@@ -39,7 +39,7 @@ export class GroupNemesis {
     const way = rng.pick(['kill', 'restart', 'freeze', 'isolation', 'withoutControllers', 'power'] as const);
     const ms = rng.between(200, 6000);
     trace.note(`  coordinator ${broker.name}: ${way}`);
-    counters.count('coordinators that went');
+    counters.count('coordinator faults');
     if (way === 'kill') broker.kill();
     else if (way === 'power') broker.losePower(rng.chance(0.5));
     else if (way === 'restart') broker.stop(rng.between(500, 3000));
@@ -52,7 +52,7 @@ export class GroupNemesis {
 
   #scheduleIdlePeriod(): void {
     const { scheduler, rng } = this.world;
-    scheduler.after(rng.between(1500, 8000), 'noon', () => {
+    scheduler.after(rng.between(1500, 8000), 'a group goes idle', () => {
       if (this.world.isWindingDown) return;
       const [groupId, slots] = rng.pick([...this.slots]);
       this.#idleGroup(groupId, slots, rng.between(2000, 8000));
@@ -62,7 +62,7 @@ export class GroupNemesis {
 
   #idleGroup(groupId: string, slots: readonly MemberSlot[], ms: number): void {
     const { scheduler, rng, counters } = this.world;
-    counters.count('groups that slept');
+    counters.count('idle periods of groups');
     for (const slot of slots) {
       slot.isAway = true;
       slot.leave();
@@ -77,7 +77,7 @@ export class GroupNemesis {
     const { scheduler, rng, counters } = this.world;
     this.#reset(groupId).catch((error: unknown) => {
       if (!(error instanceof BarnabasError)) return this.world.fail(error);
-      counters.count(`resets refused with ${error.errorName}`);
+      counters.count(`resets rejected with ${error.errorName}`);
       if (this.world.isWindingDown || scheduler.elapsedMs > endsAtMs) return;
       scheduler.after(rng.between(100, 500), `${groupId} is reset`, () => this.#resetBefore(endsAtMs, groupId));
     });
@@ -90,9 +90,9 @@ export class GroupNemesis {
     const committed = world.history.image(groupId).offsets;
     const offsets = world.partitions().flatMap(({ topic, partition }) => {
       const topicId = world.image?.topics.named(topic)?.id ?? '';
-      const known = committed.get(partitionKey(topicId, partition))?.offset;
-      if (known === undefined) return [];
-      return [{ topic, topicId, partition, offset: world.rng.between(0, known) }];
+      const existing = committed.get(partitionKey(topicId, partition))?.offset;
+      if (existing === undefined) return [];
+      return [{ topic, topicId, partition, offset: world.rng.between(0, existing) }];
     });
     if (offsets.length === 0) return;
     const calls = new MemberOffsets(router, new GroupCalls(router, groupId), NOBODYS_MEMBER);

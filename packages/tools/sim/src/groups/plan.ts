@@ -14,10 +14,10 @@ export const MEMBER_ACTIONS = [
   'rewind',
   'enforce',
   'resume',
-  'twin',
+  'duplicateInstance',
   'cutOff',
-  'lie',
-  'siesta',
+  'misreport',
+  'idleGroup',
 ] as const;
 export type MemberAction = (typeof MEMBER_ACTIONS)[number];
 
@@ -43,7 +43,7 @@ export interface GroupPlan {
 export interface GroupsPlan {
   readonly groups: readonly GroupPlan[];
   readonly actions: readonly MemberAction[];
-  /** The interval between a member's tricks. */
+  /** The interval between a member's actions. */
   readonly actionIntervalMs: number;
   /** The interval between coordinator faults. */
   readonly coordinatorEveryMs: number;
@@ -68,7 +68,7 @@ export function planClusterOfGroups(rng: Rng, needs: readonly Need[]): ClusterPl
     consumers: 0,
     topics: planTopics(rng, needs),
     // Records that a client deletes or a disk loses are never delivered, and the run waits until all records are.
-    faults: base.faults.filter((fault) => !['deletedRecords', 'rot', 'olderDisk'].includes(fault)),
+    faults: base.faults.filter((fault) => !['deletedRecords', 'corruption', 'olderDisk'].includes(fault)),
     faultEveryMs: rng.between(500, 5000),
     controllerConfig: { ...base.controllerConfig, ...voters },
     brokerConfig: {
@@ -89,7 +89,7 @@ export function planGroups(rng: Rng, needs: readonly MemberAction[]): GroupsPlan
 }
 
 function planGroup(rng: Rng, groupId: string, actions: readonly MemberAction[]): GroupPlan {
-  const hasStatic = actions.includes('twin') || rng.chance(0.3);
+  const hasStatic = actions.includes('duplicateInstance') || rng.chance(0.3);
   const maxPollMs = rng.pick([1500, 3000, 6000]);
   const assignor = rng.pick(['', '', 'uniform', 'range']);
   const members = Array.from({ length: rng.between(2, 4) }, (_, index): MemberPlan => {
@@ -103,11 +103,11 @@ function planGroup(rng: Rng, groupId: string, actions: readonly MemberAction[]):
       commitEveryMs: rng.between(100, 1500),
     };
   });
-  return { groupId, members, hasMisbehavingMember: actions.includes('lie') };
+  return { groupId, members, hasMisbehavingMember: actions.includes('misreport') };
 }
 
 function planTopics(rng: Rng, needs: readonly Need[]): readonly TopicPlan[] {
-  const isDeletable = needs.includes('mortal') || rng.chance(0.2);
+  const isDeletable = needs.includes('deletable') || rng.chance(0.2);
   const strict = topic(rng, 'strict', false);
   return isDeletable || rng.chance(0.6) ? [strict, topic(rng, 'other', isDeletable)] : [strict];
 }

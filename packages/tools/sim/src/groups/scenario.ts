@@ -31,13 +31,13 @@ export const groupsScenario: Scenario = {
     'partitions assigned': 200,
     'commits acknowledged': 500,
     'offsets fetched': 100,
-    'heartbeats answered': 1000,
-    'coordinators that went': 10,
-    'heartbeats refused with FENCED_MEMBER_EPOCH': 5,
-    'heartbeats refused with NOT_COORDINATOR': 10,
-    'heartbeats refused with UNRELEASED_INSTANCE_ID': 10,
+    'heartbeats accepted': 1000,
+    'coordinator faults': 10,
+    'heartbeats rejected with FENCED_MEMBER_EPOCH': 5,
+    'heartbeats rejected with NOT_COORDINATOR': 10,
+    'heartbeats rejected with UNRELEASED_INSTANCE_ID': 10,
     'offsets reset': 1,
-    'commits that came once more': 5,
+    'duplicate commits': 5,
     leave: 2,
     crash: 5,
     stall: 2,
@@ -46,10 +46,10 @@ export const groupsScenario: Scenario = {
     rewind: 2,
     enforce: 2,
     resume: 5,
-    twin: 5,
+    duplicateInstance: 5,
     cutOff: 2,
-    lies: 2,
-    'groups that slept': 3,
+    'false heartbeats': 2,
+    'idle periods of groups': 3,
     kill: 2,
     restart: 2,
     morePartitions: 1,
@@ -91,7 +91,7 @@ class GroupsRun implements ScenarioRun {
     const { sim } = this;
     await this.#nemesis.healAfter(events, this.options.events);
     await events.until(
-      'every topic is there and every node serves',
+      'all topics exist and all nodes are serving',
       () => this.#admin.isDone && sim.nodes.every(({ isServing }) => isServing),
       () => this.sim.unmetConditions().join('; '),
     );
@@ -106,7 +106,7 @@ class GroupsRun implements ScenarioRun {
     for (const { groupId, members } of sim.groups.groups) {
       const spread = spreadOf(sim, groupId);
       if (spread > 1 && members.every(({ assignor }) => assignor !== 'range')) {
-        throw new Violation('balanced', 'a group at rest is not balanced', { groupId, spread });
+        throw new Violation('balanced', 'a stable group is not balanced', { groupId, spread });
       }
     }
     const failure = await events.of('every log can be read', audit(sim), () => false);

@@ -1,8 +1,8 @@
 /**
- * What happens to the brokers in a run, besides the faults: one is lost for good and a new one is added. In some runs a
+ * The broker events of a run, besides the faults: one is lost permanently and a new one is added. In some runs a
  * second one is down for long, all are restarted in turn, or a disk fills up.
  *
- * Simulated disks have no size, so the reports that brokers would send are made up here. Each replica takes 4% of a disk.
+ * Simulated disks have no size, so the brokers' disk reports are synthesized here. Each replica takes 4% of a disk.
  */
 import { present } from '@barnabas/common';
 import type { ClusterAdmin } from '../cluster/clients/admin.js';
@@ -48,7 +48,7 @@ export class BrokerEvents {
   #begin(): void {
     const { brokers, rng } = this.cluster;
     const others = brokers.filter((broker) => broker !== this.lost && broker !== this.added);
-    if (rng.chance(0.5)) this.#after(100, 'placement by hand', () => this.admin.reassignRandomPartition());
+    if (rng.chance(0.5)) this.#after(100, 'manual reassignment', () => this.admin.reassignRandomPartition());
     this.#after(rng.between(500, 1_500), 'broker lost', () => remove(this.lost));
     const second = rng.pick(others);
     if (rng.chance(0.4)) {

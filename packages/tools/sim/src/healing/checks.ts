@@ -46,14 +46,14 @@ export class HealingChecks {
   #runChecks(image: MetadataImage): void {
     const before = this.#before ?? image;
     this.#before = image;
-    const [known, { moves }] = [healingMovesOf(before).moves, healingMovesOf(image)];
+    const [existing, { moves }] = [healingMovesOf(before).moves, healingMovesOf(image)];
     for (const move of moves) {
-      if (!known.some((item) => JSON.stringify(item) === JSON.stringify(move))) this.#started(move, before, image);
+      if (!existing.some((item) => JSON.stringify(item) === JSON.stringify(move))) this.#started(move, before, image);
     }
     for (const [number, partition] of partitionsOf(image).entries()) {
       const old = partitionsOf(before)[number];
       if (old === undefined || old === partition) continue;
-      const isHealing = [...known, ...moves].some((move) => move.partition === number);
+      const isHealing = [...existing, ...moves].some((move) => move.partition === number);
       if (isHealing) checkIsr(old, partition);
       else if (targetOf(old).join() !== targetOf(partition).join()) this.manual.add(number);
     }
@@ -83,9 +83,10 @@ export class HealingChecks {
       (broker) => ageOf(broker) >= (SLACK * DELAY_MS) / 3,
     ), 'brokers are being restarted');
     const pinned = new Set(before.controllerState.get(`manual/${move.topicId}`)?.split(',').map(Number));
-    const gone = holders(partitionsOf(before).filter((_, number) => !pinned.has(number))).length;
-    require('mass', gone <= 1 || 3 * gone <= gone + brokers.filter(serves).length, 'many brokers are gone');
-    require('manual', !this.manual.has(move.partition), 'the partition was placed by hand');
+    const goneCount = holders(partitionsOf(before).filter((_, number) => !pinned.has(number))).length;
+    require('mass', goneCount <= 1 ||
+      3 * goneCount <= goneCount + brokers.filter(serves).length, 'many brokers are gone');
+    require('manual', !this.manual.has(move.partition), 'the partition was reassigned manually');
 
     const { moves, bytesPerSecond } = healingMovesOf(image);
     const copying = moves.filter(({ partition }) => partitionsOf(before)[partition]?.leader !== NO_LEADER);

@@ -12,7 +12,7 @@ export const HEALING_BUGS: readonly ClusterBug[] = [
   }),
   healingBug('heal-during-restarts', 'moves start between two restarts', 'healing-restart', { settleMs: () => 0 }),
   healingBug('heal-mass-failures', 'any number of brokers may be gone', 'healing-mass', { isMassFailure: () => false }),
-  healingBug('heal-manual-placements', 'partitions that were placed by hand move too', 'healing-manual', {
+  healingBug('heal-manual-placements', 'manually reassigned partitions are moved too', 'healing-manual', {
     mayMove: () => true,
   }),
   healingBug('heal-all-at-once', 'any number of partitions move at a time', 'healing-limit', { maxMoves: () => 100 }),

@@ -35,7 +35,7 @@ export class Events {
     const last = scheduler.events + HEALING_EVENTS;
     while (!condition()) {
       if (scheduler.elapsedMs > deadlineMs || scheduler.events > last) {
-        throw new Violation('progress', `not within ${HEALING_MS} ms after everything was healed: ${what}`, {
+        throw new Violation('progress', `not true within ${HEALING_MS} ms after all faults were healed: ${what}`, {
           waiting: describePending(),
         });
       }
@@ -93,9 +93,9 @@ export async function run(scenario: string, options: RunOptions, make: () => Sce
 }
 
 function failureOf(error: unknown, trace: readonly string[]): RunFailure {
-  const known = asError(error);
-  const check = known instanceof Violation ? known.check : 'fault';
-  return { check, message: known.message, stack: known.stack ?? '', trace };
+  const existing = asError(error);
+  const check = existing instanceof Violation ? existing.check : 'fault';
+  return { check, message: existing.message, stack: existing.stack ?? '', trace };
 }
 
 function asError(error: unknown): Error {

@@ -126,7 +126,7 @@ export class Scope implements Timers {
     if (this.#over) return;
     const ms = this.#suspendedUntilMs - this.scheduler.elapsedMs;
     if (ms <= 0) run();
-    else this.after(ms, run, 'moves again');
+    else this.after(ms, run, 'resumes');
   }
 
   /** Suspends the process, as SIGSTOP does. Everything that becomes due meanwhile runs together when it resumes. */

@@ -1,4 +1,4 @@
-/** The checker against histories known to be good or bad, and against every order of small ones. */
+/** Tests the checker on histories with known verdicts, and against a brute-force search on small ones. */
 import { SeededRandom } from '@barnabas/common';
 import { runs } from '../../../../../test/support/runs.js';
 import { checkLinearizable } from './checker.js';
@@ -8,12 +8,12 @@ import type { RegisterOperation } from './registers.js';
 type DiagramRow = readonly [line: string, what: 'w' | 'r', value: string];
 
 /**
- * A history as it is drawn in papers: each operation on a line of its own, from `|` to `|`; one that
- * does not end in `|` has an unknown outcome. Columns are moments.
+ * Builds a history from a diagram with one operation per row, from `|` to `|`. An operation that
+ * does not end in `|` has an unknown outcome. Columns are points in time.
  */
 function history(...rows: readonly DiagramRow[]): RegisterOperation[] {
   return rows.map(([line, what, value], row) => {
-    // No two moments are equal: rows in one column come one after another, invocations first.
+    // Timestamps are unique: within a column, invocations come first, in row order.
     const invokedAt = line.indexOf('|') * 100 + row;
     const endedAt = line.lastIndexOf('|') > line.indexOf('|') ? line.lastIndexOf('|') * 100 + 50 + row : undefined;
     const register = 'x';
@@ -22,12 +22,12 @@ function history(...rows: readonly DiagramRow[]): RegisterOperation[] {
   });
 }
 
-describe('linearizable', () => {
+describe('linearizable histories', () => {
   it.each<[string, readonly DiagramRow[]]>([
-    ['nothing', []],
-    ['a read of nothing', [['|--|', 'r', '-']]],
+    ['an empty history', []],
+    ['a read of an unwritten register', [['|--|', 'r', '-']]],
     [
-      'one after another',
+      'sequential operations',
       [
         ['|-|      ', 'w', 'a'],
         ['    |-|  ', 'r', 'a'],
@@ -35,7 +35,7 @@ describe('linearizable', () => {
       ],
     ],
     [
-      'a read during a write may see it or not',
+      'reads that overlap a write and see either value',
       [
         ['|--------|', 'w', 'a'],
         [' |-|      ', 'r', '-'],
@@ -43,7 +43,7 @@ describe('linearizable', () => {
       ],
     ],
     [
-      'writes at the same time, in the order that reads show, not that of their invocations',
+      'concurrent writes that take effect in the reverse of their invocation order',
       [
         ['|------|      ', 'w', 'a'],
         [' |------|     ', 'w', 'b'],
@@ -51,7 +51,7 @@ describe('linearizable', () => {
       ],
     ],
     [
-      'the order is found only by going back',
+      'a history whose order is found only by backtracking',
       [
         ['|----------|       ', 'w', 'a'],
         ['|----------|       ', 'w', 'b'],
@@ -79,14 +79,14 @@ describe('linearizable', () => {
         ['      |-|      ', 'r', 'b'],
       ],
     ],
-  ])('%s', (_, rows) => {
+  ])('accepts %s', (_, rows) => {
     expect(registersProblem(history(...rows))).toBeUndefined();
   });
 });
 
-describe('not linearizable', () => {
+describe('non-linearizable histories', () => {
   it.each<[string, readonly DiagramRow[], string]>([
-    ['a value from nowhere', [['|--|', 'r', 'a']], 'read of a'],
+    ['a read of a value that was never written', [['|--|', 'r', 'a']], 'read of a'],
     [
       'a stale read',
       [
@@ -97,7 +97,7 @@ describe('not linearizable', () => {
       'read of a',
     ],
     [
-      'an acknowledged write that is gone',
+      'a lost acknowledged write',
       [
         ['|-|      ', 'w', 'a'],
         ['    |-|  ', 'r', '-'],
@@ -105,7 +105,7 @@ describe('not linearizable', () => {
       'read of nothing',
     ],
     [
-      'two reads during a write that go back in time',
+      'a read of the old value after a read of the new one',
       [
         ['|-------------|', 'w', 'a'],
         ['  |-|          ', 'r', 'a'],
@@ -143,12 +143,12 @@ describe('not linearizable', () => {
       ],
       'read of a',
     ],
-  ])('%s', (_, rows, text) => {
+  ])('rejects %s', (_, rows, text) => {
     expect(registersProblem(history(...rows))).toContain(text);
   });
 });
 
-test('registers do not depend on each other, and the one that is wrong is named', () => {
+test('checks each register independently, and names the one with the violation', () => {
   const good = history(['|-|    ', 'w', 'a'], ['    |-|', 'r', 'a']);
   const bad = history(['|-|    ', 'w', 'a'], ['    |-|', 'r', '-']).map((operation) => ({
     ...operation,
@@ -158,8 +158,8 @@ test('registers do not depend on each other, and the one that is wrong is named'
   expect(registersProblem([...good, ...bad])).toContain('register y');
 });
 
-test('gives up instead of searching for ever', () => {
-  // Any subset may have been placed, and none of them explains the read.
+test('returns "undecided" when the search exceeds its state limit', () => {
+  // Any subset of the writes may have taken effect, and none of them explains the read.
   const writes = Array.from({ length: 30 }, (_, n): DiagramRow => ['|    ', 'w', `${n}`]);
   const operations = history(...writes, ['   |-|', 'r', 'other']);
   const model = {
@@ -173,7 +173,7 @@ test('gives up instead of searching for ever', () => {
   expect(checkLinearizable(operations, model, 1000)).toEqual({ linearizable: 'undecided' });
 });
 
-/** True if some order of all completed operations, and any of the others, explains the history: by trying all. */
+/** True if some order of all completed operations, and any of the others, explains the history. */
 function bruteForceCheck(operations: readonly RegisterOperation[], state?: string): boolean {
   if (operations.every(({ endedAt }) => endedAt === undefined)) return true;
   const firstEnd = Math.min(...operations.map(({ endedAt }) => endedAt ?? Number.POSITIVE_INFINITY));
@@ -185,7 +185,7 @@ function bruteForceCheck(operations: readonly RegisterOperation[], state?: strin
   });
 }
 
-test('agrees with trying all orders, on thousands of small histories', () => {
+test('agrees with a brute-force search on thousands of small histories', () => {
   const random = new SeededRandom(1);
   const verdicts = { good: 0, bad: 0 };
   for (let run = 0; run < runs(4000); run++) {
@@ -202,7 +202,7 @@ test('agrees with trying all orders, on thousands of small histories', () => {
     expect({ operations, good: registersProblem(operations) === undefined }).toEqual({ operations, good });
     verdicts[good ? 'good' : 'bad'] += 1;
   }
-  // Both kinds, and many of each.
+  // The sample must contain many histories of each kind.
   expect(verdicts.good).toBeGreaterThan(runs(400, 20));
   expect(verdicts.bad).toBeGreaterThan(runs(400, 20));
 });

@@ -34,15 +34,15 @@ export function registersProblem(history: readonly RegisterOperation[]): string 
   const byRegister = new Map<string, RegisterOperation[]>();
   for (const operation of history) {
     const { register } = operation.action;
-    const known = byRegister.get(register);
-    if (known === undefined) byRegister.set(register, [operation]);
-    else known.push(operation);
+    const existing = byRegister.get(register);
+    if (existing === undefined) byRegister.set(register, [operation]);
+    else existing.push(operation);
   }
   for (const [register, operations] of byRegister) {
     const verdict = checkLinearizable(withoutUnseen(operations), registerModel);
-    if (verdict.linearizable === 'undecided') return `register ${register}: its history is too tangled to be judged`;
+    if (verdict.linearizable === 'undecided') return `register ${register}: its history is too complex to check`;
     if (!verdict.linearizable) {
-      return `register ${register}: no order explains ${describeOperation(verdict.stuckAt)}; around it: ${describeNearby(operations, verdict.stuckAt)}`;
+      return `register ${register}: no order explains ${describeOperation(verdict.stuckAt)}; nearby operations: ${describeNearby(operations, verdict.stuckAt)}`;
     }
   }
   return undefined;

@@ -88,12 +88,12 @@ export class CommittedQueueState {
       if ((((finished[index >> 3] ?? 0) >> (index & 7)) & 1) === 1) progress.finished.add(base + index);
     }
     const named = new Map(tries.map((entry) => [base + entry.index, entry]));
-    for (const [offset, known] of progress.tries) {
+    for (const [offset, existing] of progress.tries) {
       if (offset < base || offset >= base + PAGE_RECORDS || named.has(offset) || progress.isFinished(offset)) continue;
-      throw new Violation('counts', 'the deliveries of a record are forgotten', {
+      throw new Violation('counts', 'a record’s delivery count was lost', {
         groupId,
         offset,
-        known: known.length,
+        known: existing.length,
       });
     }
     for (const [offset, { deliveries, dueMs, deadReason }] of named) {
@@ -103,7 +103,7 @@ export class CommittedQueueState {
       // A record that has expired is dead without having been delivered.
       const steps = deliveries - last.deliveries;
       if (steps !== 1 && !(steps === 0 && deadReason !== '')) {
-        throw new Violation('counts', 'a failed delivery does not count as one', {
+        throw new Violation('counts', 'a failed delivery did not increment the count by one', {
           groupId,
           offset,
           deliveries,

@@ -9,7 +9,7 @@ export interface QueueBug extends ClusterBug {
   shard?(shard: ShareShard, context: BugContext): void;
 }
 
-export const NO_QUEUE_BUG: QueueBug = { name: 'none', description: 'nothing is planted', caughtBy: [] };
+export const NO_QUEUE_BUG: QueueBug = { name: 'none', description: 'no bug is injected', caughtBy: [] };
 
 type Acknowledge = ShareShard['acknowledge'];
 
@@ -29,8 +29,8 @@ function changeGroup(shard: ShareShard, change: (group: ShareGroup) => ShareGrou
 
 const forgetAccepts: QueueBug = {
   name: 'forget-accepts',
-  description: 'now and then a coordinator says that a record is accepted, and does not write it down',
-  caughtBy: ['accepted', 'again'],
+  description: 'a coordinator occasionally confirms an ACCEPT without persisting it',
+  caughtBy: ['accepted', 'redelivery'],
   shard: (shard, { rng }) =>
     changeAcknowledge(shard, (real) => (...request) => {
       const decision = real(...request);
@@ -41,7 +41,7 @@ const forgetAccepts: QueueBug = {
 
 const acceptNeighbours: QueueBug = {
   name: 'accept-neighbours',
-  description: 'who accepts a record accepts the next one, too',
+  description: 'accepting a record also accepts the next one',
   caughtBy: ['lost', 'dead-letters'],
   shard: (shard) =>
     changeAcknowledge(shard, (real) => (groupId, memberId, request, now) => {
@@ -54,7 +54,7 @@ const acceptNeighbours: QueueBug = {
 
 const dropRejected: QueueBug = {
   name: 'drop-rejected',
-  description: 'a record that is rejected is done with, and no dead letter is written',
+  description: 'a rejected record is finished without a dead letter',
   caughtBy: ['dead-letters'],
   shard: (shard) =>
     changeAcknowledge(shard, (real) => (groupId, memberId, request, now) => {
@@ -65,7 +65,7 @@ const dropRejected: QueueBug = {
 
 const ignoreKeys: QueueBug = {
   name: 'ignore-keys',
-  description: 'records with one key do not wait for each other',
+  description: 'records with the same key are delivered concurrently',
   caughtBy: ['order'],
   shard: (shard) =>
     changeGroup(shard, (group) =>
@@ -75,7 +75,7 @@ const ignoreKeys: QueueBug = {
 
 const shortLocks: QueueBug = {
   name: 'short-locks',
-  description: 'a lock ends half a second too early',
+  description: 'a record lock expires half a second too early',
   caughtBy: ['exclusive', 'order'],
   shard: (shard) => {
     const { expire, dueAt } = shard;
@@ -90,7 +90,7 @@ const shortLocks: QueueBug = {
 
 const uncountedTimeouts: QueueBug = {
   name: 'uncounted-time-outs',
-  description: 'a delivery whose lock has ended does not count',
+  description: 'an expired lock does not increment the delivery count',
   caughtBy: ['counts'],
   shard: (shard) => {
     const { expire } = shard;
@@ -107,15 +107,15 @@ const uncountedTimeouts: QueueBug = {
 
 const earlyDeliveries: QueueBug = {
   name: 'early-deliveries',
-  description: 'records that wait for their time are delivered when they are read',
+  description: 'delayed records are delivered immediately',
   caughtBy: ['early'],
   shard: (shard) => {
     const { dispatch } = shard;
-    const known = new WeakSet();
+    const existing = new WeakSet();
     shard.dispatch = (groupId, now) => {
       for (const partition of shard.group(groupId)?.partitions() ?? []) {
-        if (known.has(partition)) continue;
-        known.add(partition);
+        if (existing.has(partition)) continue;
+        existing.add(partition);
         const { offer } = partition;
         partition.offer = (records, nextOffset, nowMs) => offer.call(partition, records, nextOffset, nowMs + 60_000);
       }
@@ -126,7 +126,7 @@ const earlyDeliveries: QueueBug = {
 
 const rashDeliveries: QueueBug = {
   name: 'rash-deliveries',
-  description: 'a record leaves before it is committed that the one before it with the same key is done with',
+  description: 'a record is delivered before the completion of its predecessor with the same key is committed',
   caughtBy: ['order'],
   shard: (shard) => {
     const { dispatch } = shard;

@@ -1,7 +1,7 @@
 /**
  * Compares the records delivered to workers, and their acknowledgements, with the committed state. The violations:
  *
- *   again         a record is delivered after its ACCEPT was confirmed, or ACCEPT was confirmed to two workers
+ *   redelivery    a record is delivered after its ACCEPT was confirmed, or ACCEPT was confirmed to two workers
  *   accepted      a confirmed acknowledgement is not persisted
  *   counts        a delivery count does not follow from the failed deliveries, or exceeds the limit
  *   order         a record is delivered before earlier records with the same key are finished
@@ -50,7 +50,7 @@ export class QueueLedger {
     const history = this.#history(groupId, record);
     const given = history.given.filter((item) => item.deliveryCount === deliveryCount);
     if (given.every(({ at }) => at > history.acceptedAt)) {
-      throw new Violation('again', 'a record is delivered that was accepted', { ...facts, known: given.length });
+      throw new Violation('redelivery', 'an accepted record was delivered again', { ...facts, known: given.length });
     }
     if (deliveryCount > options.deliveryCountLimit) {
       throw new Violation('counts', 'a record is delivered more often than the group allows', facts);
@@ -59,14 +59,14 @@ export class QueueLedger {
     const index = tries.findIndex(({ deliveries }) => deliveries === deliveryCount - 1);
     const [before, after] = [tries[index], tries[index + 1]];
     if (before === undefined || given.every(({ at }) => at > (after?.since ?? Infinity))) {
-      throw new Violation('counts', 'a delivery has another number than what is written down says', {
+      throw new Violation('counts', 'a delivery count differs from the persisted count', {
         ...facts,
         written: tries.map(({ deliveries }) => deliveries).join(', '),
       });
     }
     const dueMs = Math.max(before.dueMs, timeIn(this.#recordAt(record), 'barnabas.deliver.at.ms'));
     if (given.every(({ wallMs }) => wallMs < dueMs)) {
-      throw new Violation('early', 'a record is delivered before its time', { ...facts, dueMs });
+      throw new Violation('early', 'a record was delivered before it was due', { ...facts, dueMs });
     }
     if (options.order === 'key') this.#checkOrder(groupId, record);
   }
@@ -81,7 +81,8 @@ export class QueueLedger {
     const facts = { groupId, partition, offset, deliveryCount, type };
     const history = this.#history(groupId, record);
     if (type === 'ACCEPT') {
-      if (history.acceptedAt < Infinity) throw new Violation('again', 'two deliveries of a record are accepted', facts);
+      if (history.acceptedAt < Infinity)
+        throw new Violation('redelivery', 'two deliveries of a record are accepted', facts);
       history.acceptedAt = this.now();
     }
     const failed = this.committed.deliveryStates(groupId, partition, offset).at(-1)?.deliveries ?? 0;
@@ -90,7 +91,8 @@ export class QueueLedger {
       this.committed.isFinished(groupId, partition, offset) ||
       (type === 'REJECT' && this.committed.isDone(groupId, partition, offset)) ||
       (type === 'RELEASE' && failed >= deliveryCount);
-    if (!isWritten) throw new Violation('accepted', 'what a worker was told is not written down', { ...facts, failed });
+    if (!isWritten)
+      throw new Violation('accepted', 'a confirmed acknowledgement was not persisted', { ...facts, failed });
   }
 
   /** Runs the final checks, once all work has finished. */
@@ -112,17 +114,18 @@ export class QueueLedger {
       timeIn(record, 'barnabas.expires.at.ms') > 0;
     const deadLetters = this.committed.deadLetters.filter((deadLetter) => isOf(deadLetter, groupId, place));
     if (deadLetters.length > 0) {
-      if (!mayBeDead) throw new Violation('dead-letters', 'a record is given up without a reason', facts);
-      if (acceptedAt < Infinity) throw new Violation('dead-letters', 'a record is accepted, and a dead letter', facts);
+      if (!mayBeDead) throw new Violation('dead-letters', 'a record was dead-lettered without a reason', facts);
+      if (acceptedAt < Infinity)
+        throw new Violation('dead-letters', 'an accepted record was also dead-lettered', facts);
       const isWhole = deadLetters.every((deadLetter) => text(deadLetter.value) === text(record.value));
       if (!isWhole) {
         const values = { value: text(record.value), deadLetters: deadLetters.map(({ value }) => text(value)).join() };
-        throw new Violation('dead-letters', 'a dead letter is not what the record was', { ...facts, ...values });
+        throw new Violation('dead-letters', 'a dead letter differs from the original record', { ...facts, ...values });
       }
       return;
     }
     if (requested.has('ACCEPT')) return;
-    if (!mayBeDead) throw new Violation('lost', 'a record is done with, and no worker has accepted it', facts);
+    if (!mayBeDead) throw new Violation('lost', 'a record is finished although no worker accepted it', facts);
     if (options.deadLetterTopic !== '') throw new Violation('dead-letters', 'a dead letter is missing', facts);
   }
 
@@ -136,7 +139,7 @@ export class QueueLedger {
       if (earlier.offset >= offset) return;
       if (earlier.key === undefined || text(earlier.key) !== key || isDelayed(earlier)) continue;
       if (this.committed.isDone(groupId, partition, earlier.offset)) continue;
-      throw new Violation('order', 'a record has passed another one with its key', {
+      throw new Violation('order', 'a record was delivered before an earlier record with the same key', {
         groupId,
         partition,
         offset,

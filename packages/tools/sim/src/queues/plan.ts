@@ -33,7 +33,7 @@ export interface QueuesPlan {
 }
 
 /** Excluded faults. Deleted records are never delivered, and a clock that is set back stalls delayed records. */
-const EXCLUDED_FAULTS = ['deletedRecords', 'rot', 'olderDisk', 'deletedTopic', 'clockStep'];
+const EXCLUDED_FAULTS = ['deletedRecords', 'corruption', 'olderDisk', 'deletedTopic', 'clockStep'];
 
 /** A small cluster, with enough time between faults for workers to make progress. */
 export function planClusterOfQueues(rng: Rng, needs: readonly Need[]): ClusterPlan {

@@ -25,15 +25,15 @@ interface RecordLock extends Dispatch {
   readonly memberId: string;
   readonly keyHash: number;
   lockedUntilMs: number;
-  end: 'none' | 'answered' | 'given back' | 'broken off' | 'timed out';
+  end: 'none' | 'acknowledged' | 'returned' | 'disconnected' | 'timed out';
 }
 
 /** A delivery without an acknowledgement counts only if its consumer had started the record. */
 const COUNTED_ATTEMPTS: Readonly<Record<RecordLock['end'], readonly number[]>> = {
-  answered: [1],
+  acknowledged: [1],
   'timed out': [1],
-  'given back': [0],
-  'broken off': [0, 1],
+  returned: [0],
+  disconnected: [0, 1],
   none: [0, 1],
 };
 
@@ -76,7 +76,7 @@ export class RecordLockChecks {
         const lock = this.#locks.get(`${groupId}/${request.partition}/${offset}`);
         if (lock?.memberId !== memberId || lock.end !== 'none' || decision.response.includes(offset)) continue;
         if (request.type === v1.AcknowledgeType.RENEW) lock.lockedUntilMs = now.monotonicMs + this.#lockMs(groupId);
-        else lock.end = 'answered';
+        else lock.end = 'acknowledged';
       }
       return decision;
     };
@@ -87,7 +87,7 @@ export class RecordLockChecks {
     shard.leave = (groupId, memberId, isBroken, now) => {
       for (const lock of this.#locks.values()) {
         if (lock.groupId !== groupId || lock.memberId !== memberId || lock.end !== 'none') continue;
-        lock.end = isBroken ? 'broken off' : 'given back';
+        lock.end = isBroken ? 'disconnected' : 'returned';
       }
       const decision = leave.call(shard, groupId, memberId, isBroken, now);
       // A group without consumers is not read, and restarts from its persisted state.
@@ -123,7 +123,7 @@ export class RecordLockChecks {
     const before = this.#locks.get(key);
     if (before !== undefined) {
       if (isHeld(before)) {
-        throw new Violation('exclusive', 'a record is given to another while its lock lasts', {
+        throw new Violation('exclusive', 'a record was delivered to another consumer while it was locked', {
           ...facts,
           holder: before.memberId,
           leftMs: before.lockedUntilMs - nowMs,
@@ -131,7 +131,7 @@ export class RecordLockChecks {
       }
       const expected = COUNTED_ATTEMPTS[before.end].map((attempts) => before.deliveryCount + attempts);
       if (!expected.includes(deliveryCount)) {
-        throw new Violation('counts', 'a delivery has the wrong number', {
+        throw new Violation('counts', 'a delivery has the wrong delivery count', {
           ...facts,
           expected: expected.join(' or '),
           end: before.end,
@@ -141,7 +141,10 @@ export class RecordLockChecks {
     for (const other of this.#locks.values()) {
       const isAlike = other.groupId === groupId && other.partition === partition && other.keyHash === keyHash;
       if (keyHash < 0 || !isAlike || other.offset === offset || !isHeld(other)) continue;
-      throw new Violation('order', 'two records with one key are given out at once', { ...facts, other: other.offset });
+      throw new Violation('order', 'two records with the same key are in flight at once', {
+        ...facts,
+        other: other.offset,
+      });
     }
     this.#locks.set(key, lock);
     this.parts.dispatched(lock);

@@ -29,7 +29,7 @@ export const queuesScenario: Scenario = {
     'records with RELEASE': 50,
     'records with REJECT': 20,
     'records with RENEW': 20,
-    'coordinators that went': 40,
+    'coordinator faults': 40,
     'workers that died': 40,
     'workers that closed': 40,
   },
@@ -71,7 +71,7 @@ class QueuesRun implements ScenarioRun {
     const { sim } = this;
     await this.#nemesis.healAfter(events, this.options.events);
     await events.until(
-      'every group is done with every record',
+      'every group has finished every record',
       () => this.#missing().length === 0,
       () => this.#missing().join('; '),
     );
@@ -82,8 +82,8 @@ class QueuesRun implements ScenarioRun {
 
   #missing(): string[] {
     const { sim } = this;
-    if (!this.#admin.isDone) return ['not every topic is there'];
-    if (!this.#sender.isDone) return ['the sender waits'];
+    if (!this.#admin.isDone) return ['some topics do not exist yet'];
+    if (!this.#sender.isDone) return ['the sender has sends in flight'];
     const early = sim.unmetConditions();
     return early.length > 0 ? early : sim.unfinished();
   }

@@ -6,14 +6,14 @@ import type { QueuesWorld } from './world.js';
 
 export class QueueSender {
   #pending = 0;
-  #made = 0;
+  #created = 0;
 
   constructor(private readonly world: QueuesWorld) {
     const queue = new ClientProcess(world, 'sender').client.queue(QUEUE, { allowAutoCreateTopics: false });
     const { scheduler, rng, counters } = world;
     const send = async (): Promise<void> => {
-      // Cluster-wide marks end at the first space, so these records have no mark.
-      const value = ` ${this.#made++}`;
+      // Record tags end at the first space, so these records have no tag.
+      const value = ` ${this.#created++}`;
       const key = rng.chance(0.8) ? `key ${rng.below(world.queues.keys)}` : null;
       const delay = rng.chance(0.15) ? { delayMs: rng.between(50, 4000) } : {};
       const expiry = rng.chance(0.05) ? { expiresInMs: rng.between(50, 4000) } : {};
@@ -21,7 +21,7 @@ export class QueueSender {
       counters.count('records sent');
     };
     const scheduleSend = (): void => {
-      scheduler.after(rng.between(1, 2 * world.queues.sendEveryMs), 'sender thinks', () => {
+      scheduler.after(rng.between(1, 2 * world.queues.sendEveryMs), 'sender wakes up', () => {
         if (world.isWindingDown) return;
         scheduleSend();
         if (!world.isReady || this.#pending > 20) return;

@@ -116,12 +116,12 @@ export class WorkerSlot {
       ledger.requested(group, record, action);
       try {
         await consumer.acknowledge(record, action, 'as it happens');
-        trace.note(`  ${this.name}: ${action} of ${record.partition}/${record.offset} holds`);
+        trace.note(`  ${this.name}: ${action} of ${record.partition}/${record.offset} is confirmed`);
         counters.count(`records with ${action}`);
         world.runCheck(() => ledger.confirmed(group, record, action));
       } catch (error) {
         if (!(error instanceof BarnabasError)) throw error;
-        counters.count(`${action} refused with ${error.errorName}`);
+        counters.count(`${action} rejected with ${error.errorName}`);
         return;
       }
       if (action !== 'RENEW') return;

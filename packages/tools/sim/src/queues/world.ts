@@ -15,7 +15,7 @@ export class QueuesWorld extends Cluster {
   readonly queues: QueuesPlan;
   readonly ledger: QueueLedger;
   readonly committed: CommittedQueueState;
-  readonly #known = new WeakSet<ShareShard>();
+  readonly #existing = new WeakSet<ShareShard>();
 
   constructor(
     seed: number,
@@ -45,9 +45,9 @@ export class QueuesWorld extends Cluster {
     for (const { node, isServing } of this.brokers) {
       if (node?.shares === undefined || !isServing) continue;
       for (const running of node.shares.coordinator.runners()) {
-        if (running.kind !== 'active' || this.#known.has(running.runner.shard)) continue;
-        this.#known.add(running.runner.shard);
-        this.counters.count('coordinators of queues');
+        if (running.kind !== 'active' || this.#existing.has(running.runner.shard)) continue;
+        this.#existing.add(running.runner.shard);
+        this.counters.count('share coordinators loaded');
         this.bug.shard?.(running.runner.shard, this);
         new RecordLockChecks(running.runner.shard, {
           groups: this.queues.groups,
@@ -73,7 +73,7 @@ export class QueuesWorld extends Cluster {
   }
 
   #scheduleCoordinatorFault(): void {
-    this.scheduleFault(this.rng.between(300, 2 * this.queues.coordinatorEveryMs), 'a coordinator is in danger', () => {
+    this.scheduleFault(this.rng.between(300, 2 * this.queues.coordinatorEveryMs), 'coordinator fault', () => {
       this.#failCoordinator();
       this.#scheduleCoordinatorFault();
     });
@@ -88,7 +88,7 @@ export class QueuesWorld extends Cluster {
     const way = rng.pick(['kill', 'restart', 'freeze', 'isolation', 'withoutControllers', 'power'] as const);
     const ms = rng.between(200, 6000);
     trace.note(`  coordinator ${broker.name}: ${way}`);
-    counters.count('coordinators that went');
+    counters.count('coordinator faults');
     const outages = new Outages(this);
     if (way === 'kill') broker.kill();
     else if (way === 'power') broker.losePower(rng.chance(0.5));

@@ -32,7 +32,7 @@ export class Administrator {
         isOver = true;
       };
       // The node may die while handling the call.
-      const timeout = scheduler.after(CALL_TIMEOUT_MS, 'administrator waits no longer', next);
+      const timeout = scheduler.after(CALL_TIMEOUT_MS, 'administrator times out', next);
       this.#scheduleNextAction()
         .catch((error: unknown) => this.#onRejected(error))
         .finally(() => {
@@ -49,15 +49,16 @@ export class Administrator {
     if (leaders.length === 0) return;
     const raft = rng.pick(leaders);
     const { status } = raft;
-    const gone = [...status.voters, ...status.observers].find(({ directoryId }) => this.#lost.has(directoryId));
+    const lostVoter = [...status.voters, ...status.observers].find(({ directoryId }) => this.#lost.has(directoryId));
     // No replacement is left half done at the end: a node with a new disk follows only once its lost disk is removed.
-    if (gone !== undefined && (this.quorum.isWindingDown || rng.chance(0.7))) return this.#remove(raft, status, gone);
+    if (lostVoter !== undefined && (this.quorum.isWindingDown || rng.chance(0.7)))
+      return this.#remove(raft, status, lostVoter);
     if (this.quorum.isWindingDown) return;
     switch (rng.below(5)) {
       case 0:
         return this.#transfer(raft);
       case 1:
-        return gone === undefined && status.voters.length > 1
+        return lostVoter === undefined && status.voters.length > 1
           ? this.#remove(raft, status, rng.pick(status.voters))
           : undefined;
       case 2:
@@ -70,13 +71,13 @@ export class Administrator {
   async #add(raft: RaftNode, { voters, observers }: RaftStatus): Promise<void> {
     if (observers.length === 0 || voters.length >= MAX_VOTERS) return;
     const { id, directoryId } = this.quorum.rng.pick(observers);
-    this.#note(`node ${id} (${directoryId}) is to vote`);
+    this.#note(`node ${id} (${directoryId}) is added as a voter`);
     await this.#change(raft.addVoter({ id, directoryId }, this.#callOptions()));
     this.quorum.counters.count('voters added');
   }
 
   async #remove(raft: RaftNode, { nodeId }: RaftStatus, { id, directoryId }: ReplicaStatus): Promise<void> {
-    this.#note(`node ${id} (${directoryId}) is to vote no more`);
+    this.#note(`node ${id} (${directoryId}) is removed as a voter`);
     await this.#change(raft.removeVoter({ id, directoryId }, this.#callOptions()));
     const { counters } = this.quorum;
     counters.count(id === nodeId ? 'leaders removed' : 'voters removed');
@@ -86,9 +87,9 @@ export class Administrator {
   async #transfer(raft: RaftNode): Promise<void> {
     const { rng, nodes, counters } = this.quorum;
     const to = rng.chance(0.5) ? undefined : rng.pick(nodes).id;
-    this.#note(`the lead is to go to ${to ?? 'the voter with the longest log'}`);
+    this.#note(`leadership is transferred to ${to ?? 'the voter with the longest log'}`);
     await raft.transferLeadership(to, this.#callOptions());
-    counters.count('leads handed over');
+    counters.count('leadership transfers');
   }
 
   #loseADisk({ voters }: RaftStatus): void {
@@ -121,7 +122,8 @@ export class Administrator {
   }
 
   #onRejected(error: unknown): void {
-    if (error instanceof BarnabasError) this.quorum.counters.count(`administrator refused ${error.errorName}`);
+    if (error instanceof BarnabasError)
+      this.quorum.counters.count(`administrator requests rejected with ${error.errorName}`);
     else this.quorum.fail(error);
   }
 }

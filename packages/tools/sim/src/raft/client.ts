@@ -15,7 +15,7 @@ interface Call {
 }
 
 export class QuorumClient {
-  #made = 0;
+  #created = 0;
   #isWaiting = false;
   /** Whether it has written since all faults were healed. */
   #hasWritten = false;
@@ -56,7 +56,7 @@ export class QuorumClient {
       this.#isWaiting = false;
       this.#pause();
     };
-    const timeout = scheduler.after(rng.between(100, MAX_CALL_TIMEOUT_MS), `${this.name} waits no longer`, next);
+    const timeout = scheduler.after(rng.between(100, MAX_CALL_TIMEOUT_MS), `${this.name} times out`, next);
     const work = reads ? this.#read(call, node, process.raft, process.registers) : this.#write(call, process.raft);
     work
       .catch((error: unknown) => this.#onRejected(error))
@@ -77,7 +77,7 @@ export class QuorumClient {
   async #write(call: Call, raft: RaftNode): Promise<void> {
     const { rng, trace, counters, logs, history } = this.quorum;
     const writes = Array.from({ length: rng.between(1, 3) }, () =>
-      history.invoke({ type: 'write', register: rng.pick(REGISTERS), value: `${this.name}.${this.#made++}` }),
+      history.invoke({ type: 'write', register: rng.pick(REGISTERS), value: `${this.name}.${this.#created++}` }),
     );
     const commands = writes.map(({ action }) => `${action.value} ${action.register}`);
     const isEnd = this.quorum.isWindingDown;
@@ -104,13 +104,13 @@ export class QuorumClient {
     const value = registers.valueOf(register);
     if (call.isAwaited) history.read(read, value);
     trace.note(`  ${this.name}: ${register} is ${value ?? 'empty'} at ${index} of node ${node.id}`);
-    counters.count('reads answered');
+    counters.count('reads completed');
     this.quorum.runCheck(() => logs.read(node.id, index, minIndex, registers.length));
     if (isEnd) this.#hasRead = true;
   }
 
   #onRejected(error: unknown): void {
-    if (error instanceof BarnabasError) this.quorum.counters.count(`refused ${error.errorName}`);
+    if (error instanceof BarnabasError) this.quorum.counters.count(`rejected ${error.errorName}`);
     else this.quorum.fail(error);
   }
 }

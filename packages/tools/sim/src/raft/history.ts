@@ -13,9 +13,9 @@ export class History {
   #moment = 0;
 
   invoke(action: RegisterAction): PendingOperation {
-    const begun = { action, invokedAt: this.#moment++, endedAt: undefined };
-    this.#operations.add(begun);
-    return begun;
+    const started = { action, invokedAt: this.#moment++, endedAt: undefined };
+    this.#operations.add(started);
+    return started;
   }
 
   written(write: PendingOperation): void {

@@ -49,7 +49,7 @@ export class QuorumNemesis {
         return node.disk.failNextReads(1);
       case 'isolation':
         return this.#cutOff([node]);
-      case 'deposition':
+      case 'deposeLeader':
         return this.#depose();
       case 'oneWay':
         return this.#oneWay(node, rng.pick(nodes));
@@ -85,9 +85,9 @@ export class QuorumNemesis {
   #cutOff(side: readonly QuorumNode[]): void {
     const { nodes, network } = this.quorum;
     for (const here of side) {
-      for (const there of nodes.filter((node) => !side.includes(node))) {
-        network.cut(here.id, there.id);
-        network.cut(there.id, here.id);
+      for (const target of nodes.filter((node) => !side.includes(node))) {
+        network.cut(here.id, target.id);
+        network.cut(target.id, here.id);
       }
     }
     this.#joinLater();
@@ -95,7 +95,7 @@ export class QuorumNemesis {
 
   #joinLater(): void {
     const { scheduler, rng, network } = this.quorum;
-    scheduler.after(rng.between(50, 2000), 'the network is whole', () => network.join());
+    scheduler.after(rng.between(50, 2000), 'the network is restored', () => network.join());
   }
 
   #operate(): void {

@@ -13,7 +13,7 @@ export const FAULTS = [
   'failedSync',
   'failedRead',
   'isolation',
-  'deposition',
+  'deposeLeader',
   'oneWay',
   'split',
 ] as const;

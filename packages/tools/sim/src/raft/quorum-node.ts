@@ -133,7 +133,7 @@ export class QuorumNode {
     const { sim } = this.options;
     sim.trace.note(`  node ${this.id} ended: ${String(error)}`);
     if (!String(error).includes('simulated disk')) sim.fail(error);
-    sim.counters.count('nodes ended by their disk');
+    sim.counters.count('exits after a disk failure');
     if (this.#process === process) this.kill();
   }
 

@@ -76,7 +76,7 @@ export class Quorum extends Simulation {
   /** Checks linearizability at the end of the run, once all clients have their responses. */
   checkHistory(): void {
     const { operations } = this.history;
-    this.counters.count('operations judged', operations.length);
+    this.counters.count('operations checked', operations.length);
     const problem = registersProblem(operations);
     if (problem !== undefined) throw new Violation('linearizable', problem);
   }
@@ -107,7 +107,7 @@ export class Quorum extends Simulation {
     return {
       onEntry: (index, line) => this.runCheck(() => logs.applied(id, index, line)),
       onLeadership: (term, applied) => {
-        trace.note(`  node ${id} ${term === undefined ? 'leads no more' : `leads term ${term}`}`);
+        trace.note(`  node ${id} ${term === undefined ? 'is no longer the leader' : `leads term ${term}`}`);
         if (term === undefined) return;
         counters.count('leaderships');
         this.runCheck(() => {

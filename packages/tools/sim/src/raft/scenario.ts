@@ -17,17 +17,17 @@ export const raftScenario: Scenario = {
   bugs: QUORUM_BUGS,
   minCounts: {
     'commands acknowledged': 300,
-    'reads answered': 30,
-    'operations judged': 300,
+    'reads completed': 30,
+    'operations checked': 300,
     'voters added': 3,
     'voters removed': 3,
     'disks lost': 1,
-    'leads handed over': 3,
+    'leadership transfers': 3,
     leaderships: 50,
     'snapshots restored': 5,
-    'refused NOT_CONTROLLER': 30,
-    'refused REQUEST_TIMED_OUT': 5,
-    'nodes ended by their disk': 3,
+    'rejected NOT_CONTROLLER': 30,
+    'rejected REQUEST_TIMED_OUT': 5,
+    'exits after a disk failure': 3,
     powerLoss: 3,
     kill: 3,
     freeze: 3,
@@ -35,7 +35,7 @@ export const raftScenario: Scenario = {
     slowDisk: 3,
     failedWrite: 3,
     isolation: 3,
-    deposition: 3,
+    deposeLeader: 3,
     oneWay: 3,
     split: 3,
   },
@@ -68,7 +68,7 @@ class QuorumRun implements ScenarioRun {
     this.sim.isWindingDown = true;
     this.#nemesis.heal();
     const isDone = () => this.#clients.every((client) => client.isDone) && this.sim.isCaughtUp;
-    await events.until('every client is answered, and all nodes are level', isDone, () => this.sim.describe());
+    await events.until('all clients complete, and all nodes catch up', isDone, () => this.sim.describe());
     this.sim.checkHistory();
   }
 }

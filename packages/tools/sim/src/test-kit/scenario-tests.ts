@@ -30,14 +30,14 @@ export function testScenario(scenario: Scenario, { seeds = 4 }: ScenarioTestOpti
 
   const run = (options: RunOptions) => runner.run({ scenario: scenario.name, options });
 
-  it('keeps every promise over a few seeds', async () => {
+  it('violates no invariant in a few seeds without an injected bug', async () => {
     for (let seed = 1; seed <= seeds; seed++) {
       const { failure } = await run({ seed, events });
       if (failure !== undefined) throw new Error(`seed ${seed}: ${failure.stack}`);
     }
   });
 
-  it('depends on its seed alone', async () => {
+  it('produces the same trace for the same seed, and a different one for another seed', async () => {
     const [first, second, other] = [
       await run({ seed: 1, events }),
       await run({ seed: 1, events }),
@@ -47,7 +47,7 @@ export function testScenario(scenario: Scenario, { seeds = 4 }: ScenarioTestOpti
     expect(other.hash).not.toBe(first.hash);
   });
 
-  it('names only plants that there are', () => {
+  it('has recorded seeds and directed scenarios only for injected bugs that exist', () => {
     const names = scenario.bugs.map(({ name }) => name);
     expect([...Object.keys(recorded), ...directed].filter((name) => !names.includes(name))).toEqual([]);
   });
@@ -59,14 +59,17 @@ export function testScenario(scenario: Scenario, { seeds = 4 }: ScenarioTestOpti
     });
   }
 
-  it.each(scenario.bugs.map((bug) => [bug.name, bug] as const))('catches: %s', async (name, { caughtBy }) => {
-    const seed = recorded[name] ?? DEFAULT_SEED;
-    const { failure } = await run({ seed, events, bug: name });
-    if (failure !== undefined && caughtBy.includes(failure.check)) return;
-    const outcome = failure === undefined ? 'no check failed' : `${failure.check} failed: ${failure.message}`;
-    const remedy = directed.includes(name)
-      ? 'Fix its directed scenario.'
-      : `The seed is probably stale. To find and record a new one, run: ${UPDATE_COMMAND}`;
-    throw new Error(`Seed ${seed} does not catch ${name} with ${caughtBy.join(' or ')} (${outcome}).\n${remedy}`);
-  });
+  it.each(scenario.bugs.map((bug) => [bug.name, bug.description, bug] as const))(
+    'catches the injected bug %s: %s',
+    async (name, _, { caughtBy }) => {
+      const seed = recorded[name] ?? DEFAULT_SEED;
+      const { failure } = await run({ seed, events, bug: name });
+      if (failure !== undefined && caughtBy.includes(failure.check)) return;
+      const outcome = failure === undefined ? 'no check failed' : `${failure.check} failed: ${failure.message}`;
+      const remedy = directed.includes(name)
+        ? 'Fix its directed scenario.'
+        : `The seed is probably stale. To find and record a new one, run: ${UPDATE_COMMAND}`;
+      throw new Error(`Seed ${seed} does not catch ${name} with ${caughtBy.join(' or ')} (${outcome}).\n${remedy}`);
+    },
+  );
 }

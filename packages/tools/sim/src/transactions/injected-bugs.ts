@@ -17,7 +17,7 @@ import { withOverrides } from '../kernel/overrides.js';
 
 const showAborted: ClusterBug = {
   name: 'show-aborted',
-  description: 'readers of committed records are given those of aborted transactions',
+  description: 'read_committed consumers receive records of aborted transactions',
   caughtBy: ['G1a'],
   logs: (logs) =>
     wrapEachLog(logs, (log) =>
@@ -27,14 +27,14 @@ const showAborted: ClusterBug = {
 
 const showUndecided: ClusterBug = {
   name: 'show-undecided',
-  description: 'the last stable offset is taken for the high watermark',
+  description: 'the high watermark is used as the last stable offset',
   caughtBy: ['precommitted', 'G1a'],
   logs: (logs) => wrapEachLog(logs, (log) => withOverrides(log, { lastStableOffset: (offset) => offset })),
 };
 
 const commitAsAbort: ClusterBug = {
   name: 'commit-as-abort',
-  description: 'now and then a coordinator takes a commit for an abort',
+  description: 'a coordinator occasionally treats a commit as an abort',
   caughtBy: ['lost'],
   onReceive: ({ method, isRequest, message }, { rng }) => {
     if (method !== 'EndTransaction' || !isRequest || rng.chance(0.7)) return message;
@@ -54,7 +54,7 @@ const tearCommits: ClusterBug = {
 
 const forgetSequences: ClusterBug = {
   name: 'forget-sequences',
-  description: 'a leader takes a transactional batch that comes again for the next one',
+  description: 'a leader appends a retried transactional batch as a new one',
   caughtBy: ['duplicate', 'no-duplicates'],
   needs: ['reset', 'slowLink', 'leaderWithoutFollowers', 'kill'],
   logs: (logs) =>
@@ -111,21 +111,21 @@ function withoutTransaction(batches: Uint8Array): Buffer {
 
 const lateInNext: ClusterBug = {
   name: 'late-in-next',
-  description: 'a batch of a transaction is written behind the next transaction of its producer',
+  description: 'a transaction’s batch is written after the next transaction of its producer',
   caughtBy: ['G0'],
   logs: withholding((own, other) => own === other, 1),
 };
 
 const lateBehindOthers: ClusterBug = {
   name: 'late-behind-others',
-  description: 'a batch of a transaction that others have read is written behind what they wrote then',
+  description: 'a batch of a transaction that was already read is written after later transactions',
   caughtBy: ['G1c'],
   logs: withholding((own, other) => own !== other, 4),
 };
 
 const forgetDirect: ClusterBug = {
   name: 'forget-direct',
-  description: 'a coordinator does not note where a producer writes without asking',
+  description: 'a coordinator does not record the partitions that a producer writes to directly',
   caughtBy: ['late', 'lost', 'torn'],
   needs: ['slowLink'],
   onReceive: ({ method, isRequest, message }) => {
@@ -137,7 +137,7 @@ const forgetDirect: ClusterBug = {
 
 const takeOldEpochs: ClusterBug = {
   name: 'take-old-epochs',
-  description: 'a leader takes transactions of a single batch from a producer that was replaced',
+  description: 'a leader accepts single-batch transactions from a fenced producer',
   caughtBy: ['late'],
   needs: ['slowLink'],
   logs: (logs) =>
@@ -159,7 +159,7 @@ const takeOldEpochs: ClusterBug = {
 
 const lateMarker: ClusterBug = {
   name: 'late-marker',
-  description: 'a producer that commits at the leader commits the beginning of its next transaction too',
+  description: 'a commit at the leader also commits the start of the producer’s next transaction',
   caughtBy: ['torn', 'G1a', 'precommitted'],
   logs: (logs, { rng }) =>
     wrapEachLog(logs, (log) => {

@@ -6,25 +6,25 @@ beforeEach(() => {
   ledger = new Ledger();
 });
 
-function committed(writer: number, ...marks: string[]): Transaction {
+function committed(writer: number, ...tags: string[]): Transaction {
   const transaction = ledger.begin(writer);
-  for (const mark of marks) ledger.wrote(transaction, mark);
+  for (const tag of tags) ledger.wrote(transaction, tag);
   ledger.ended(transaction, 'committed');
   return transaction;
 }
 
-/** `a@0` stands at offset 0 of the partition p. */
+/** `a@0` means that record a is at offset 0 of partition p. */
 function found(...places: string[]): Map<string, RecordLocation[]> {
   const all = new Map<string, RecordLocation[]>();
-  for (const [mark = '', offset] of places.map((place) => place.split('@'))) {
-    all.set(mark, [...(all.get(mark) ?? []), { partition: 'p', offset: Number(offset) }]);
+  for (const [tag = '', offset] of places.map((place) => place.split('@'))) {
+    all.set(tag, [...(all.get(tag) ?? []), { partition: 'p', offset: Number(offset) }]);
   }
   return all;
 }
 
 const violationOf = (check: string) => expect.objectContaining({ check });
 
-test('what is whole and in order is sound', () => {
+test('accepts committed transactions that are complete and in order', () => {
   committed(0, 'a', 'b');
   committed(0, 'c');
   expect(() => ledger.verify(found('a@0', 'b@1', 'c@3'))).not.toThrow();
@@ -35,20 +35,20 @@ test.each([
   ['lost', ['a@0', 'b@1']],
   ['duplicate', ['a@0', 'b@1', 'a@2', 'c@3']],
   ['G0', ['c@0', 'a@1', 'b@2']],
-])('%s is found', (check, places) => {
+])('detects a violation of the %s check', (check, places) => {
   committed(0, 'a', 'b');
   committed(0, 'c');
   expect(() => ledger.verify(found(...places))).toThrow(violationOf(check));
 });
 
-test('G1c: what was read before a transaction began stands before it', () => {
+test('detects G1c when a transaction precedes one that was read before it began', () => {
   committed(0, 'a');
   ledger.read('a', { partition: 'p', offset: 5 });
   committed(1, 'b');
   expect(() => ledger.verify(found('b@0', 'a@5'))).toThrow(violationOf('G1c'));
 });
 
-test('G1a and precommitted: what is aborted or open is not read', () => {
+test('detects reads of open (precommitted) and aborted (G1a) transactions', () => {
   const open = ledger.begin(0);
   ledger.wrote(open, 'a');
   const where = { partition: 'p', offset: 0 };
@@ -58,10 +58,10 @@ test('G1a and precommitted: what is aborted or open is not read', () => {
   expect(() => ledger.verify(found('a@0'))).toThrow(violationOf('G1a'));
 });
 
-test('late: a transaction came when another producer had its id', () => {
+test('detects a transaction written after its producer was fenced', () => {
   const fenced = ledger.begin(0, ledger.producerStarted(0, [], new Map()));
   ledger.wrote(fenced, 'a');
-  // It asked at the same time, and need not be the later one.
+  // This producer initialized concurrently, so it does not necessarily fence the first.
   ledger.producerStarted(0, [], new Map([['p', 0]]));
   ledger.producerStarted(0, ledger.producersOf(0), new Map([['p', 3]]));
   ledger.ended(fenced, 'unknown');

@@ -28,7 +28,7 @@ export interface Producer {
 
 export class Transaction {
   outcome: Outcome = 'open';
-  readonly marks: string[] = [];
+  readonly tags: string[] = [];
   constructor(
     readonly name: string,
     readonly writer: number,
@@ -73,35 +73,33 @@ export class Ledger {
     return transaction;
   }
 
-  wrote(transaction: Transaction, mark: string): void {
-    transaction.marks.push(mark);
-    this.#byMark.set(mark, transaction);
+  wrote(transaction: Transaction, tag: string): void {
+    transaction.tags.push(tag);
+    this.#byMark.set(tag, transaction);
   }
 
   ended(transaction: Transaction, outcome: Outcome): void {
     transaction.outcome = outcome;
     if (outcome === 'aborted' && this.#seen.has(transaction)) {
-      throw new Violation('G1a', 'a transaction was read, and is aborted', { transaction: transaction.name });
+      throw new Violation('G1a', 'an aborted transaction was read', { transaction: transaction.name });
     }
   }
 
   /** Records that a read-committed consumer received this record. */
-  read(mark: string, where: RecordLocation): void {
-    const transaction = this.#byMark.get(mark);
+  read(tag: string, where: RecordLocation): void {
+    const transaction = this.#byMark.get(tag);
     if (transaction === undefined) return;
     const { name, outcome } = transaction;
     if (outcome === 'open')
-      throw new Violation('precommitted', 'a record was read too early', { name, mark, ...where });
-    if (outcome === 'aborted')
-      throw new Violation('G1a', 'a record of an aborted transaction was read', { name, mark });
+      throw new Violation('precommitted', 'a record was read before its commit was requested', { name, tag, ...where });
+    if (outcome === 'aborted') throw new Violation('G1a', 'a record of an aborted transaction was read', { name, tag });
     this.#seen.add(transaction);
   }
 
   /** `found` holds everything that a read-committed consumer reads from start to end, after the run. */
   verify(found: ReadonlyMap<string, readonly RecordLocation[]>): void {
-    for (const [mark, places] of found) {
-      if (places.length > 1)
-        throw new Violation('duplicate', 'a record is there twice', { mark, times: places.length });
+    for (const [tag, places] of found) {
+      if (places.length > 1) throw new Violation('duplicate', 'a record appears twice', { tag, times: places.length });
     }
     for (const transaction of this.#all) this.#verifyOne(transaction, found);
     for (const transaction of this.#all) {
@@ -113,14 +111,14 @@ export class Ledger {
     }
   }
 
-  #verifyOne({ name, outcome, marks }: Transaction, found: ReadonlyMap<string, readonly RecordLocation[]>): void {
-    const there = marks.filter((mark) => found.has(mark)).length;
-    const facts = { transaction: name, outcome, records: marks.length, there };
+  #verifyOne({ name, outcome, tags }: Transaction, found: ReadonlyMap<string, readonly RecordLocation[]>): void {
+    const there = tags.filter((tag) => found.has(tag)).length;
+    const facts = { transaction: name, outcome, records: tags.length, there };
     if (outcome === 'aborted' && there > 0)
-      throw new Violation('G1a', 'records of an aborted transaction are there', facts);
-    if (there > 0 && there < marks.length) throw new Violation('torn', 'a part of a transaction is there', facts);
-    if (outcome === 'committed' && there < marks.length) {
-      throw new Violation('lost', 'a committed transaction is not there', facts);
+      throw new Violation('G1a', 'records of an aborted transaction are visible', facts);
+    if (there > 0 && there < tags.length) throw new Violation('torn', 'only part of a transaction is visible', facts);
+    if (outcome === 'committed' && there < tags.length) {
+      throw new Violation('lost', 'a committed transaction is missing', facts);
     }
   }
 
@@ -128,7 +126,7 @@ export class Ledger {
     for (const { partition, offset } of locationsOf(transaction, found)) {
       const end = transaction.producer?.endOffsetsAtFencing?.get(partition) ?? Infinity;
       if (offset < end) continue;
-      throw new Violation('late', 'a transaction came after its producer had been replaced', {
+      throw new Violation('late', 'a transaction was written after its producer was fenced', {
         transaction: transaction.name,
         partition,
         offset,
@@ -150,7 +148,7 @@ export class Ledger {
     for (const earlier of before) {
       for (const { partition, offset } of locationsOf(earlier, found)) {
         if (offset < (first.get(partition) ?? Infinity)) continue;
-        throw new Violation(check, 'an earlier transaction stands behind a later one', {
+        throw new Violation(check, 'an earlier transaction appears after a later one', {
           earlier: earlier.name,
           later: transaction.name,
           partition,
@@ -162,8 +160,8 @@ export class Ledger {
 }
 
 function locationsOf(
-  { marks }: Transaction,
+  { tags }: Transaction,
   found: ReadonlyMap<string, readonly RecordLocation[]>,
 ): readonly RecordLocation[] {
-  return marks.flatMap((mark) => found.get(mark) ?? []);
+  return tags.flatMap((tag) => found.get(tag) ?? []);
 }

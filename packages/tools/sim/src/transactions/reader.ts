@@ -37,8 +37,8 @@ export class CommittedReader {
       await consumer.assign(this.world.partitions().map((item) => ({ ...item, position: 'earliest' })));
       for await (const { topic, partition, offset, value } of consumer) {
         this.world.counters.count('records read');
-        const mark = value === null ? '' : tagIn(value);
-        this.world.runCheck(() => this.ledger.read(mark, { partition: `${topic}-${partition}`, offset }));
+        const tag = value === null ? '' : tagIn(value);
+        this.world.runCheck(() => this.ledger.read(tag, { partition: `${topic}-${partition}`, offset }));
       }
     } finally {
       await consumer.close();
@@ -62,12 +62,12 @@ export class CommittedReader {
         (partition) => consumer.position(partition) < (left.get(`${partition.topic}-${partition.partition}`) ?? 0),
       )
     ) {
-      const next = await Promise.race([batches.next(), this.#process.scope.delay(500, 'looks').then(() => undefined)]);
+      const next = await Promise.race([batches.next(), this.#process.scope.delay(500, 'polls').then(() => undefined)]);
       if (next === undefined || next.done === true) continue;
       const { topic, partition } = next.value;
       for (const { offset, value } of next.value) {
-        const mark = value === null ? '' : tagIn(value);
-        found.set(mark, [...(found.get(mark) ?? []), { partition: `${topic}-${partition}`, offset }]);
+        const tag = value === null ? '' : tagIn(value);
+        found.set(tag, [...(found.get(tag) ?? []), { partition: `${topic}-${partition}`, offset }]);
       }
     }
     await consumer.close();

@@ -34,8 +34,8 @@ export const transactionsScenario: Scenario = {
     'transactions aborted': 50,
     'records read': 1000,
     'writers that died': 10,
-    'appends on a condition': 200,
-    'appends refused by their condition': 100,
+    'conditional appends': 200,
+    'conditional appends rejected': 100,
     'histories read': 50,
   },
   run: (options: RunOptions) => run('transactions', options, () => new TransactionsRun(options)),
@@ -74,7 +74,7 @@ class TransactionsRun implements ScenarioRun {
     const { sim } = this;
     await this.#nemesis.healAfter(events, this.options.events);
     await events.until(
-      'every writer commits, every decider appends, and every node serves',
+      'all writers commit or append, and all nodes are serving',
       () =>
         this.#admin.isDone &&
         [...this.#writers, ...this.#conditionalWriters].every(({ isDone }) => isDone) &&
@@ -83,7 +83,7 @@ class TransactionsRun implements ScenarioRun {
     );
     let found: ReadonlyMap<string, readonly RecordLocation[]> = new Map();
     const reading = this.#reader.readAll().then((all) => void (found = all));
-    const unread = await events.of('all that is committed can be read', reading, () => false);
+    const unread = await events.of('all committed records can be read', reading, () => false);
     if (unread !== undefined) throw unread;
     this.#ledger.verify(found);
     this.#attempts.verify(found);

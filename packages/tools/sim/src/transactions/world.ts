@@ -40,7 +40,7 @@ export class TransactionsWorld extends Cluster {
 }
 
 /** Excluded faults. They delete records or recreate a topic, which would remove part of a transaction. */
-const DESTRUCTIVE = ['deletedRecords', 'rot', 'olderDisk', 'deletedTopic'];
+const DESTRUCTIVE = ['deletedRecords', 'corruption', 'olderDisk', 'deletedTopic'];
 
 function plan(rng: Rng, needs: readonly Need[]): ClusterPlan {
   const base = planCluster(rng, needs);

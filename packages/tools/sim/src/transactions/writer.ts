@@ -52,7 +52,7 @@ export class TransactionalWriter {
       if (this.world.rng.chance(0.5)) {
         this.world.counters.count('writers that died');
         this.#process?.kill();
-      } else this.world.counters.count('writers taken for dead');
+      } else this.world.counters.count('writers replaced while still running');
       this.#startProcess();
       this.#scheduleCrash();
     });
@@ -60,19 +60,19 @@ export class TransactionalWriter {
 
   async #work(process: ClientProcess, producer: Producer): Promise<void> {
     const { rng, counters, trace } = this.world;
-    let begun: LedgerProducer | undefined;
+    let started: LedgerProducer | undefined;
     // Transactions that write only to this partition are committed by its leader.
     const home = rng.pick(this.world.transactional());
     while (!this.#isDone) {
-      await process.scope.delay(rng.between(1, 200), 'thinks');
+      await process.scope.delay(rng.between(1, 200), 'idles');
       if (!this.world.isReady) continue;
       if (this.world.isWindingDown && process !== this.#process) break;
-      if (begun === undefined) {
-        begun = await this.#begin(producer);
+      if (started === undefined) {
+        started = await this.#begin(producer);
         continue;
       }
       const wasHealed = this.world.isWindingDown;
-      const transaction = this.ledger.begin(this.number, begun);
+      const transaction = this.ledger.begin(this.number, started);
       try {
         const isAtHome = rng.chance(0.7);
         const awaited = rng.pick([0, 0.3]);
@@ -80,7 +80,7 @@ export class TransactionalWriter {
           const count = rng.between(1, 5);
           for (let index = 0; index < count; index++) {
             const { topic, partition } = isAtHome ? home : rng.pick(this.world.transactional());
-            const value = this.#mark(transaction, `${topic}-${partition}`);
+            const value = this.#tag(transaction, `${topic}-${partition}`);
             this.ledger.wrote(transaction, value);
             const sent = open.send({ topic, partition, value });
             if (rng.chance(awaited)) await sent;
@@ -94,7 +94,7 @@ export class TransactionalWriter {
         if (!(error instanceof WorkFailed) && !(error instanceof BarnabasError)) throw error;
         const name = error instanceof BarnabasError ? error.errorName : 'its work';
         trace.note(`  writer-${this.number}: ${transaction.name} failed: ${name} ${error.message}`);
-        counters.count(`transactions that failed by ${name}`);
+        counters.count(`transactions that failed with ${name}`);
         // A transaction whose commit was not requested is aborted by this producer, the next one, or a timeout.
         // Otherwise its outcome is unknown.
         this.#ended(transaction, transaction.outcome === 'asked' ? 'unknown' : 'aborted');
@@ -120,8 +120,8 @@ export class TransactionalWriter {
   }
 
   /** Each transaction is its own session. The ledger checks the order between transactions. */
-  #mark({ number: transaction, marks }: Transaction, topicPartition: string): string {
-    return tagOf(100 * (transaction + 1) + this.number, true, topicPartition, marks.length);
+  #tag({ number: transaction, tags }: Transaction, topicPartition: string): string {
+    return tagOf(100 * (transaction + 1) + this.number, true, topicPartition, tags.length);
   }
 
   #ended(transaction: Transaction, outcome: 'committed' | 'aborted' | 'unknown'): void {

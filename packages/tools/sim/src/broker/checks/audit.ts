@@ -42,10 +42,13 @@ async function auditPartition(world: World, broker: BrokerProcess, partition: Pa
     });
     for (const batch of batches.flatMap(readBatches)) position = auditBatch(world, partition, order, batch, position);
     if (position !== nextOffset)
-      throw new Violation('dense', 'a read ends elsewhere than its batches', { position, nextOffset });
+      throw new Violation('dense', 'the next offset of a read does not follow its last batch', {
+        position,
+        nextOffset,
+      });
   }
   if (position < reportedEndOffset) {
-    throw new Violation('durable', 'what was told is missing at the end', {
+    throw new Violation('durable', 'records reported to clients are missing at the end of the run', {
       partition: partition.topicPartition,
       position,
     });
@@ -61,24 +64,24 @@ function auditBatch(
   position: number,
 ): number {
   if (header.baseOffset > position || records.length !== header.lastOffsetDelta + 1) {
-    throw new Violation('dense', 'a batch does not follow the one before', {
+    throw new Violation('dense', 'a batch is not contiguous with the previous one', {
       partition: partition.topicPartition,
       position,
       baseOffset: header.baseOffset,
     });
   }
-  for (const { offset, mark } of records) {
-    order.take(partition, offset, mark);
-    const known = partition.at(offset);
-    if (known !== undefined && nameOf(known) !== nameOf(mark)) {
-      throw new Violation('audit', 'the log has another record than was told', {
+  for (const { offset, tag } of records) {
+    order.take(partition, offset, tag);
+    const existing = partition.at(offset);
+    if (existing !== undefined && nameOf(existing) !== nameOf(tag)) {
+      throw new Violation('audit', 'the log holds a different record than was reported to a client', {
         partition: partition.topicPartition,
         offset,
-        reported: nameOf(known),
-        found: nameOf(mark),
+        reported: nameOf(existing),
+        found: nameOf(tag),
       });
     }
-    world.history.recordReported(partition, offset, mark);
+    world.history.recordReported(partition, offset, tag);
   }
   return header.lastOffset + 1;
 }

@@ -54,7 +54,7 @@ export class ServedSubscription {
     const partition = this.world.history.partitionUnlessDeleted(replica.topicId, this.partition);
     for (const batch of batches) this.#take(batch, partition);
     if (message.nextOffset !== this.position) {
-      throw new Violation('served', 'next_offset is not what follows the last batch', {
+      throw new Violation('served', 'next_offset does not follow the last batch', {
         ...where,
         said: message.nextOffset,
       });
@@ -64,7 +64,7 @@ export class ServedSubscription {
   #take({ header, records }: ReadBatch, partition: PartitionHistory | undefined): void {
     const { baseOffset, lastOffset } = header;
     if (baseOffset > this.position || lastOffset < this.position || records.length !== lastOffset - baseOffset + 1) {
-      throw new Violation('dense', 'a reader was given a batch that does not follow', {
+      throw new Violation('dense', 'a consumer received a batch that does not continue from its position', {
         partition: `${this.topic}-${this.partition}`,
         position: this.position,
         baseOffset,
@@ -74,9 +74,9 @@ export class ServedSubscription {
     this.position = lastOffset + 1;
     this.world.counters.count('records served', records.length);
     if (partition === undefined) return;
-    for (const { offset, mark } of records) {
-      this.world.history.recordReported(partition, offset, mark);
-      this.#order.take(partition, offset, mark);
+    for (const { offset, tag } of records) {
+      this.world.history.recordReported(partition, offset, tag);
+      this.#order.take(partition, offset, tag);
     }
   }
 }

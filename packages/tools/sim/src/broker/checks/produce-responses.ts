@@ -16,12 +16,12 @@ export function checkProduceResponse(
   requests: ReadonlyMap<number, readonly PendingBatch[]>,
   { correlationId, response, error: rejection }: v1.ProduceStreamResponse,
 ): void {
-  const batches = present(requests.get(correlationId), 'the request of an answer', { correlationId });
-  if (rejection !== undefined) world.trace.note(`  refused as a whole: ${rejection.message}`);
+  const batches = present(requests.get(correlationId), 'the request that a response belongs to', { correlationId });
+  if (rejection !== undefined) world.trace.note(`  rejected as a whole: ${rejection.message}`);
   for (const { entry, error, baseOffset } of response?.results ?? []) {
     const batch = present(batches[entry], 'the batch of a result');
     if (error === undefined) acknowledged(world, broker, batch, baseOffset);
-    else world.trace.note(`  refused ${describeBatch(batch)}: ${error.message}`);
+    else world.trace.note(`  rejected ${describeBatch(batch)}: ${error.message}`);
   }
 }
 
@@ -29,12 +29,14 @@ function acknowledged(world: World, broker: BrokerProcess, batch: PendingBatch, 
   const { writer, firstNumber, records } = batch;
   const replica = broker.node?.driver.find(writer.topic.name, writer.partition);
   if (replica === undefined)
-    throw new Violation('answers', 'a batch of no partition was acknowledged', { topicPartition: writer.name });
+    throw new Violation('produce-response', 'a batch was acknowledged for an unknown partition', {
+      topicPartition: writer.name,
+    });
   world.trace.note(`  acknowledged ${describeBatch(batch)} at ${baseOffset}`);
   world.counters.count('batches acknowledged');
   const endOffset = baseOffset + records;
   if (baseOffset < 0 || endOffset > replica.stableEndOffset) {
-    throw new Violation('answers', 'a batch was acknowledged before it was stable', {
+    throw new Violation('produce-response', 'a batch was acknowledged before it was stable', {
       topicPartition: writer.name,
       baseOffset,
       endOffset,
@@ -45,7 +47,7 @@ function acknowledged(world: World, broker: BrokerProcess, batch: PendingBatch, 
   if (partition === undefined) return;
   if (endOffset <= partition.reportedEndOffset) world.counters.count('batches acknowledged again');
   for (let index = 0; index < records; index++) {
-    const mark = { session: writer.session.id, topicPartition: writer.name, number: firstNumber + index };
-    world.history.recordReported(partition, baseOffset + index, mark);
+    const tag = { session: writer.session.id, topicPartition: writer.name, number: firstNumber + index };
+    world.history.recordReported(partition, baseOffset + index, tag);
   }
 }

@@ -15,17 +15,17 @@ export class ProducerOrderCheck {
   constructor(private readonly history: History) {}
 
   /** Records of one partition, in the order of their offsets. */
-  take(partition: PartitionHistory, offset: number, mark: RecordTag): void {
-    if (this.history.session(mark.session)?.isIdempotent !== true) return;
-    const last = this.#last.get(mark.session);
-    this.#last.set(mark.session, mark.number);
-    if (last === undefined || mark.number === last + 1) return;
-    if (partition.isCorrupt || (partition.hasLost && mark.number > last)) return;
-    throw new Violation('order', 'the records of a producer do not stand in its order', {
+  take(partition: PartitionHistory, offset: number, tag: RecordTag): void {
+    if (this.history.session(tag.session)?.isIdempotent !== true) return;
+    const last = this.#last.get(tag.session);
+    this.#last.set(tag.session, tag.number);
+    if (last === undefined || tag.number === last + 1) return;
+    if (partition.isCorrupt || (partition.hasLost && tag.number > last)) return;
+    throw new Violation('order', 'a producer’s records are out of order or have a gap', {
       partition: partition.topicPartition,
       offset,
       after: last,
-      record: nameOf(mark),
+      record: nameOf(tag),
     });
   }
 }

@@ -63,9 +63,14 @@ export class StateCheck {
     if (isNew && endedAt > 0) throw violation('fresh', 'the log of a new topic is not empty', partition, replica);
     if (!partition.mayHaveLost) return;
     if (endedAt < partition.recoveryPoint) {
-      throw violation('durable', 'the log ends below what was synced before the power went', partition, replica);
+      throw violation(
+        'durable',
+        'the log ends below the offset that was synced before the power loss',
+        partition,
+        replica,
+      );
     }
-    this.world.counters.count('losses that are allowed', endedAt < partition.reportedEndOffset ? 1 : 0);
+    this.world.counters.count('permitted losses', endedAt < partition.reportedEndOffset ? 1 : 0);
     partition.forgetFrom(endedAt);
     this.#seen.delete(partition);
   }
@@ -80,13 +85,18 @@ export class StateCheck {
     if (!inOrder) throw violation('bounds', 'the offsets of a partition are out of order', partition, replica);
     if (partition.isCorrupt) return;
     if (highWatermark < partition.reportedEndOffset) {
-      throw violation('durable', 'what was told is no longer below the high watermark', partition, replica);
+      throw violation(
+        'durable',
+        'records reported to clients are no longer below the high watermark',
+        partition,
+        replica,
+      );
     }
     if (logStartOffset < partition.deletedBefore) {
-      throw violation('log-start', 'deleted records are back', partition, replica);
+      throw violation('log-start', 'deleted records have reappeared', partition, replica);
     }
     if (!partition.plan.hasRetention && logStartOffset > partition.requestedDeleteOffset) {
-      throw violation('log-start', 'records are gone that no client has deleted', partition, replica);
+      throw violation('log-start', 'records are missing although no client deleted them', partition, replica);
     }
   }
 

@@ -21,7 +21,7 @@ const isCheckpoints = (location: string): boolean => location.endsWith('/checkpo
 export const acknowledgeBeforeSync: BrokerBug = {
   name: 'acknowledge-before-sync',
   description: 'batches are acknowledged once they are written, before they are synced',
-  caughtBy: ['durable', 'watermark', 'answers', 'one-record-an-offset'],
+  caughtBy: ['durable', 'watermark', 'produce-response', 'one-record-an-offset'],
   needs: ['powerLoss'],
   files: (files) => {
     const stores = wrapEachStore(files, (store, location) =>
@@ -35,15 +35,15 @@ export const acknowledgeBeforeSync: BrokerBug = {
 export const acknowledgeBeforeSyncOfFile: BrokerBug = {
   name: 'acknowledge-before-sync-of-file',
   description: 'batches in files are acknowledged once they are written, before they are synced',
-  caughtBy: ['durable', 'watermark', 'answers', 'one-record-an-offset'],
+  caughtBy: ['durable', 'watermark', 'produce-response', 'one-record-an-offset'],
   needs: ['powerLoss'],
   files: unsyncedFiles,
 };
 
 export const endFileBeforeEntries: BrokerBug = {
   name: 'end-file-before-entries',
-  description: 'a file of batches gets its end before what leads to them is on disk',
-  caughtBy: ['durable', 'watermark', 'answers', 'one-record-an-offset', 'dense', 'audit', 'fault'],
+  description: 'a value file’s end is written before the entries that point to it are synced',
+  caughtBy: ['durable', 'watermark', 'produce-response', 'one-record-an-offset', 'dense', 'audit', 'fault'],
   needs: ['powerLoss'],
   files: (files) => wrapEachStore(files, (store, location) => (isCheckpoints(location) ? store : entriesFirst(store))),
 };
@@ -52,7 +52,7 @@ export const retryFailedSyncs: BrokerBug = {
   name: 'retry-failed-syncs',
   description: 'a failed sync is repeated, and the second one is trusted',
   // A log with a hole cannot be reopened, which the progress check detects.
-  caughtBy: ['durable', 'watermark', 'answers', 'one-record-an-offset', 'dense', 'progress'],
+  caughtBy: ['durable', 'watermark', 'produce-response', 'one-record-an-offset', 'dense', 'progress'],
   needs: ['failedSync', 'powerLoss'],
   files: (files, { rng, disk }) => {
     if (!(files instanceof MountedFactory)) throw new Error('this bug needs the simulated disk itself');
@@ -78,7 +78,7 @@ export const retryFailedSyncs: BrokerBug = {
 
 export const forgetLogStart: BrokerBug = {
   name: 'forget-log-start',
-  description: 'the checkpoint of the log start is not synced before a deletion of records is answered',
+  description: 'the log start checkpoint is not synced before DeleteRecords is acknowledged',
   caughtBy: ['log-start'],
   needs: ['powerLoss'],
   files: (files) =>
@@ -87,7 +87,7 @@ export const forgetLogStart: BrokerBug = {
 
 export const keepTornTail: BrokerBug = {
   name: 'keep-torn-tail',
-  description: 'recovery finds where the log must be cut, and does not cut it',
+  description: 'recovery detects a torn tail, but does not truncate it',
   caughtBy: ['progress', 'dense', 'durable', 'one-record-an-offset', 'audit', 'fault'],
   needs: ['powerLoss', 'relaxedTopic'],
   files: (files) =>
@@ -108,7 +108,7 @@ export const keepTornTail: BrokerBug = {
 
 export const loseAWrite: BrokerBug = {
   name: 'lose-a-write',
-  description: 'now and then the completion of a write is never noticed',
+  description: 'the completion of a write is occasionally lost',
   caughtBy: ['progress'],
   files: (files, { rng }) => wrapEachStore(files, (store) => completionsLost(store, rng, 400)),
 };

@@ -4,7 +4,7 @@ import * as inJournal from './journal-bugs.js';
 import * as inLog from './log-bugs.js';
 import type { BrokerBug } from './injected-bug.js';
 
-export const NO_BUG: BrokerBug = { name: 'none', description: 'nothing is planted', caughtBy: [] };
+export const NO_BUG: BrokerBug = { name: 'none', description: 'no bug is injected', caughtBy: [] };
 
 export const BROKER_BUGS: readonly BrokerBug[] = [
   ...Object.values(onDisk),

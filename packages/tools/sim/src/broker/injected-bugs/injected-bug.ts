@@ -34,9 +34,9 @@ export function wrapEachLog(
   return withOverrides(logs, {
     openLog: async (partition, config, options) => {
       const log = await logs.openLog(partition, config, options);
-      const known = wrapped.get(log) ?? wrap(log, partition);
-      wrapped.set(log, known);
-      return known;
+      const existing = wrapped.get(log) ?? wrap(log, partition);
+      wrapped.set(log, existing);
+      return existing;
     },
   });
 }

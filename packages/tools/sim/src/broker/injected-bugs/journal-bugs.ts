@@ -6,7 +6,16 @@ import { MAX_SEQUENCE, withSettledBelow } from '../../disk/journal-edits.js';
 import { withOverrides } from '../../kernel/overrides.js';
 import type { BrokerBug } from './injected-bug.js';
 
-const LOSS = ['durable', 'watermark', 'answers', 'one-record-an-offset', 'dense', 'audit', 'fault', 'progress'];
+const LOSS = [
+  'durable',
+  'watermark',
+  'produce-response',
+  'one-record-an-offset',
+  'dense',
+  'audit',
+  'fault',
+  'progress',
+];
 
 function withJournalFiles(files: StoreFactory, change: (journal: JournalFiles) => Partial<JournalFiles>): StoreFactory {
   return withOverrides(files, {

@@ -7,8 +7,8 @@ import type { BrokerBug } from './injected-bug.js';
 
 export const acknowledgeOnAppend: BrokerBug = {
   name: 'acknowledge-on-append',
-  description: 'what is in memory counts as stable',
-  caughtBy: ['durable', 'watermark', 'answers', 'one-record-an-offset'],
+  description: 'records count as stable while they are only in memory',
+  caughtBy: ['durable', 'watermark', 'produce-response', 'one-record-an-offset'],
   needs: ['powerLoss'],
   logs: (logs) =>
     wrapEachLog(logs, (log) =>
@@ -31,7 +31,7 @@ function anonymous(batches: Buffer): Buffer {
 
 export const ignoreSequences: BrokerBug = {
   name: 'ignore-sequences',
-  description: 'batches are appended whatever their sequence',
+  description: 'batches are appended without a sequence number check',
   caughtBy: ['no-duplicates', 'order'],
   logs: (logs) =>
     wrapEachLog(logs, (log) =>
@@ -41,17 +41,17 @@ export const ignoreSequences: BrokerBug = {
 
 export const forgetProducers: BrokerBug = {
   name: 'forget-producers',
-  description: 'a restart forgets which batches of idempotent producers the log has',
+  description: 'the state of idempotent producers is lost on restart',
   caughtBy: ['no-duplicates', 'order'],
   needs: ['kill'],
   logs: (logs) =>
     wrapEachLog(logs, (log) => {
-      const known = new Set<number>();
+      const existing = new Set<number>();
       const append = (...[batches, options]: Parameters<PartitionLog['appendAsLeader']>): LeaderAppendResult => {
         const { producerId } = readBatchHeader(batches);
         const result = log.appendAsLeader(batches, options);
-        const wasForgotten = result.duplicate && !known.has(producerId);
-        known.add(producerId);
+        const wasForgotten = result.duplicate && !existing.has(producerId);
+        existing.add(producerId);
         return wasForgotten ? log.appendAsLeader(anonymous(batches), options) : result;
       };
       return withOverrides(log, { appendAsLeader: append });
@@ -60,8 +60,8 @@ export const forgetProducers: BrokerBug = {
 
 export const misplaceDuplicates: BrokerBug = {
   name: 'misplace-duplicates',
-  description: 'a retry is answered with the end of the log instead of where its batch stands',
-  caughtBy: ['no-duplicates', 'one-record-an-offset', 'answers'],
+  description: 'a duplicate batch is acknowledged with the log end offset instead of its own',
+  caughtBy: ['no-duplicates', 'one-record-an-offset', 'produce-response'],
   logs: (logs) =>
     wrapEachLog(logs, (log) =>
       withOverrides(log, {
@@ -77,7 +77,7 @@ export const misplaceDuplicates: BrokerBug = {
 
 export const serveAboveHighWatermark: BrokerBug = {
   name: 'serve-above-high-watermark',
-  description: 'readers get everything that is in the log',
+  description: 'consumers receive records above the high watermark',
   caughtBy: ['served'],
   logs: (logs) =>
     wrapEachLog(logs, (log) =>
@@ -93,7 +93,7 @@ export const serveAboveHighWatermark: BrokerBug = {
 
 export const skipBatches: BrokerBug = {
   name: 'skip-batches',
-  description: 'a reader that is given several batches misses one of them',
+  description: 'a read of several batches omits one of them',
   caughtBy: ['dense'],
   logs: (logs) =>
     wrapEachLog(logs, (log) =>
@@ -108,9 +108,9 @@ export const skipBatches: BrokerBug = {
 
 export const confuseTopics: BrokerBug = {
   name: 'confuse-topics',
-  description: 'a topic that is made again under an old name gets the log of the old one',
+  description: 'a recreated topic reuses the log of the deleted one',
   caughtBy: ['fresh'],
-  needs: ['deletedTopic', 'mortalTopic'],
+  needs: ['deletedTopic', 'deletableTopic'],
   logs: (logs, { disk }) =>
     withOverrides(logs, {
       openLog: (partition, config) => {
@@ -124,7 +124,7 @@ export const confuseTopics: BrokerBug = {
 
 export const listUncommitted: BrokerBug = {
   name: 'list-uncommitted',
-  description: 'a search by time finds offsets behind the end',
+  description: 'a lookup by timestamp returns an offset past the log end',
   caughtBy: ['offsets'],
   logs: (logs) =>
     wrapEachLog(logs, (log) =>
@@ -141,7 +141,7 @@ const WRONG_ONE_IN = 300;
 
 export const lowerHighWatermark: BrokerBug = {
   name: 'lower-high-watermark',
-  description: 'now and then the high watermark goes back',
+  description: 'the high watermark occasionally decreases',
   caughtBy: ['watermark'],
   partition: (partition, { rng }) => {
     if (partition.highWatermark === 0 || rng.below(WRONG_ONE_IN) > 0) return;
@@ -152,7 +152,7 @@ export const lowerHighWatermark: BrokerBug = {
 
 export const raiseLogStart: BrokerBug = {
   name: 'raise-log-start',
-  description: 'now and then the log start goes beyond the high watermark',
+  description: 'the log start offset occasionally exceeds the high watermark',
   caughtBy: ['bounds'],
   partition: (partition, { rng }) => {
     if (rng.below(WRONG_ONE_IN) > 0) return;

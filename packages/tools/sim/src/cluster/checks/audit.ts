@@ -15,9 +15,9 @@ export async function audit(cluster: Cluster): Promise<void> {
     for (const [number, { replicas }] of topic.partitions.entries()) {
       const name = `${topic.name}-${number}`;
       const contents: Buffer[] = [];
-      const known = truth.find(topic.id, number);
+      const existing = truth.find(topic.id, number);
       // A request that its client abandoned long ago may still arrive and be appended during the audit.
-      const endOffset = known?.endOffset ?? 0;
+      const endOffset = existing?.endOffset ?? 0;
       const logs = replicas.map((id) => ({ id, log: brokers[id - 1]?.logs?.log(topic.id, number) }));
       const startOffset = Math.max(0, ...logs.map(({ log }) => log?.logStartOffset ?? 0));
       for (const { id, log } of logs) {
@@ -33,13 +33,13 @@ export async function audit(cluster: Cluster): Promise<void> {
       }
       for (const { header, bytes } of splitBatches(contents[0] ?? Buffer.alloc(0))) {
         for (const { offset, value } of decodeRecords(bytes)) {
-          const mark = value === null || header.isControl ? '' : tagIn(value);
-          const expected = known?.tagAt(offset);
-          if (mark === expected) continue;
-          throw new Violation('audit', 'a log does not hold what is committed', {
+          const tag = value === null || header.isControl ? '' : tagIn(value);
+          const expected = existing?.tagAt(offset);
+          if (tag === expected) continue;
+          throw new Violation('audit', 'a log differs from the committed records', {
             partition: name,
             offset,
-            mark,
+            tag,
             expected,
           });
         }

@@ -80,7 +80,7 @@ export class ElectableChecks {
       member.truncations = -1;
       return;
     }
-    throw new Violation('electable', 'a replica could be elected that lacks what is committed', {
+    throw new Violation('electable', 'an electable replica is missing committed records', {
       partition: truth.name,
       topicId,
       broker: id,

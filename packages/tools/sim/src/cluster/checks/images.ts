@@ -31,9 +31,9 @@ export class ImageChecks {
     if (this.#seen.get(process) === image) return;
     this.#seen.set(process, image);
     const fingerprint = fingerprintOf(image);
-    const known = this.#fingerprints.get(image.offset) ?? fingerprint;
-    this.#fingerprints.set(image.offset, known);
-    if (known !== fingerprint) {
+    const existing = this.#fingerprints.get(image.offset) ?? fingerprint;
+    this.#fingerprints.set(image.offset, existing);
+    if (existing !== fingerprint) {
       throw new Violation('images', 'two nodes see different metadata', { node: name, offset: image.offset });
     }
     if (image.offset > (this.#newest?.offset ?? -1)) this.#advance(image);
@@ -62,15 +62,15 @@ export class ImageChecks {
       const { leader } = partition;
       const isElected = leader !== NO_LEADER && partition.leaderEpoch > old.leaderEpoch;
       const isNext = partition.partitionEpoch === old.partitionEpoch + 1;
-      const known = [...old.isr, ...old.eligibleLeaderReplicas, ...old.addingReplicas];
+      const existing = [...old.isr, ...old.eligibleLeaderReplicas, ...old.addingReplicas];
       // A departing leader admits its successor and steps down in one change. Its shutdown may also first appear in
       // that change.
       const hasLeft = [this.#newest, image].some((at) => at?.brokers.get(old.leader)?.inControlledShutdown === true);
       // The admission that completes a reassignment also removes the leader that requested it, in one change.
       const isReplaced = old.removingReplicas.includes(old.leader) && !partition.replicas.includes(old.leader);
-      const isClean = hasLeft || isReplaced || partition.isr.some((id) => known.includes(id));
+      const isClean = hasLeft || isReplaced || partition.isr.some((id) => existing.includes(id));
       if (isNext && isElected && !isClean && !this.mayElectUncleanly(topic, number)) {
-        throw new Violation('election', 'a replica was elected that may lack what is committed', {
+        throw new Violation('election', 'the elected leader may be missing committed records', {
           ...facts,
           before: JSON.stringify(old),
         });
@@ -87,14 +87,15 @@ function checkSets(partition: PartitionImage, facts: Readonly<Record<string, str
     !elr.some((id) => isr.includes(id)) &&
     new Set(isr).size === isr.length &&
     new Set(replicas).size === replicas.length;
-  if (!isConsistent) throw new Violation('isr', 'a partition’s sets do not fit together', facts);
+  if (!isConsistent)
+    throw new Violation('isr', 'a partition’s leader, ISR, eligible replicas and replicas are inconsistent', facts);
 }
 
 function checkEpochs(now: PartitionImage, old: PartitionImage, facts: Readonly<Record<string, string>>): void {
   const decreased = now.leaderEpoch < old.leaderEpoch || now.partitionEpoch < old.partitionEpoch;
   const isSilent = now.leader !== old.leader && now.leaderEpoch === old.leaderEpoch;
   if (decreased || isSilent) {
-    throw new Violation('epochs', 'a partition’s epochs do not fit its changes', {
+    throw new Violation('epochs', 'a partition’s epochs decreased, or its leader changed within an epoch', {
       ...facts,
       before: JSON.stringify(old),
     });

@@ -61,7 +61,7 @@ export class ReplicaChecks {
     this.#seen.set(replica, seen);
     const asked = this.truth.deletable(truth.name);
     if (logStartOffset > asked) {
-      throw violation('log-start', 'records are gone that no client has deleted', brokerId, replica, {
+      throw violation('log-start', 'records are missing although no client deleted them', brokerId, replica, {
         logStartOffset,
         asked,
       });
@@ -82,7 +82,7 @@ export class ReplicaChecks {
       before.leaderEpoch === leaderEpoch &&
       highWatermark < before.highWatermark;
     if (wentBack) {
-      throw violation('watermark', 'the high watermark fell', brokerId, replica, { before: before.highWatermark });
+      throw violation('watermark', 'the high watermark decreased', brokerId, replica, { before: before.highWatermark });
     }
     const log = this.truth.replica(brokerId, topicId, partition);
     truth.led(brokerId, leaderEpoch, log);

@@ -21,9 +21,9 @@ export class ClusterAdmin {
   }
 
   deleteRandomTopic(): void {
-    const mortal = this.env.plan.topics.filter(({ isDeletable }) => isDeletable);
-    if (mortal.length === 0) return;
-    this.#try('deletion', this.#admin.deleteTopics([this.env.rng.pick(mortal).name]));
+    const deletable = this.env.plan.topics.filter(({ isDeletable }) => isDeletable);
+    if (deletable.length === 0) return;
+    this.#try('deletion', this.#admin.deleteTopics([this.env.rng.pick(deletable).name]));
   }
 
   /**
@@ -116,7 +116,7 @@ export class ClusterAdmin {
 
   async #create({ name, partitions, replicationFactor, config }: TopicPlan): Promise<void> {
     await this.#admin.createTopics([{ name, partitions, replicationFactor, configs: config }]);
-    this.env.counters.count('topics made');
+    this.env.counters.count('topics created');
   }
 
   #try(what: string, work: Promise<unknown>): void {
@@ -128,7 +128,7 @@ export class ClusterAdmin {
 
   #onRejected(what: string, error: unknown): void {
     if (!(error instanceof BarnabasError)) return this.env.fail(error);
-    this.env.trace.note(`  ${what} refused: ${error.errorName} ${error.message}`);
-    this.env.counters.count(`${what} refused: ${error.errorName}`);
+    this.env.trace.note(`  ${what} rejected: ${error.errorName} ${error.message}`);
+    this.env.counters.count(`${what} rejected: ${error.errorName}`);
   }
 }

@@ -41,7 +41,7 @@ export class ClusterConsumer {
 
   #scheduleDisruption(): void {
     const { scheduler, rng } = this.env;
-    scheduler.after(rng.between(500, 8000), `${this.name} has a mood`, () => {
+    scheduler.after(rng.between(500, 8000), `${this.name} is disrupted`, () => {
       if (this.env.isWindingDown) return;
       this.renew();
       this.#scheduleDisruption();
@@ -96,7 +96,7 @@ export class ClusterConsumer {
       // Records that a client deleted do not count as skipped.
       const skipsOnlyDeleted = expected !== undefined && offset > expected && offset <= truth.deletable(name);
       if (expected !== undefined && offset !== expected && !mayJump && !skipsOnlyDeleted) {
-        throw new Violation('read', 'a reader has skipped or repeated records', { partition: name, expected, offset });
+        throw new Violation('read', 'a consumer skipped or repeated records', { partition: name, expected, offset });
       }
     });
     next.set(name, offset + 1);

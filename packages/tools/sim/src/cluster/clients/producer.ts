@@ -35,7 +35,7 @@ export class ClusterProducer {
   /** The partition that receives every second record, so that it always has a request in flight. */
   readonly #hotPartition: number;
   /** By partition. */
-  readonly #made = new Map<string, number>();
+  readonly #created = new Map<string, number>();
   /** Partitions in which a record has failed. */
   readonly #uncertain = new Set<string>();
   #pending = 0;
@@ -94,12 +94,12 @@ export class ClusterProducer {
   async #sendUntilAcknowledged(topic: string, partition: number): Promise<void> {
     // A delayed deletion may take effect now, and the topic may be recreated with fewer partitions.
     const exists = () => this.env.partitions().some((item) => item.topic === topic && item.partition === partition);
-    while (exists() && !(await this.#send(topic, partition))) await this.#process.scope.delay(100, 'insists');
+    while (exists() && !(await this.#send(topic, partition))) await this.#process.scope.delay(100, 'retries');
   }
 
   #scheduleSend(): void {
     const { scheduler, rng } = this.env;
-    scheduler.after(rng.between(1, this.#style.maxIdleMs), `${this.name} thinks`, () => {
+    scheduler.after(rng.between(1, this.#style.maxIdleMs), `${this.name} wakes up`, () => {
       if (this.env.isWindingDown) return;
       if (this.#pending < this.#style.maxPending) {
         const { topic, partition } = this.#target();
@@ -120,16 +120,16 @@ export class ClusterProducer {
   async #send(topic: string, partition: number): Promise<boolean> {
     const { rng, counters } = this.env;
     const topicPartition = `${topic}-${partition}`;
-    const number = this.#made.get(topicPartition) ?? 0;
-    this.#made.set(topicPartition, number + 1);
-    const mark = tagOf(this.session, this.#style.isIdempotent, topicPartition, number);
-    const value = `${mark} ${'x'.repeat(rng.between(0, this.#style.maxPaddingBytes))}`;
+    const number = this.#created.get(topicPartition) ?? 0;
+    this.#created.set(topicPartition, number + 1);
+    const tag = tagOf(this.session, this.#style.isIdempotent, topicPartition, number);
+    const value = `${tag} ${'x'.repeat(rng.between(0, this.#style.maxPaddingBytes))}`;
     this.#pending += 1;
     try {
-      this.#acknowledged(mark, await this.#producer.send({ topic, partition, value }));
+      this.#acknowledged(tag, await this.#producer.send({ topic, partition, value }));
       return true;
     } catch (error) {
-      this.#failed(mark, topic, error);
+      this.#failed(tag, topic, error);
       return false;
     } finally {
       this.#pending -= 1;
@@ -137,22 +137,22 @@ export class ClusterProducer {
     }
   }
 
-  #acknowledged(mark: string, { topic, partition, offset }: RecordMetadata): void {
+  #acknowledged(tag: string, { topic, partition, offset }: RecordMetadata): void {
     const { trace, counters, truth } = this.env;
-    trace.note(`  ${this.name}: ${mark} at ${offset}`);
+    trace.note(`  ${this.name}: ${tag} at ${offset}`);
     counters.count(`records acknowledged`);
     // Only acks=all guarantees durability, and the offset of a duplicate may be unknown.
     if (this.#style.acks !== 'all' || offset < 0) return;
-    this.env.runCheck(() => truth.checkReported('acknowledged', `${topic}-${partition}`, offset, mark));
+    this.env.runCheck(() => truth.checkReported('acknowledged', `${topic}-${partition}`, offset, tag));
   }
 
-  #failed(mark: string, topic: string, error: unknown): void {
+  #failed(tag: string, topic: string, error: unknown): void {
     const { trace, counters, truth } = this.env;
     if (!(error instanceof BarnabasError)) return this.env.fail(error);
-    trace.note(`  ${this.name}: ${mark} failed: ${error.errorName} ${error.message}`);
+    trace.note(`  ${this.name}: ${tag} failed: ${error.errorName} ${error.message}`);
     counters.count(`records failed with ${error.errorName}`);
     const plan = this.env.plan.topics.find(({ name }) => name === topic);
-    const topicPartition = mark.slice(0, mark.lastIndexOf('/'));
+    const topicPartition = tag.slice(0, tag.lastIndexOf('/'));
     const name = topicPartition.slice(topicPartition.indexOf('/') + 1);
     const mayLose =
       truth.deletable(name) > 0 ||

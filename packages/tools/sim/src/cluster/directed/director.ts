@@ -65,7 +65,7 @@ export class Director {
   async begin(): Promise<void> {
     // Without an early event, time would jump to the first timeout before the nodes have begun to start.
     await this.wait(1);
-    await this.until('every node serves', () => this.cluster.nodes.every(({ isServing }) => isServing));
+    await this.until('all nodes are serving', () => this.cluster.nodes.every(({ isServing }) => isServing));
     const replicas = [1, 2, 3];
     const topic = { name: TOPIC, assignments: [replicas, replicas], configs: { 'min.insync.replicas': '1' } };
     await this.#complete('the topic is created', this.#client.client.admin().createTopics([topic]));
@@ -105,7 +105,7 @@ export class Director {
     const token = { appended() {}, written() {}, answer() {} };
     for (let batch = 0; batch < batches; batch++) {
       const builder = new BatchBuilder({ maxBytes: 1_000 + valueBytes });
-      // The leading space tells the checks that the record has no producer's mark.
+      // The leading space tells the checks that the record has no tag.
       const value = Buffer.from(` ${this.#written++}`.padEnd(valueBytes));
       builder.tryAppend({ key: null, value, headers: [], timestamp: broker.clock.now() });
       const deadline = broker.clock.monotonic() + NEVER_MS;

@@ -44,7 +44,7 @@ export const outOfFilesIsFinal: ClusterBug = {
 
 export const trustOlderDisks: ClusterBug = {
   name: 'trust-older-disks',
-  description: 'a broker is not told which disk generation the controller knows',
+  description: 'the controller does not report its known disk generation to a broker',
   caughtBy: ['restore'],
   needs: ['olderDisk'],
   onReceive: ({ method, isRequest, message }) => {

@@ -21,8 +21,7 @@ function alterPartition(
 
 export const admitByTheWatermarkAlone: ClusterBug = {
   name: 'admit-by-the-watermark-alone',
-  description:
-    'a follower is admitted by a new leader’s high watermark, which may be behind what is committed (KIP-320)',
+  description: 'a follower joins the ISR at a new leader’s stale high watermark (KIP-320)',
   caughtBy: DATA_LOSS_CHECKS,
   needs: ['unsteadyFollower', 'killOfAll', 'minIsr2'],
   replica: eachEpoch((leading) => {
@@ -42,7 +41,7 @@ export const admitByTheWatermarkAlone: ClusterBug = {
 
 export const countEarlierEpochs: ClusterBug = {
   name: 'count-earlier-epochs',
-  description: 'a leader goes on counting what followers have acknowledged to it in an earlier epoch (KIP-320)',
+  description: 'a leader still counts follower acknowledgements from an earlier epoch (KIP-320)',
   caughtBy: [...DATA_LOSS_CHECKS, 'fault'],
   needs: ['burst', 'minIsr1', 'acksOne'],
   replica: highestEverAcknowledged(),
@@ -52,11 +51,11 @@ function highestEverAcknowledged(): (replica: ReplicaPartition) => void {
   const ends = new WeakMap<ReplicaPartition, Map<number, number>>();
   return (replica) => {
     if (replica.leading === undefined) return;
-    const known = ends.get(replica) ?? new Map<number, number>();
-    ends.set(replica, known);
+    const existing = ends.get(replica) ?? new Map<number, number>();
+    ends.set(replica, existing);
     for (const follower of replica.leading.followers()) {
-      const highest = Math.max(known.get(follower.brokerId) ?? -1, follower.logEndOffset);
-      known.set(follower.brokerId, highest);
+      const highest = Math.max(existing.get(follower.brokerId) ?? -1, follower.logEndOffset);
+      existing.set(follower.brokerId, highest);
       follower.logEndOffset = highest;
     }
   };
@@ -64,7 +63,7 @@ function highestEverAcknowledged(): (replica: ReplicaPartition) => void {
 
 export const forgetUnknownOutcomes: ClusterBug = {
   name: 'forget-unknown-outcomes',
-  description: 'an ISR change whose outcome is not known counts as refused',
+  description: 'an ISR change with an unknown outcome is treated as rejected',
   caughtBy: DATA_LOSS_CHECKS,
   needs: ['unsteadyFollower', 'minIsr1'],
   replica: eachEpoch(({ isr }) => {
@@ -76,7 +75,7 @@ export const forgetUnknownOutcomes: ClusterBug = {
 
 export const appendOfAnyEpoch: ClusterBug = {
   name: 'append-of-any-epoch',
-  description: 'a follower appends what comes for the partition, also from the leader of an earlier epoch',
+  description: 'a follower appends batches from the leader of an earlier epoch',
   caughtBy: [...DATA_LOSS_CHECKS, 'replicated'],
   needs: ['burst', 'manyPartitions', 'acksOne'],
   onReceive: (envelope, context) => {
@@ -96,9 +95,9 @@ const followRequests = new WeakMap<BugContext, Map<string, PartitionRef>>();
 
 function recordFollowRequest({ from }: Envelope, { part }: internal.FollowerPart, context: BugContext): void {
   if (part?.$case !== 'follow') return;
-  const known = followRequests.get(context) ?? new Map<string, PartitionRef>();
-  followRequests.set(context, known);
-  known.set(`${from}/${part.follow.handle}`, part.follow);
+  const existing = followRequests.get(context) ?? new Map<string, PartitionRef>();
+  followRequests.set(context, existing);
+  existing.set(`${from}/${part.follow.handle}`, part.follow);
 }
 
 /** Accepts batches for a closed handle, which both the link and the core normally drop. */
@@ -119,30 +118,30 @@ function acceptStaleBatches({ to }: Envelope, { part }: internal.LeaderPart, con
 
 export const ignorePartitionEpochs: ClusterBug = {
   name: 'ignore-partition-epochs',
-  description: 'the controller takes an ISR change whatever partition epoch it builds on',
+  description: 'the controller accepts an ISR change with a stale partition epoch',
   caughtBy: DATA_LOSS_CHECKS,
   needs: ['unsteadyFollower', 'minIsr1'],
   onReceive: alterPartition((entry, image) => {
-    const known = image.topics.partition(entry.topicId, entry.partition);
-    return known === undefined ? entry : { ...entry, partitionEpoch: known.partitionEpoch };
+    const existing = image.topics.partition(entry.topicId, entry.partition);
+    return existing === undefined ? entry : { ...entry, partitionEpoch: existing.partitionEpoch };
   }),
 };
 
 export const ignoreLeaderEpochs: ClusterBug = {
   name: 'ignore-leader-epochs',
-  description: 'the controller takes an ISR change that was made in an earlier leader epoch',
+  description: 'the controller accepts an ISR change with a stale leader epoch',
   caughtBy: [...DATA_LOSS_CHECKS, 'isr', 'fault'],
   needs: ['burst', 'minIsr1'],
   onReceive: alterPartition((entry, image) => {
-    const known = image.topics.partition(entry.topicId, entry.partition);
-    if (known === undefined || known.leaderEpoch === entry.leaderEpoch) return entry;
-    return { ...entry, leaderEpoch: known.leaderEpoch, partitionEpoch: known.partitionEpoch };
+    const existing = image.topics.partition(entry.topicId, entry.partition);
+    if (existing === undefined || existing.leaderEpoch === entry.leaderEpoch) return entry;
+    return { ...entry, leaderEpoch: existing.leaderEpoch, partitionEpoch: existing.partitionEpoch };
   }),
 };
 
 export const ignoreBrokerEpochs: ClusterBug = {
   name: 'ignore-broker-epochs',
-  description: 'leader and controller admit a broker for what it said under an earlier registration (KIP-903)',
+  description: 'a broker joins the ISR based on its progress under a stale broker epoch (KIP-903)',
   caughtBy: DATA_LOSS_CHECKS,
   needs: ['burst', 'powerLoss', 'relaxed', 'minIsr1'],
   replica: eachEpoch((leading) => {

@@ -8,7 +8,7 @@ import type { ClusterBug } from './injected-bug.js';
 
 export const ignoreFullDisks: ClusterBug = {
   name: 'ignore-full-disks',
-  description: 'a write that did not fit on the disk counts as done',
+  description: 'a write that failed on a full disk counts as successful',
   caughtBy: [...DATA_LOSS_CHECKS, 'durable', 'fault'],
   needs: ['fullDisk', 'kill'],
   files: (files) =>
@@ -27,9 +27,9 @@ export const ignoreFullDisks: ClusterBug = {
 
 export const forgetOfflineReports: ClusterBug = {
   name: 'forget-offline-reports',
-  description: 'the controller is told of replicas that have rotted, and goes on counting on them',
+  description: 'the controller ignores reports of corrupted replicas',
   caughtBy: ['progress'],
-  needs: ['rot'],
+  needs: ['corruption'],
   onReceive: ({ method, isRequest, message }) => {
     if (method !== 'ReportOfflineReplicas' || !isRequest) return message;
     return { ...(message as internal.ReportOfflineReplicasRequest), replicas: [] };
@@ -38,7 +38,7 @@ export const forgetOfflineReports: ClusterBug = {
 
 export const deleteTooMuch: ClusterBug = {
   name: 'delete-too-much',
-  description: 'a deletion of records takes the record at which it was to end, too',
+  description: 'DeleteRecords deletes one record too many',
   caughtBy: ['log-start'],
   needs: ['deletedRecords'],
   logs: (logs) =>
@@ -51,7 +51,7 @@ export const deleteTooMuch: ClusterBug = {
 
 export const followersKeepDeletedRecords: ClusterBug = {
   name: 'followers-keep-deleted-records',
-  description: 'followers do not follow the log start of their leader',
+  description: 'followers ignore their leader’s log start offset',
   caughtBy: ['progress'],
   needs: ['deletedRecords'],
   logs: (logs) =>
@@ -75,7 +75,7 @@ export const followersKeepDeletedRecords: ClusterBug = {
 
 export const timersByTheWallClock: ClusterBug = {
   name: 'timers-by-the-wall-clock',
-  description: 'timers wait for a time of day, and the clock may be set back',
+  description: 'timers use the wall clock, which may be set back',
   caughtBy: ['progress'],
   needs: ['clockStep'],
   timers: (timers, clock) => ({

@@ -49,4 +49,4 @@ export interface ClusterBug {
   onReceive?(envelope: Envelope, context: BugContext): unknown;
 }
 
-export const NO_CLUSTER_BUG: ClusterBug = { name: 'none', description: 'nothing is planted', caughtBy: [] };
+export const NO_CLUSTER_BUG: ClusterBug = { name: 'none', description: 'no bug is injected', caughtBy: [] };

@@ -14,18 +14,18 @@ export function wrapEachLog(
   wrap: (log: PartitionLog, at: TopicPartition) => PartitionLog | Promise<PartitionLog>,
 ): LogManager {
   const wrapped = new WeakMap<PartitionLog, PartitionLog>();
-  const known = (log: PartitionLog): PartitionLog => wrapped.get(log) ?? log;
+  const existing = (log: PartitionLog): PartitionLog => wrapped.get(log) ?? log;
   return withOverrides(logs, {
     openLog: async (at, config, options) => {
       const log = await logs.openLog(at, config, options);
       if (!wrapped.has(log)) wrapped.set(log, await wrap(log, at));
-      return known(log);
+      return existing(log);
     },
     log: (topicId, partition) => {
       const log = logs.log(topicId, partition);
-      return log === undefined ? undefined : known(log);
+      return log === undefined ? undefined : existing(log);
     },
-    logs: () => logs.logs().map(known),
+    logs: () => logs.logs().map(existing),
   });
 }
 
@@ -35,7 +35,7 @@ function replicasOf(topic: string, { plan }: BugContext): number {
 
 export const acknowledgeBeforeFsync: ClusterBug = {
   name: 'acknowledge-before-fsync',
-  description: 'replicas count as stable what they have written and not synced',
+  description: 'replicas count unsynced writes as stable',
   caughtBy: DATA_LOSS_CHECKS,
   needs: ['powerLossOfAll', 'powerLoss'],
   files: (files) =>
@@ -46,7 +46,7 @@ export const acknowledgeBeforeFsync: ClusterBug = {
 
 export const followerAcknowledgesOnAppend: ClusterBug = {
   name: 'follower-acknowledges-on-append',
-  description: 'a follower acknowledges what it has in memory, before its disk has it',
+  description: 'a follower acknowledges records before they are on its disk',
   caughtBy: DATA_LOSS_CHECKS,
   needs: ['powerLossOfAll', 'powerLoss'],
   logs: (logs) =>
@@ -70,7 +70,7 @@ export const followerAcknowledgesOnAppend: ClusterBug = {
 
 export const truncateToHighWatermark: ClusterBug = {
   name: 'truncate-to-high-watermark',
-  description: 'a replica that starts cuts its log down to the high watermark that it remembers (KIP-101)',
+  description: 'a restarted replica truncates its log to its saved high watermark (KIP-101)',
   caughtBy: DATA_LOSS_CHECKS,
   needs: ['killOfAll', 'kill'],
   logs: (logs, context) =>
@@ -83,7 +83,7 @@ export const truncateToHighWatermark: ClusterBug = {
 
 export const ignoreSequences: ClusterBug = {
   name: 'ignore-sequences',
-  description: 'a leader appends batches whatever their sequence',
+  description: 'a leader appends batches without a sequence number check',
   caughtBy: ['no-duplicates', 'order'],
   needs: ['reset', 'kill'],
   logs: (logs) =>

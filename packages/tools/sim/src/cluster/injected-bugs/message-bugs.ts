@@ -5,7 +5,7 @@ import type { ClusterBug } from './injected-bug.js';
 
 export const neverTruncate: ClusterBug = {
   name: 'never-truncate',
-  description: 'a follower takes a log that parts from its own for one that agrees',
+  description: 'a follower does not truncate a log that diverges from the leader’s',
   caughtBy: [...DATA_LOSS_CHECKS, 'fault'],
   needs: ['leaderWithoutFollowers', 'isolation', 'kill'],
   onReceive: ({ method, isRequest, message }) => {
@@ -17,7 +17,7 @@ export const neverTruncate: ClusterBug = {
 
 export const loseAMetadataRecord: ClusterBug = {
   name: 'lose-a-metadata-record',
-  description: 'now and then a follower of the metadata log misses a record',
+  description: 'a metadata log follower occasionally misses a record',
   caughtBy: ['images', 'fault'],
   onReceive: ({ method, isRequest, message }, { rng }) => {
     if (method !== 'FollowMetadata' || isRequest) return message;

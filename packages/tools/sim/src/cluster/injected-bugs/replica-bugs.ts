@@ -9,7 +9,7 @@ function redefine<T extends object, K extends keyof T>(target: T, key: K, get: (
 
 export const ignorePendingAdmissions: ClusterBug = {
   name: 'ignore-pending-admissions',
-  description: 'the high watermark does not wait for a replica whose admission is on its way (KIP-497)',
+  description: 'the high watermark ignores a replica whose ISR expansion is in flight (KIP-497)',
   caughtBy: DATA_LOSS_CHECKS,
   needs: ['unsteadyFollower', 'minIsr1'],
   replica: eachEpoch(({ isr }) => redefine(isr, 'maximal', () => isr.committed)),
@@ -17,7 +17,7 @@ export const ignorePendingAdmissions: ClusterBug = {
 
 export const countShrinksAtOnce: ClusterBug = {
   name: 'count-shrinks-at-once',
-  description: 'a member whose removal is on its way no longer counts for the high watermark',
+  description: 'the high watermark ignores a replica whose removal from the ISR is still in flight',
   caughtBy: [...DATA_LOSS_CHECKS, 'fault'],
   needs: ['unsteadyFollower', 'leaderWithoutFollowers', 'leaderWithoutControllers', 'minIsr1'],
   replica: eachEpoch(({ isr }) => {
@@ -27,7 +27,7 @@ export const countShrinksAtOnce: ClusterBug = {
 
 export const admitTooEarly: ClusterBug = {
   name: 'admit-too-early',
-  description: 'a follower is proposed for the ISR as soon as it follows, however far it is',
+  description: 'a follower is proposed for the ISR before it has caught up',
   caughtBy: DATA_LOSS_CHECKS,
   needs: ['unsteadyFollower', 'leaderWithoutFollowers', 'minIsr1'],
   replica: eachEpoch((leading) => {
@@ -59,7 +59,7 @@ export const commitBelowMinIsr: ClusterBug = {
 
 export const countTheLeaderAlone: ClusterBug = {
   name: 'count-the-leader-alone',
-  description: 'what the leader has on its disk is committed',
+  description: 'the leader commits records without waiting for followers',
   caughtBy: DATA_LOSS_CHECKS,
   needs: ['kill'],
   replica: eachEpoch((leading) => {

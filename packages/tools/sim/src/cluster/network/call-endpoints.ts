@@ -62,7 +62,7 @@ abstract class SimulatedEnd extends StreamEnd<unknown, unknown> {
   }
 
   drained(): void {
-    this.parts.scope.after(0, () => this.receiveDrain(), 'may write on');
+    this.parts.scope.after(0, () => this.receiveDrain(), 'drain');
   }
 
   abstract arrive(packet: Packet): void;

@@ -29,7 +29,7 @@ export interface CallOptions {
   readonly pipe: Omit<PipeOptions, 'from' | 'to' | 'what' | 'deliver' | 'onDrained'>;
   readonly onReceive: (envelope: Envelope) => unknown;
   /** Called when a packet reaches the server's machine. Returns the connection's process if it is still listening. */
-  readonly atServer: () => Listener | 'refusal' | 'silence';
+  readonly atServer: () => Listener | 'rejected' | 'unreachable';
   readonly atClient: () => boolean;
   /** Called when this side learns that the connection is dead. */
   readonly onReset: (side: 'client' | 'server') => void;
@@ -61,7 +61,7 @@ export class Call {
     });
     this.toClient = new Pipe({
       ...pipe,
-      what: `${what} answer`,
+      what: `${what} response`,
       from: serverName,
       to: client.name,
       deliver: (packet, onConsumed) => this.#atClient(packet, onConsumed),
@@ -112,14 +112,14 @@ export class Call {
   }
 
   #atServer(packet: Packet, onConsumed: () => void): void {
-    const there = this.parts.atServer();
-    if (there === 'silence') return onConsumed();
-    if (there === 'refusal') {
+    const target = this.parts.atServer();
+    if (target === 'unreachable') return onConsumed();
+    if (target === 'rejected') {
       this.reject();
       return onConsumed();
     }
-    there.scope.whenRunning(() => {
-      if (packet.kind === 'open') this.#begin(there, packet.bytes);
+    target.scope.whenRunning(() => {
+      if (packet.kind === 'open') this.#begin(target, packet.bytes);
       else if (packet.kind === 'reset') this.parts.onReset('server');
       else this.server?.arrive(packet);
       onConsumed();

@@ -92,15 +92,15 @@ export class Connection {
     }
   }
 
-  #atServer(): Listener | 'refusal' | 'silence' {
+  #atServer(): Listener | 'rejected' | 'unreachable' {
     const { listener, isOff } = this.serverHost;
     if (isOff) {
       this.#broken.add('server');
       if (!this.#broken.has('client')) this.onLost();
-      return 'silence';
+      return 'unreachable';
     }
     this.#server ??= this.#broken.has('server') ? undefined : listener;
-    if (listener === undefined || this.#server !== listener || this.#broken.has('server')) return 'refusal';
+    if (listener === undefined || this.#server !== listener || this.#broken.has('server')) return 'rejected';
     return listener;
   }
 }

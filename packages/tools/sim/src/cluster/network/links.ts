@@ -29,20 +29,20 @@ export class Links {
 
   cut(from: string, to: string): void {
     const direction = `${from}>${to}`;
-    const known = this.#cut.get(direction);
-    if (known === undefined) this.#cut.set(direction, { outages: 1, waiting: [] });
-    else known.outages += 1;
+    const existing = this.#cut.get(direction);
+    if (existing === undefined) this.#cut.set(direction, { outages: 1, waiting: [] });
+    else existing.outages += 1;
   }
 
   /** Ends one outage. */
   restoreLink(from: string, to: string): void {
     const direction = `${from}>${to}`;
-    const known = this.#cut.get(direction);
-    if (known === undefined) return;
-    known.outages -= 1;
-    if (known.outages > 0) return;
+    const existing = this.#cut.get(direction);
+    if (existing === undefined) return;
+    existing.outages -= 1;
+    if (existing.outages > 0) return;
     this.#cut.delete(direction);
-    for (const resume of known.waiting) resume();
+    for (const resume of existing.waiting) resume();
   }
 
   /** Delays every message by up to `extraMs`. 0 restores normal latency. */

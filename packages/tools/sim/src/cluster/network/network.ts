@@ -108,17 +108,17 @@ export class Network {
           let response: unknown;
           stream(call, request).handle({
             onMessage: (message) => (response = message),
-            onClose: (error) => (error === undefined ? resolve(present(response, 'an answer')) : reject(error)),
+            onClose: (error) => (error === undefined ? resolve(present(response, 'a response')) : reject(error)),
           });
         }),
     };
   }
 
   #connection(host: Host, scope: Scope, serverHost: Host): Connection {
-    const known = this.#connections.find(
+    const existing = this.#connections.find(
       (connection) => connection.client.scope === scope && connection.serverHost === serverHost && connection.isUsable,
     );
-    if (known !== undefined) return known;
+    if (existing !== undefined) return existing;
     const { sim, links, onReceive, plan } = this;
     const pipe = { scheduler: sim.scheduler, rng: sim.rng, links, fullAtBytes: plan.fullAtBytes };
     const connection: Connection = new Connection({ host, scope }, serverHost, { pipe, onReceive }, () =>
@@ -155,10 +155,10 @@ export class Network {
   #isSilent(connection: Connection, side: Side): boolean {
     const { client, serverHost } = connection;
     const other: Side = side === 'client' ? 'server' : 'client';
-    const there = client.host.name;
+    const target = client.host.name;
     const here = serverHost.name;
     const isOff = side === 'client' ? serverHost.isOff : client.host.isOff;
-    return isOff || connection.isBroken(other) || this.links.isCut(there, here) || this.links.isCut(here, there);
+    return isOff || connection.isBroken(other) || this.links.isCut(target, here) || this.links.isCut(here, target);
   }
 
   #pruneConnections(): void {

@@ -115,7 +115,7 @@ export abstract class RoleNode {
       if (this.#process === process) this.kill();
     };
     process.role.stop(graceMs).then(end, (error: unknown) => this.env.fail(error));
-    this.env.scheduler.after(graceMs * 2 + 5_000, `${this.name} is stopped by force`, end);
+    this.env.scheduler.after(graceMs * 2 + 5_000, `${this.name} is killed after its grace period`, end);
   }
 
   kill(): void {
@@ -168,7 +168,7 @@ export abstract class RoleNode {
       EXPECTED_EXIT_ERRORS.some((fragment) => text.includes(fragment)) && !mustKeepRunning(this.kind, process, text);
     const isRetriable = error instanceof BarnabasError && error.retriable && error.action !== 'retry-briefly';
     if (!isExcused && !isRetriable) this.env.fail(error);
-    this.env.counters.count(`${this.kind}s ended by themselves`);
+    this.env.counters.count(`${this.kind}s that exited`);
     this.kill();
   }
 

@@ -30,8 +30,8 @@ export class GroundTruth {
 
   partition(topic: string, topicId: string, partition: number): PartitionTruth {
     const key = `${topicId}-${partition}`;
-    const known = this.#partitions.get(key);
-    if (known !== undefined) return known;
+    const existing = this.#partitions.get(key);
+    if (existing !== undefined) return existing;
     const truth = new PartitionTruth(topic, topicId, partition, {
       onLoss: this.parts.onLoss,
       onCommitted: this.parts.onCommitted,
@@ -88,7 +88,7 @@ export class GroundTruth {
   /** Checks a deletion that was acknowledged to a client. */
   deleted(name: string, beforeOffset: number, logStartOffset: number): void {
     if (logStartOffset >= beforeOffset && logStartOffset <= this.deletable(name)) return;
-    throw new Violation('log-start', 'an answer to a deletion of records does not fit what was asked for', {
+    throw new Violation('log-start', 'a DeleteRecords response does not match the request', {
       partition: name,
       beforeOffset,
       logStartOffset,
@@ -97,14 +97,14 @@ export class GroundTruth {
   }
 
   /** Checks a record that was reported to a client as committed at this offset. */
-  checkReported(check: string, name: string, offset: number, mark: string): void {
+  checkReported(check: string, name: string, offset: number, tag: string): void {
     const truths = this.#byName.get(name) ?? [];
-    if (truths.some((truth) => truth.hasHeld(offset, mark) || truth.mayHaveLost)) return;
+    if (truths.some((truth) => truth.hasHeld(offset, tag) || truth.mayHaveLost)) return;
     const committed = truths.map((truth) => `${truth.tagAt(offset)} of ${truth.endOffset}`).join(', ');
-    throw new Violation(check, 'a record is not committed where it was said to stand', {
+    throw new Violation(check, 'a record is not committed at the offset that was reported', {
       partition: name,
       offset,
-      mark,
+      tag,
       committed,
     });
   }
@@ -112,18 +112,18 @@ export class GroundTruth {
   /** Wraps logs so that they report their operations. */
   watching(brokerId: number, logs: LogManager): LogManager {
     const wrapped = new WeakMap<PartitionLog, PartitionLog>();
-    const known = (log: PartitionLog): PartitionLog => wrapped.get(log) ?? log;
+    const existing = (log: PartitionLog): PartitionLog => wrapped.get(log) ?? log;
     return withOverrides(logs, {
       openLog: async (at, config, options) => {
         const log = await logs.openLog(at, config, options);
         if (!wrapped.has(log)) wrapped.set(log, this.#watch(brokerId, log, at));
-        return known(log);
+        return existing(log);
       },
       log: (topicId, partition) => {
         const log = logs.log(topicId, partition);
-        return log === undefined ? undefined : known(log);
+        return log === undefined ? undefined : existing(log);
       },
-      logs: () => logs.logs().map(known),
+      logs: () => logs.logs().map(existing),
     });
   }
 
@@ -156,7 +156,7 @@ export class GroundTruth {
         replica.followedBatches(before, source, (batch) => {
           if (source?.hasEverHeld(batch) !== false) return;
           const facts = { brokerId, leader, topicId, partition, batch: batch.fingerprint };
-          this.parts.fail(new Violation('replicated', 'a follower has appended what its leader has never had', facts));
+          this.parts.fail(new Violation('replicated', 'a follower appended a batch that its leader never had', facts));
         });
         return result;
       },

@@ -33,7 +33,7 @@ interface Divergence {
 
 export class PartitionTruth {
   readonly #batches: ShadowBatch[] = [];
-  readonly #marks = new RecordTagChecks();
+  readonly #tags = new RecordTagChecks();
   #endOffset = 0;
   #highestEndOffset = 0;
   /** Whether any elected leader's log is accepted as the truth, because unclean elections are allowed. */
@@ -67,16 +67,16 @@ export class PartitionTruth {
     return this.mayHaveLost || this.#lost.size > 0;
   }
 
-  /** The mark of a committed record; undefined if none is at the offset. */
+  /** The tag of a committed record; undefined if none is at the offset. */
   tagAt(offset: number): string | undefined {
     const batch = this.#batchAt(offset);
     return batch?.values[offset - batch.baseOffset];
   }
 
   /** Whether the record is committed at this offset, or was until a permitted loss. */
-  hasHeld(offset: number, mark: string): boolean {
-    if (this.tagAt(offset) === mark) return true;
-    for (const { baseOffset, values } of this.#lost.values()) if (values[offset - baseOffset] === mark) return true;
+  hasHeld(offset: number, tag: string): boolean {
+    if (this.tagAt(offset) === tag) return true;
+    for (const { baseOffset, values } of this.#lost.values()) if (values[offset - baseOffset] === tag) return true;
     return false;
   }
 
@@ -99,7 +99,7 @@ export class PartitionTruth {
       return;
     }
     if (added[0]?.baseOffset !== this.#endOffset || added.at(-1)?.endOffset !== highWatermark) {
-      throw this.#violation('committed', 'a high watermark is not where a batch ends', brokerId, {
+      throw this.#violation('committed', 'a high watermark is not at a batch boundary', brokerId, {
         epoch,
         highWatermark,
         logEndOffset: log.endOffset,
@@ -107,7 +107,7 @@ export class PartitionTruth {
     }
     for (const batch of added) {
       this.#batches.push(batch);
-      if (!isInternalTopic(this.topic)) this.#marks.add(this, batch);
+      if (!isInternalTopic(this.topic)) this.#tags.add(this, batch);
       this.parts.onCommitted(this, batch);
     }
     const from = this.#endOffset;
@@ -158,10 +158,10 @@ export class PartitionTruth {
   }
 
   #forgetFrom(index: number): void {
-    const gone = this.#batches.splice(index);
-    if (gone.length === 0) return;
-    this.#endOffset = gone[0]?.baseOffset ?? 0;
-    for (const batch of gone) this.#marks.remove(batch);
+    const removed = this.#batches.splice(index);
+    if (removed.length === 0) return;
+    this.#endOffset = removed[0]?.baseOffset ?? 0;
+    for (const batch of removed) this.#tags.remove(batch);
     this.parts.onLoss();
   }
 
@@ -176,7 +176,7 @@ export class PartitionTruth {
   }
 
   #lacking(check: string, brokerId: number, log: ReplicaLog, { expected, found }: Divergence): Violation {
-    return this.#violation(check, 'a replica lacks what was committed', brokerId, {
+    return this.#violation(check, 'a replica is missing committed records', brokerId, {
       expected: expected?.fingerprint,
       found: found?.fingerprint,
       logEndOffset: log.endOffset,

@@ -1,5 +1,5 @@
 /**
- * Record markers, which identify a committed record's producer and the guarantees that apply. The format is
+ * Record tags, which identify a committed record's producer and the guarantees that apply. The format is
  * `<session>/<topic-partition>/<number>`, with an `i` before the session of an idempotent producer.
  *
  *   no-duplicates   an idempotent producer's record appears once
@@ -18,33 +18,33 @@ export class RecordTagChecks {
   readonly #topicPartitions = new Map<string, number[]>();
 
   add(where: { readonly name: string }, batch: ShadowBatch): void {
-    batch.values.forEach((mark, index) => {
-      if (mark === '') return;
+    batch.values.forEach((tag, index) => {
+      if (tag === '') return;
       const offset = batch.baseOffset + index;
-      const [session = '', topicPartition = '', text = ''] = mark.split('/');
+      const [session = '', topicPartition = '', text = ''] = tag.split('/');
       const number = Number(text);
       if (topicPartition !== where.name || Number.isNaN(number))
-        throw violation('contents', 'a record was never sent here', mark, where, offset);
+        throw violation('contents', 'a record is in a partition that it was not sent to', tag, where, offset);
       const key = `${session}/${topicPartition}`;
       const numbers = this.#topicPartitions.get(key) ?? [];
       this.#topicPartitions.set(key, numbers);
       if (numbers.includes(number)) {
-        if (session.startsWith('i')) throw violation('no-duplicates', 'a record stands twice', mark, where, offset);
+        if (session.startsWith('i')) throw violation('no-duplicates', 'a record appears twice', tag, where, offset);
         return;
       }
       const last = numbers.at(-1);
       if (last !== undefined && number < last)
-        throw violation('order', 'a record stands behind a later one', mark, where, offset);
+        throw violation('order', 'a record appears after one that was produced later', tag, where, offset);
       numbers.push(number);
     });
   }
 
   /** Removes a batch after a permitted loss. */
   remove(batch: ShadowBatch): void {
-    for (const mark of batch.values) {
-      const at = mark.lastIndexOf('/');
-      const numbers = this.#topicPartitions.get(mark.slice(0, at));
-      const index = numbers?.indexOf(Number(mark.slice(at + 1))) ?? -1;
+    for (const tag of batch.values) {
+      const at = tag.lastIndexOf('/');
+      const numbers = this.#topicPartitions.get(tag.slice(0, at));
+      const index = numbers?.indexOf(Number(tag.slice(at + 1))) ?? -1;
       if (index >= 0) numbers?.splice(index, 1);
     }
   }
@@ -53,9 +53,9 @@ export class RecordTagChecks {
 function violation(
   check: string,
   what: string,
-  mark: string,
+  tag: string,
   where: { readonly name: string },
   offset: number,
 ): Violation {
-  return new Violation(check, what, { mark, partition: where.name, offset });
+  return new Violation(check, what, { tag, partition: where.name, offset });
 }

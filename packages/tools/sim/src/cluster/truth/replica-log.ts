@@ -157,7 +157,7 @@ export class ReplicaLog {
     const place = `${baseOffset}-${endOffset}@${leaderEpoch}`;
     // The CRC covers everything but base offset and leader epoch.
     const fingerprint = this.isCompacted ? place : `${place}:${header.crc}:${header.sizeInBytes}`;
-    // A transaction marker has no record mark.
+    // A transaction marker has no record tag.
     const values = decodeRecords(bytes).map(({ value }) => (value === null || header.isControl ? '' : tagIn(value)));
     return { baseOffset, endOffset, leaderEpoch, fingerprint, values, bytes };
   }

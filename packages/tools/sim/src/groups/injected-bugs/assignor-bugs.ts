@@ -27,7 +27,7 @@ function changeTargets(
 
 export const unbalancedTargets: GroupBug = {
   name: 'unbalanced-targets',
-  description: 'one member is given a partition more than is its share',
+  description: 'one member is assigned one partition more than its share',
   caughtBy: ['balanced'],
   coordinator: (options) =>
     changeTargets(options, (assignment) => {
@@ -45,7 +45,7 @@ export const unbalancedTargets: GroupBug = {
 
 export const targetsThatMove: GroupBug = {
   name: 'targets-that-move',
-  description: 'a new target gives each member the partitions of the next one',
+  description: 'each new target assignment rotates the partitions among the members',
   caughtBy: ['sticky'],
   coordinator: (options) =>
     changeTargets(options, (assignment) => {

@@ -13,4 +13,4 @@ export interface GroupBug extends ClusterBug {
   membership?(options: MembershipOptions): MembershipOptions;
 }
 
-export const NO_GROUP_BUG: GroupBug = { name: 'none', description: 'nothing is planted', caughtBy: [] };
+export const NO_GROUP_BUG: GroupBug = { name: 'none', description: 'no bug is injected', caughtBy: [] };

@@ -4,7 +4,7 @@ import { withOverrides } from '../../kernel/overrides.js';
 import type { GroupBug } from './injected-bug.js';
 
 /** The checks that detect incorrect responses. */
-const WRONG_RESPONSE_CHECKS = ['told', 'committed', 'fetched', 'fenced-commit'];
+const WRONG_RESPONSE_CHECKS = ['heartbeat', 'committed', 'fetched', 'fenced-commit'];
 
 function wrapLogs(options: GroupCoordinatorOptions, wrap: (log: GroupLog) => GroupLog): GroupCoordinatorOptions {
   return { ...options, openLog: async (partition) => wrap(await options.openLog(partition)) };
@@ -12,7 +12,7 @@ function wrapLogs(options: GroupCoordinatorOptions, wrap: (log: GroupLog) => Gro
 
 export const answerBeforeCommitted: GroupBug = {
   name: 'answer-before-committed',
-  description: 'a coordinator answers when it has appended, and does not wait for the high watermark',
+  description: 'a coordinator responds after appending, without waiting for the high watermark',
   caughtBy: WRONG_RESPONSE_CHECKS,
   coordinator: (options) =>
     wrapLogs(options, (log) =>
@@ -29,8 +29,8 @@ const FORGOTTEN_RECORDS = 5;
 
 export const loadPartOfTheLog: GroupBug = {
   name: 'load-part-of-the-log',
-  description: 'a new coordinator loads its log but for the last few records',
-  caughtBy: [...WRONG_RESPONSE_CHECKS, 'epochs', 'sound', 'offsets-back', 'one-owner', 'fault'],
+  description: 'a new coordinator skips the last few records of its log',
+  caughtBy: [...WRONG_RESPONSE_CHECKS, 'epochs', 'group-state', 'offsets-back', 'one-owner', 'fault'],
   needs: ['kill', 'restart'],
   coordinator: (options) =>
     wrapLogs(options, (log) => {
@@ -47,7 +47,7 @@ export const loadPartOfTheLog: GroupBug = {
 
 export const answerAfterLosingTheLead: GroupBug = {
   name: 'answer-after-losing-the-lead',
-  description: 'a coordinator that loses the lead answers what waits as if it were committed',
+  description: 'a coordinator that loses leadership acknowledges pending writes as committed',
   caughtBy: WRONG_RESPONSE_CHECKS,
   needs: ['leaderWithoutFollowers', 'isolation', 'leaderWithoutControllers'],
   coordinator: (options) =>

@@ -5,7 +5,7 @@ import type { GroupBug } from './injected-bug.js';
 
 export const goOnAfterFencing: GroupBug = {
   name: 'go-on-after-fencing',
-  description: 'a member that is told that its life is over takes no notice',
+  description: 'a member ignores that it has been fenced',
   caughtBy: ['fenced'],
   actions: ['stall', 'cutOff'],
   onReceive: ({ method, isRequest, message }) => {
@@ -19,7 +19,7 @@ export const goOnAfterFencing: GroupBug = {
 
 export const rejoinUnderOneIncarnation: GroupBug = {
   name: 'rejoin-under-one-incarnation',
-  description: 'a node whose client has gone on elsewhere joins again under the incarnation of that other stream',
+  description: 'a node rejoins under the incarnation of a client that has resumed elsewhere',
   caughtBy: ['one-owner'],
   actions: ['resume'],
   membership: (options) => ({ ...options, isResumable: false }),

@@ -35,7 +35,7 @@ function memberOf(shard: GroupShard, { groupId, memberId }: Pick<HeartbeatReques
 
 export const assignBeforeRevoked: GroupBug = {
   name: 'assign-before-revoked',
-  description: 'a partition is given on as soon as its owner has been told to let it go',
+  description: 'a partition is reassigned before its owner has released it',
   caughtBy: ['one-owner'],
   actions: ['crash', 'leave', 'busy'],
   shard: (shard) =>
@@ -48,9 +48,9 @@ export const assignBeforeRevoked: GroupBug = {
 
 export const fencedCommits: GroupBug = {
   name: 'fenced-commits',
-  description: 'a commit is accepted also from a member that does not own the partition',
+  description: 'a commit is accepted from a member that does not own the partition',
   caughtBy: ['fenced-commit'],
-  actions: ['stall', 'resume', 'cutOff', 'lie'],
+  actions: ['stall', 'resume', 'cutOff', 'misreport'],
   shard: (shard) =>
     changeCommits(shard, (request) => {
       const [first] = request.offsets;
@@ -65,15 +65,15 @@ export const fencedCommits: GroupBug = {
 
 export const everyCommitRewinds: GroupBug = {
   name: 'every-commit-rewinds',
-  description: 'a commit that is late takes the place of a later one',
+  description: 'a delayed commit overwrites a later one',
   caughtBy: ['offsets-back'],
-  actions: ['lie', 'resume', 'stall'],
+  actions: ['misreport', 'resume', 'stall'],
   shard: (shard) => changeOffsets(shard, (_, before) => before + 1),
 };
 
 export const lateRewinds: GroupBug = {
   name: 'late-rewinds',
-  description: 'a commit that goes back and is late undoes what was committed after it',
+  description: 'a delayed rewind undoes later commits',
   caughtBy: ['offsets-back'],
   actions: ['rewind', 'cutOff', 'stall'],
   shard: (shard) =>
@@ -82,8 +82,8 @@ export const lateRewinds: GroupBug = {
 
 export const ignoreIncarnations: GroupBug = {
   name: 'ignore-incarnations',
-  description: 'a stream of a member that goes on in a later one is not fenced',
-  caughtBy: ['told', 'fenced-commit'],
+  description: 'a member’s old stream is not fenced after it resumes on a new one',
+  caughtBy: ['heartbeat', 'fenced-commit'],
   actions: ['resume'],
   shard: (shard) => {
     const current = <R extends HeartbeatRequest | CommitRequest>(request: R): R => {
@@ -97,9 +97,9 @@ export const ignoreIncarnations: GroupBug = {
 
 export const staticWithoutFencing: GroupBug = {
   name: 'static-without-fencing',
-  description: 'a static member that lives is replaced at once, and may go on',
-  caughtBy: ['told', 'fenced-commit', 'one-owner'],
-  actions: ['twin'],
+  description: 'a live static member is replaced without being fenced',
+  caughtBy: ['heartbeat', 'fenced-commit', 'one-owner'],
+  actions: ['duplicateInstance'],
   shard: (shard) =>
     changeHeartbeats(shard, (request) => {
       const group = shard.group(request.groupId);
@@ -112,7 +112,7 @@ export const staticWithoutFencing: GroupBug = {
 
 export const lookAtNoMetadata: GroupBug = {
   name: 'look-at-no-metadata',
-  description: 'a coordinator does not see partitions that are added',
+  description: 'a coordinator ignores newly added partitions',
   caughtBy: ['progress'],
   needs: ['morePartitions'],
   shard: (shard) => {
@@ -122,7 +122,7 @@ export const lookAtNoMetadata: GroupBug = {
 
 export const neverRemove: GroupBug = {
   name: 'never-remove',
-  description: 'members who are not heard from stay for ever',
+  description: 'members are never removed after a session timeout',
   caughtBy: ['progress'],
   actions: ['crash'],
   shard: (shard) => {

@@ -116,10 +116,10 @@ export class ConsumerMember implements GroupMember, Worker {
       }
       // A fatal error has ended the subscription.
       if (this.#consumer.subscription().topics.length + this.#consumer.subscription().pattern.length === 0) {
-        if (!this.#isOver) this.parts.onEnded('the subscription is over');
+        if (!this.#isOver) this.parts.onEnded('the subscription ended');
         return;
       }
-      await process.scope.delay(world.rng.between(50, 500), 'reads on');
+      await process.scope.delay(world.rng.between(50, 500), 'resumes reading');
     }
   }
 

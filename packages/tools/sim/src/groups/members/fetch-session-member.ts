@@ -81,7 +81,7 @@ export class FetchSessionMember implements GroupMember, MemberIdentity, Worker {
       onLost: (_, error) => this.#lost(error),
       onRefused: ({ message }) =>
         world.runCheck(() => {
-          throw new Violation('refused', `a member may not subscribe as it does: ${message}`, { member: this.name });
+          throw new Violation('refused', `a subscription was rejected: ${message}`, { member: this.name });
         }),
       onFatal: (error) => {
         this.#lost(error);
@@ -120,7 +120,7 @@ export class FetchSessionMember implements GroupMember, MemberIdentity, Worker {
 
   busy(ms: number): void {
     this.#busyUntilMs = this.parts.world.scheduler.elapsedMs + ms;
-    this.parts.process.scope.after(ms, () => this.#processBacklog(), 'is free again');
+    this.parts.process.scope.after(ms, () => this.#processBacklog(), 'is no longer busy');
   }
 
   rewind(): void {
@@ -211,17 +211,17 @@ export class FetchSessionMember implements GroupMember, MemberIdentity, Worker {
       cursor.subscription?.close();
       cursor.waiting.splice(0).forEach((data) => data.release());
     }
-    let isGone = false;
+    let isRemoved = false;
     const releaseLocally = (): void => {
-      if (isGone) return;
-      isGone = true;
+      if (isRemoved) return;
+      isRemoved = true;
       for (const cursor of revoked) if (this.#cursors.get(nameOf(cursor)) === cursor) this.#forget(cursor);
     };
     // The membership releases them itself when the grace period ends.
     process.scope.after(Math.max(0, graceMs - 1), releaseLocally, 'grace');
     const release = async (): Promise<void> => {
-      await process.scope.delay(Math.max(0, this.#busyUntilMs - world.scheduler.elapsedMs), 'gives up');
-      if (!isGone) await this.#commit(revoked);
+      await process.scope.delay(Math.max(0, this.#busyUntilMs - world.scheduler.elapsedMs), 'releases partitions');
+      if (!isRemoved) await this.#commit(revoked);
       releaseLocally();
       this.#membership.released(partitions);
     };
@@ -230,7 +230,7 @@ export class FetchSessionMember implements GroupMember, MemberIdentity, Worker {
 
   #lost(error: BarnabasError): void {
     const { world } = this.parts;
-    world.trace.note(`  ${this.name} has lost everything: ${error.errorName}`);
+    world.trace.note(`  ${this.name} lost all partitions: ${error.errorName}`);
     world.counters.count(`memberships lost: ${error.errorName}`);
     this.#stopReading();
   }
@@ -341,7 +341,7 @@ export class FetchSessionMember implements GroupMember, MemberIdentity, Worker {
     });
     process.scope.after(world.rng.between(100, 5000), () => {
       const calls = new GroupCalls(this.#router, groupId);
-      world.counters.count('commits that came once more');
+      world.counters.count('duplicate commits');
       calls
         .call((client, options) => client.commitOffsets(request, options), { timeoutMs: COMMIT_TIMEOUT_MS })
         .catch((error: unknown) => error instanceof BarnabasError || world.fail(error));

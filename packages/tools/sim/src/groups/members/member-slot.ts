@@ -69,7 +69,7 @@ export class MemberSlot {
       if (!(error instanceof BarnabasError)) this.world.fail(error);
       end();
     });
-    this.world.scheduler.after(2 * LEAVE_TIMEOUT_MS, `${this.plan.name} is stopped by force`, end);
+    this.world.scheduler.after(2 * LEAVE_TIMEOUT_MS, `${this.plan.name} is killed after its grace period`, end);
   }
 
   #topicSubscription(): TopicSubscription {
@@ -100,13 +100,13 @@ export class MemberSlot {
     this.#incarnationCount += 1;
     const process = new ClientProcess(world, `${plan.name}#${this.#incarnationCount}`);
     const onEnded = (reason: string): void => {
-      world.trace.note(`  ${process.name} is over: ${reason}`);
-      world.counters.count(`memberships over: ${reason}`);
-      world.scheduler.after(0, `${process.name} ends`, () => this.#onEnded(made));
+      world.trace.note(`  ${process.name} ended: ${reason}`);
+      world.counters.count(`memberships ended: ${reason}`);
+      world.scheduler.after(0, `${process.name} ends`, () => this.#onEnded(created));
     };
     const parts = { world, groupId, plan, process, topicSubscription: this.#topicSubscription(), onEnded };
-    const made: Process = { process, member: createMember(parts, resume) };
-    return made;
+    const created: Process = { process, member: createMember(parts, resume) };
+    return created;
   }
 
   #onEnded(item: Process): void {
@@ -122,12 +122,12 @@ export class MemberSlot {
     member.died();
   }
 
-  // --- tricks ---
+  // --- random actions ---
 
   #scheduleAction(): void {
     const { rng, groups, scheduler } = this.world;
     if (groups.actions.length === 0) return;
-    scheduler.after(rng.between(1, 2 * groups.actionIntervalMs), `${this.plan.name} has an idea`, () => {
+    scheduler.after(rng.between(1, 2 * groups.actionIntervalMs), `${this.plan.name} acts`, () => {
       if (this.#isHealed) return;
       const current = this.#current;
       if (current !== undefined && !this.#isLeaving) this.#perform(rng.pick(groups.actions), current);
@@ -159,12 +159,12 @@ export class MemberSlot {
         return current.member.enforceRebalance();
       case 'resume':
         return this.#resume(current);
-      case 'twin':
+      case 'duplicateInstance':
         return this.#startDuplicate(current);
       case 'cutOff':
         return this.#cutOff(current.process.name, rng.between(sessionMs / 2, 3 * sessionMs));
-      case 'lie':
-      case 'siesta':
+      case 'misreport':
+      case 'idleGroup':
         return;
       default:
         unreachable(action);
@@ -192,7 +192,7 @@ export class MemberSlot {
     const { rng, scheduler } = this.world;
     this.#current = undefined;
     this.#zombies.push(current);
-    scheduler.after(rng.between(500, 8000), `${current.process.name} is stopped at last`, () => {
+    scheduler.after(rng.between(500, 8000), `${current.process.name} is killed as a zombie`, () => {
       const at = this.#zombies.indexOf(current);
       if (at < 0) return;
       this.#zombies.splice(at, 1);

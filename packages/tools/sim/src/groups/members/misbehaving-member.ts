@@ -64,7 +64,7 @@ export class MisbehavingMember {
       ...(isJoining ? { subscription: { topics: ['strict'], pattern: '' }, rebalanceTimeoutMs: 2000 } : {}),
       ...(isJoining ? {} : { owned: { appliedVersion, partitions: owned } }),
     });
-    world.counters.count(isLie ? 'lies' : 'truths of liars');
+    world.counters.count(isLie ? 'false heartbeats' : 'truthful heartbeats of misbehaving members');
     const response = await this.#calls.call((client, options) => client.consumerGroupHeartbeat(request, options), {
       timeoutMs: REQUEST_TIMEOUT_MS,
     });
@@ -99,7 +99,7 @@ export class MisbehavingMember {
       ],
     });
     this.#late = request;
-    counters.count('commits of liars');
+    counters.count('commits of misbehaving members');
     await this.#send(request);
   }
 
@@ -112,7 +112,7 @@ export class MisbehavingMember {
   #onRejected(error: unknown): void {
     if (!(error instanceof BarnabasError)) return this.world.fail(error);
     const { errorName } = error;
-    this.world.counters.count(`liars refused with ${errorName}`);
+    this.world.counters.count(`misbehaving members rejected with ${errorName}`);
     if (errorName !== 'FENCED_MEMBER_EPOCH' && errorName !== 'UNKNOWN_MEMBER_ID') return;
     this.#epoch = 0;
     this.#version = 0;

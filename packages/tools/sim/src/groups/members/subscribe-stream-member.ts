@@ -62,7 +62,7 @@ export class SubscribeStreamMember implements GroupMember, Worker {
 
   busy(ms: number): void {
     this.#busyUntilMs = this.parts.world.scheduler.elapsedMs + ms;
-    this.parts.process.scope.after(ms, () => this.#processBacklog(), 'is free again');
+    this.parts.process.scope.after(ms, () => this.#processBacklog(), 'is no longer busy');
   }
 
   rewind(): void {
@@ -142,9 +142,9 @@ export class SubscribeStreamMember implements GroupMember, Worker {
     this.#stream = undefined;
     this.#whenClosed();
     if (this.#isOver) return;
-    const reason = error?.errorName ?? 'nothing was wrong';
-    world.trace.note(`  ${this.name}: the stream is over: ${reason}`);
-    world.counters.count(`streams over: ${reason}`);
+    const reason = error?.errorName ?? 'no error';
+    world.trace.note(`  ${this.name}: the stream ended: ${reason}`);
+    world.counters.count(`streams ended: ${reason}`);
     // A non-retriable error ends the membership, for example if the member came back too late.
     if (error?.retriable !== true) {
       this.#releaseAll();
@@ -212,10 +212,10 @@ export class SubscribeStreamMember implements GroupMember, Worker {
     const { ledger } = this.parts.world;
     const names = partitions.map(nameOf);
     const stream = this.#stream;
-    let isGone = false;
+    let isRemoved = false;
     const releaseLocally = (): void => {
-      if (isGone || this.#stream !== stream) return;
-      isGone = true;
+      if (isRemoved || this.#stream !== stream) return;
+      isRemoved = true;
       ledger.released(this, names);
       for (const name of names) this.#positions.delete(name);
       for (const name of names) if (this.#leaving.get(name) === releaseLocally) this.#leaving.delete(name);

@@ -5,8 +5,8 @@
  *
  *   one-owner   only one current member of the group processes a partition. A removed member that continues unaware
  *               is harmless, because its commits are rejected
- *   told-twice  a member is not assigned a partition that it already has
- *   begun       a member that has just joined processes no partition
+ *   assigned-twice  a member is not assigned a partition that it already has
+ *   rejoin      a member that has just joined processes no partition
  *   start       reading starts at the committed offset, or at the log start if there is none
  *   read        records match the committed log, with none skipped or repeated within one continuous read
  */
@@ -61,7 +61,7 @@ export class Ledger {
   begun(worker: Worker): void {
     const left = [...this.#of(worker).keys()].filter((name) => worker.isProcessing(name));
     if (left.length === 0) return;
-    throw new Violation('begun', 'a member has joined again and still works on what it had', {
+    throw new Violation('rejoin', 'a member rejoined but still processes its previous partitions', {
       ...describe(worker),
       partitions: left.join(),
     });
@@ -73,7 +73,10 @@ export class Ledger {
     for (const place of places) {
       const name = nameOf(place);
       if (work.has(name) && worker.isProcessing(name)) {
-        throw new Violation('told-twice', 'a member was given what it has', { ...describe(worker), partition: name });
+        throw new Violation('assigned-twice', 'a member was assigned a partition that it already has', {
+          ...describe(worker),
+          partition: name,
+        });
       }
       this.parts.count('partitions assigned');
       if (worker.isThinClient !== true && this.#isCurrentMember(worker)) this.#checkSoleOwner(worker, place);
@@ -117,24 +120,26 @@ export class Ledger {
     truth.checkReported('read', name, offset, value === null ? '' : tagIn(value));
     this.#checkOrder(worker, assignment, offset);
     assignment.next = offset + 1;
-    const known = this.delivered(worker.groupId, partitionKey(assignment.topicId, assignment.partition));
-    count(known.has(offset) ? 'records delivered again' : 'records delivered');
-    known.add(offset);
+    const existing = this.delivered(worker.groupId, partitionKey(assignment.topicId, assignment.partition));
+    count(existing.has(offset) ? 'records delivered again' : 'records delivered');
+    existing.add(offset);
   }
 
   delivered(groupId: string, key: string): Set<number> {
     const group = this.#delivered.get(groupId) ?? new Map<string, Set<number>>();
     this.#delivered.set(groupId, group);
-    const known = group.get(key) ?? new Set<number>();
-    group.set(key, known);
-    return known;
+    const existing = group.get(key) ?? new Set<number>();
+    group.set(key, existing);
+    return existing;
   }
 
   #checkOrder(worker: Worker, { next, starts, ...place }: ActiveAssignment, offset: number): void {
     if (next === offset || (next === undefined && (starts === undefined || starts.has(offset)))) return;
     const check = next === undefined ? 'start' : 'read';
     const what =
-      next === undefined ? 'reading does not begin where the group is' : 'a record was skipped or came twice';
+      next === undefined
+        ? 'consumption does not start at the committed offset'
+        : 'a record was skipped or delivered twice';
     throw new Violation(check, what, {
       ...describe(worker),
       partition: nameOf(place),
@@ -168,7 +173,7 @@ export class Ledger {
       )
         continue;
       if (!other.isProcessing(name) || !this.#isCurrentMember(other)) continue;
-      throw new Violation('one-owner', 'a partition was given to a member while another works on it', {
+      throw new Violation('one-owner', 'a partition was assigned while another member still processes it', {
         partition: name,
         ...describe(worker),
         other: other.name,
@@ -184,9 +189,9 @@ export class Ledger {
   }
 
   #of(worker: Worker): Map<string, ActiveAssignment> {
-    const known = this.#work.get(worker) ?? new Map<string, ActiveAssignment>();
-    this.#work.set(worker, known);
-    return known;
+    const existing = this.#work.get(worker) ?? new Map<string, ActiveAssignment>();
+    this.#work.set(worker, existing);
+    return existing;
   }
 }
 

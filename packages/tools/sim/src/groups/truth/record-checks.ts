@@ -4,7 +4,7 @@
  *   epochs        group and target epochs increase, as do a member's epochs within an incarnation
  *   offsets-back  a committed offset decreases only if a client requested a reset or a backward commit. Each such
  *                 rewind is counted, so that a commit requested before it is not applied after it
- *   sound         G1 to G5 of the protocol hold after every record
+ *   group-state   G1 to G5 of the protocol hold after every record
  *   balanced      with identical subscriptions, a new target of the uniform assignor is balanced to within one
  *   sticky        a member keeps as much of its previous assignment as balance allows
  */
@@ -31,7 +31,7 @@ export class RecordChecks {
     try {
       checkGroup(after);
     } catch (error) {
-      throw new Violation('sound', String(error), { group: after.id, record: record.type });
+      throw new Violation('group-state', String(error), { group: after.id, record: record.type });
     }
     if (record.type === 'target' && record.value !== undefined) this.#checkTarget(after);
   }
@@ -41,7 +41,7 @@ export class RecordChecks {
     if (previous === undefined || current === undefined) return;
     const isSame = current.rewinds === previous.rewinds && current.offset >= previous.offset;
     if (isSame || (current.rewinds > previous.rewinds && this.rewinds.allows(after.id, key, current))) return;
-    throw new Violation('offsets-back', 'a committed offset fell, and no client had asked for that', {
+    throw new Violation('offsets-back', 'a committed offset decreased although no client requested it', {
       group: after.id,
       partition: key,
       was: `${previous.rewinds}:${previous.offset}`,
@@ -105,7 +105,7 @@ function isAlike(a: MemberImage, b: MemberImage | undefined): boolean {
 }
 
 function epochDecreased(what: string, was: number, { id, epoch, targetEpoch }: GroupImage): Violation {
-  return new Violation('epochs', `${what} fell`, { group: id, was, epoch, targetEpoch });
+  return new Violation('epochs', `${what} decreased`, { group: id, was, epoch, targetEpoch });
 }
 
 function targetViolation(check: string, what: string, { id, epoch }: GroupImage, targets: Targets): Violation {

@@ -2,7 +2,7 @@
  * Checks every coordinator response on arrival. It must match a state that was committed and current at some point
  * between the arrival of the request and now.
  *
- *   told            a heartbeat's epoch, and the member's assignment at that version
+ *   heartbeat       a heartbeat's epoch, and the member's assignment at that version
  *   committed       the offset of an acknowledged commit
  *   fenced-commit   a member whose commit was acknowledged owned the partition in that incarnation, or the group was
  *                   empty
@@ -34,7 +34,7 @@ export interface ResponseCheckOptions {
   readonly history: GroupHistory;
   readonly rewinds: Rewinds;
   readonly topicId: (name: string) => string | undefined;
-  /** Whether a member incarnation is still running after being told that it is fenced. */
+  /** Whether a member incarnation is still running after it was notified that it is fenced. */
   readonly isStillRunning: (groupId: string, memberId: string, incarnation: number) => boolean;
   readonly count: (what: string) => void;
 }
@@ -77,12 +77,15 @@ export class ResponseChecks {
       this.#onRejected(request, errorFromProto(response.error).errorName);
       return;
     }
-    this.parts.count('heartbeats answered');
+    this.parts.count('heartbeats accepted');
     const states = this.parts.history.since(groupId, at);
     if (memberEpoch < 0) {
-      const isGone = (image: GroupImage) => (image.members.get(memberId)?.epoch ?? memberEpoch) === memberEpoch;
-      if (states.some(isGone)) return;
-      throw new Violation('told', 'a member was told that it has left, and it has not', { groupId, memberId });
+      const isRemoved = (image: GroupImage) => (image.members.get(memberId)?.epoch ?? memberEpoch) === memberEpoch;
+      if (states.some(isRemoved)) return;
+      throw new Violation('heartbeat', 'a leave was acknowledged, but the member is still in the group', {
+        groupId,
+        memberId,
+      });
     }
     const incarnationCount = states.map((image) => image.members.get(memberId));
     const isValid = incarnationCount.some((member) => {
@@ -100,7 +103,7 @@ export class ResponseChecks {
       );
     });
     if (isValid) return;
-    throw new Violation('told', 'a member was told what was not so, or not committed', {
+    throw new Violation('heartbeat', 'a heartbeat response matches no committed state', {
       groupId,
       memberId,
       incarnation,
@@ -118,13 +121,13 @@ export class ResponseChecks {
   }
 
   #onRejected({ groupId, memberId, incarnation }: v1.ConsumerGroupHeartbeatRequest, errorName: string): void {
-    this.parts.count(`heartbeats refused with ${errorName}`);
+    this.parts.count(`heartbeats rejected with ${errorName}`);
     if (errorName !== 'FENCED_MEMBER_EPOCH' && errorName !== 'UNKNOWN_MEMBER_ID') return;
     const key = `${groupId}/${memberId}/${incarnation}`;
     const times = (this.#fenced.get(key) ?? 0) + 1;
     this.#fenced.set(key, times);
     if (times < MAX_IGNORED_FENCINGS || !this.parts.isStillRunning(groupId, memberId, incarnation)) return;
-    throw new Violation('fenced', 'a member goes on although it was told that it is over', {
+    throw new Violation('fenced', 'a member keeps running although it was fenced', {
       groupId,
       memberId,
       incarnation,
@@ -135,13 +138,13 @@ export class ResponseChecks {
   #commit(request: v1.CommitOffsetsRequest, response: v1.CommitOffsetsResponse, at: number): void {
     const { groupId, memberId, incarnation, offsets } = request;
     if (response.error !== undefined) {
-      this.parts.count(`commits refused with ${errorFromProto(response.error).errorName}`);
+      this.parts.count(`commits rejected with ${errorFromProto(response.error).errorName}`);
       return;
     }
     const states = this.parts.history.since(groupId, at);
     for (const [index, { partition, offset, rewinds }] of offsets.entries()) {
       const error = response.results[index]?.error;
-      this.parts.count(error === undefined ? 'commits acknowledged' : 'commits of a partition refused');
+      this.parts.count(error === undefined ? 'commits acknowledged' : 'partition commits rejected');
       if (error !== undefined) continue;
       const key = this.#keyOf(partition);
       const mayCommit = states.some((image) =>
@@ -167,7 +170,7 @@ export class ResponseChecks {
         return value.offset === offset || (memberId !== '' && isLater);
       });
       if (isValid) continue;
-      throw new Violation('committed', 'a commit was acknowledged and is not committed', {
+      throw new Violation('committed', 'an acknowledged offset commit was not committed', {
         groupId,
         memberId,
         key,
@@ -181,14 +184,14 @@ export class ResponseChecks {
   #fetch(request: v1.FetchOffsetsRequest, response: v1.FetchOffsetsResponse, at: number): void {
     const { groupId, memberId, memberEpoch = -1 } = request;
     if (response.error !== undefined) {
-      this.parts.count(`fetches refused with ${errorFromProto(response.error).errorName}`);
+      this.parts.count(`fetches rejected with ${errorFromProto(response.error).errorName}`);
       return;
     }
     this.parts.count('offsets fetched');
     const states = this.parts.history.since(groupId, at);
     const wasMember = states.some((image) => image.members.get(memberId)?.epoch === memberEpoch);
     if (memberId !== '' && !wasMember) {
-      throw new Violation('fetched', 'a caller that was no member then was told offsets', {
+      throw new Violation('fetched', 'offsets were returned to a caller that was not a member at the time', {
         groupId,
         memberId,
         memberEpoch,
@@ -199,7 +202,7 @@ export class ResponseChecks {
       const key = this.#keyOf(partition);
       const values = states.map((image) => image.offsets.get(key)?.offset ?? -1);
       if (values.includes(offset)) continue;
-      throw new Violation('fetched', 'a fetched offset was not what is committed', {
+      throw new Violation('fetched', 'a fetched offset differs from the committed offset', {
         groupId,
         memberId,
         key,

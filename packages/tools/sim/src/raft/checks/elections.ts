@@ -43,7 +43,8 @@ export class ElectionChecks {
     const { term } = message;
     const from = senderOf(message);
     const before = this.#terms.get(from) ?? 0;
-    if (term < before) throw new Violation('terms', 'a node has gone back to an earlier term', { from, term, before });
+    if (term < before)
+      throw new Violation('terms', 'a node sent a message with an earlier term', { from, term, before });
     this.#terms.set(from, term);
     if (message.type === 'vote') {
       this.#checkCandidacy(message);
@@ -57,11 +58,15 @@ export class ElectionChecks {
     const [from, to] = [senderOf(message), recipientOf(message)];
     const own = this.#terms.get(from) ?? 0;
     if (term <= own)
-      throw new Violation('pre-vote', 'a node would vote in a term that it is past', { from, term, own });
+      throw new Violation('pre-vote', 'a node granted a pre-vote for a term that it has already reached', {
+        from,
+        term,
+        own,
+      });
     const key = `${to} in ${term}`;
-    const known = this.#preVotes.get(key);
-    if (known === undefined) this.#preVotes.set(key, new Set([to, from]));
-    else known.add(from);
+    const existing = this.#preVotes.get(key);
+    if (existing === undefined) this.#preVotes.set(key, new Set([to, from]));
+    else existing.add(from);
   }
 
   #checkCandidacy(message: Vote): void {
@@ -72,7 +77,12 @@ export class ElectionChecks {
     const asked = this.#preVotes.get(`${from} in ${term}`)?.size ?? 1;
     const majority = this.majorityOf(message.from);
     if (asked < majority) {
-      throw new Violation('pre-vote', 'a node stands that no majority would elect', { from, term, asked, majority });
+      throw new Violation('pre-vote', 'a node became a candidate without a majority of pre-votes', {
+        from,
+        term,
+        asked,
+        majority,
+      });
     }
   }
 

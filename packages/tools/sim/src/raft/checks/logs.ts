@@ -37,23 +37,30 @@ export class LogChecks {
   applied(nodeId: number, index: number, line: string): void {
     const known = this.#entries[index];
     if (known !== undefined) {
-      if (known !== line) throw new Violation('state-machine', 'two nodes differ', { nodeId, index, line, known });
+      if (known !== line)
+        throw new Violation('state-machine', 'two nodes applied different entries at one index', {
+          nodeId,
+          index,
+          line,
+          known,
+        });
       return;
     }
-    if (index !== this.#entries.length) throw new Violation('state-machine', 'a gap', { nodeId, index });
+    if (index !== this.#entries.length)
+      throw new Violation('state-machine', 'an entry was applied after a gap', { nodeId, index });
     this.#entries.push(line);
     const command = line.slice(line.indexOf(' ') + 1);
     if (command === '') return;
     const before = this.#positions.get(command);
     if (before !== undefined)
-      throw new Violation('state-machine', 'a command stands twice', { command, before, index });
+      throw new Violation('state-machine', 'a command was applied twice', { command, before, index });
     this.#positions.set(command, index);
   }
 
   /** Checks a node that has replaced its state with a snapshot. */
   restored(nodeId: number, index: number, before: number): void {
     if (index >= before) return;
-    throw new Violation('state-machine', 'a state machine has been taken back', { nodeId, index, before });
+    throw new Violation('state-machine', 'a snapshot moved a state machine backward', { nodeId, index, before });
   }
 
   /** A node of this term knows that everything up to the index is committed. */
@@ -81,7 +88,7 @@ export class LogChecks {
       const index = firstIndex + i;
       const line = this.#entries[index];
       if (line !== `${term} ${command}` || lastIndex !== firstIndex + commands.length - 1) {
-        throw new Violation('acknowledged', 'a command does not stand where it was said to', { command, index, line });
+        throw new Violation('acknowledged', 'a command is not at the acknowledged index', { command, index, line });
       }
     });
     this.committed(term, lastIndex);
@@ -91,7 +98,7 @@ export class LogChecks {
   /** Checks a read that returned a prefix of this length. `minIndex` is `highestReported` when the read was issued. */
   read(nodeId: number, index: number, minIndex: number, applied: number): void {
     if (index < minIndex || applied < index) {
-      throw new Violation('read-barrier', 'a read has missed what was there before', {
+      throw new Violation('read-barrier', 'a read missed an earlier write', {
         nodeId,
         index,
         minIndex,
@@ -108,7 +115,12 @@ export class LogChecks {
       const known = this.#sentEntries.get(`${index}/${term}`) ?? content;
       this.#sentEntries.set(`${index}/${term}`, known);
       if (known !== content)
-        throw new Violation('log-matching', 'an entry has two contents', { index, term, known, content });
+        throw new Violation('log-matching', 'two entries with the same index and term differ', {
+          index,
+          term,
+          known,
+          content,
+        });
       before = term;
     }
   }
@@ -116,7 +128,7 @@ export class LogChecks {
   #isComplete(nodeId: number, term: number, upTo: number): void {
     for (const [earlier, index] of this.#committed) {
       if (earlier < term && index > upTo) {
-        throw new Violation('leader-completeness', 'a leader lacks what was committed before it', {
+        throw new Violation('leader-completeness', 'a leader is missing entries committed in earlier terms', {
           nodeId,
           term,
           upTo,

@@ -19,11 +19,11 @@ export class NodeStatusChecks {
     const before = this.#before.get(process);
     const shown = { nodeId, term, commitIndex, appliedIndex, lastIndex };
     if (before !== undefined && term < before.term) {
-      throw new Violation('terms', 'the term of a node has fallen', { nodeId, term, before: before.term });
+      throw new Violation('terms', 'a node’s term decreased', { nodeId, term, before: before.term });
     }
     const shrinks = before !== undefined && (commitIndex < before.commitIndex || appliedIndex < before.appliedIndex);
     if (shrinks || commitIndex > lastIndex || appliedIndex > commitIndex) {
-      throw new Violation('commits', 'what was committed is so no more', {
+      throw new Violation('commits', 'a node’s commit or applied index decreased, or is out of bounds', {
         ...shown,
         committedBefore: before?.commitIndex,
         appliedBefore: before?.appliedIndex,

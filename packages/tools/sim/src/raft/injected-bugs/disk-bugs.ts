@@ -5,7 +5,7 @@ import type { QuorumBug } from './injected-bug.js';
 
 export const acknowledgeBeforeFsync: QuorumBug = {
   name: 'acknowledge-before-fsync',
-  description: 'votes are given and entries confirmed before they are synced',
+  description: 'votes and entries are acknowledged before they are synced',
   caughtBy: [...LOST_STATE_CHECKS, 'read-barrier', 'linearizable'],
   needs: ['powerLoss'],
   // The disk has been formatted by the time that a node leads.
@@ -14,7 +14,7 @@ export const acknowledgeBeforeFsync: QuorumBug = {
 
 export const loseAGroup: QuorumBug = {
   name: 'lose-a-group',
-  description: 'now and then the completion of a write is never noticed',
+  description: 'the completion of a write is occasionally lost',
   caughtBy: ['progress'],
   store: (store, { rng }) => completionsLost(store, rng, 100),
 };

@@ -5,7 +5,7 @@ import type { QuorumBug } from './injected-bug.js';
 
 export const voteTwice: QuorumBug = {
   name: 'vote-twice',
-  description: 'a node grants every vote that it is asked for, however often in a term',
+  description: 'a node grants more than one vote per term',
   caughtBy: ['votes'],
   needs: ['isolation'],
   onSend: (message) => (message.type === 'voteResponse' ? { ...message, granted: true } : message),
@@ -13,7 +13,7 @@ export const voteTwice: QuorumBug = {
 
 export const ignorePreVoteTerm: QuorumBug = {
   name: 'ignore-pre-vote-term',
-  description: 'a pre-vote is given whatever the term that it was asked for',
+  description: 'a pre-vote is granted regardless of its term',
   caughtBy: ['pre-vote'],
   needs: ['isolation', 'freeze'],
   rules: () => new TermlessPreVote(),
@@ -27,7 +27,7 @@ class TermlessPreVote extends Rules {
 
 export const countRefusedVotes: QuorumBug = {
   name: 'count-refused-votes',
-  description: 'a candidate counts a vote that was refused',
+  description: 'a candidate counts rejected votes',
   caughtBy: ['one-leader', 'leader-completeness', 'state-machine', 'fault'],
   needs: ['isolation'],
   onReceive: (message) => (message.type === 'voteResponse' ? { ...message, granted: true } : message),
@@ -35,7 +35,7 @@ export const countRefusedVotes: QuorumBug = {
 
 export const electTheIgnorant: QuorumBug = {
   name: 'elect-the-ignorant',
-  description: 'a vote is given however little the candidate holds',
+  description: 'a vote is granted to a candidate with an outdated log',
   caughtBy: ['leader-completeness', 'state-machine', 'fault'],
   needs: ['isolation', 'powerLoss'],
   onReceive: (message) => {
@@ -46,7 +46,7 @@ export const electTheIgnorant: QuorumBug = {
 
 export const answerInThePast: QuorumBug = {
   name: 'answer-in-the-past',
-  description: 'now and then a node answers with a term that is over',
+  description: 'a node occasionally responds with an earlier term',
   caughtBy: ['terms'],
   onSend: (message, { rng }) =>
     message.type === 'heartbeatResponse' && rng.below(50) === 0 ? { ...message, term: message.term - 1 } : message,

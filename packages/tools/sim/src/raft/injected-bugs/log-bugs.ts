@@ -19,7 +19,7 @@ const frequentLeaderChanges = (plan: QuorumPlan): QuorumPlan => ({
   voters: 3,
   changeEveryMs: undefined,
   clients: 3,
-  faults: ['deposition'],
+  faults: ['deposeLeader'],
   faultEveryMs: 75,
   loss: 0,
   maxNetworkMs: 20,
@@ -35,7 +35,7 @@ const frequentLeaderChanges = (plan: QuorumPlan): QuorumPlan => ({
 
 export const countAMinority: QuorumBug = {
   name: 'count-a-minority',
-  description: 'a leader commits what one follower less than a majority holds',
+  description: 'a leader commits an entry with one replica fewer than a majority',
   caughtBy: [...DIVERGED, 'read-barrier', 'linearizable'],
   needs: ['isolation', 'powerLoss'],
   rules: () => new MinorityCounts(),
@@ -66,7 +66,7 @@ class AnyTermCommits extends Rules {
 
 export const changeWithoutQuorum: QuorumBug = {
   name: 'membership-change-without-quorum',
-  description: 'a change of the membership is committed by the leader alone',
+  description: 'a membership change is committed by the leader alone',
   caughtBy: [...DIVERGED, 'one-leader', 'read-barrier', 'linearizable'],
   needs: ['isolation', 'split'],
   tune: (plan) => ({ ...plan, nodes: 5, voters: 3, changeEveryMs: 100 }),
@@ -90,21 +90,21 @@ function withAlteredCommands(message: PeerMessage, { rng }: Simulation): PeerMes
 
 export const sendSomethingElse: QuorumBug = {
   name: 'send-something-else',
-  description: 'now and then a leader sends another command than it has',
+  description: 'a leader occasionally sends a different command than it stored',
   caughtBy: ['log-matching'],
   onSend: withAlteredCommands,
 };
 
 export const storeSomethingElse: QuorumBug = {
   name: 'store-something-else',
-  description: 'now and then a follower stores another command than it was sent',
+  description: 'a follower occasionally stores a different command than it received',
   caughtBy: ['state-machine'],
   onReceive: withAlteredCommands,
 };
 
 export const acknowledgeBeforeCommit: QuorumBug = {
   name: 'acknowledge-before-commit',
-  description: 'a proposal is answered once the leader has appended it',
+  description: 'a proposal is acknowledged as soon as the leader has appended it',
   caughtBy: ['acknowledged'],
   node: (node) =>
     withOverrides(node, {
@@ -121,7 +121,7 @@ export const acknowledgeBeforeCommit: QuorumBug = {
 
 export const shortSnapshot: QuorumBug = {
   name: 'short-snapshot',
-  description: 'a snapshot lacks the last entry that it is said to contain',
+  description: 'a snapshot is missing its last entry',
   caughtBy: ['fault', 'state-machine'],
   needs: ['kill'],
   stateMachine: (machine) => withOverrides(machine, { snapshot: () => [...machine.snapshot()].slice(0, -1) }),
@@ -129,7 +129,7 @@ export const shortSnapshot: QuorumBug = {
 
 export const snapshotBackwards: QuorumBug = {
   name: 'snapshot-backwards',
-  description: 'now and then a snapshot is applied that is older than what has been applied',
+  description: 'a snapshot older than the applied state is occasionally restored',
   caughtBy: ['state-machine'],
   tune: (plan) => ({ ...plan, config: { ...plan.config, snapshotAfterBytes: 200 } }),
   stateMachine: (machine, sim) => {

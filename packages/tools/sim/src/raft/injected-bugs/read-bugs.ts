@@ -4,7 +4,7 @@ import type { QuorumBug } from './injected-bug.js';
 
 export const readWithoutProof: QuorumBug = {
   name: 'read-without-proof',
-  description: 'a node answers reads without asking whether it still leads',
+  description: 'a node serves reads without confirming its leadership',
   caughtBy: ['read-barrier', 'linearizable'],
   needs: ['isolation', 'freeze'],
   node: (node) =>

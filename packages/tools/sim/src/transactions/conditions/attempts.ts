@@ -11,7 +11,7 @@ import { Violation } from '../../kernel/violation.js';
 import type { RecordLocation } from '../ledger.js';
 
 export interface Attempt {
-  readonly mark: string;
+  readonly tag: string;
   readonly partition: string;
   readonly key: string;
   readonly expectedEndOffset?: number;
@@ -20,7 +20,7 @@ export interface Attempt {
 
 export interface HistoryEntry {
   readonly offset: number;
-  readonly mark: string;
+  readonly tag: string;
 }
 
 interface StoredAttempt {
@@ -35,7 +35,7 @@ export class Attempts {
   readonly #acknowledged = new Map<string, Set<number>>();
 
   begin(attempt: Attempt): void {
-    this.#all.set(attempt.mark, attempt);
+    this.#all.set(attempt.tag, attempt);
   }
 
   acknowledged(attempt: Attempt, offset: number): void {
@@ -47,7 +47,10 @@ export class Attempts {
     this.#rejected.add(attempt);
     const expected = attempt.expectedEndOffset ?? attempt.expectedLastOffset;
     if (actualOffset === expected)
-      throw new Violation('conflict', 'an append was refused though its condition held', { ...attempt, actualOffset });
+      throw new Violation('conflict', 'an append was rejected although its condition held', {
+        ...attempt,
+        actualOffset,
+      });
   }
 
   /** Returns the offsets acknowledged so far, which any history requested later must include. */
@@ -55,17 +58,21 @@ export class Attempts {
     return new Set(this.#acknowledgedOf({ partition, key }));
   }
 
-  history(partition: string, key: string, entries: readonly HistoryEntry[], known: ReadonlySet<number>): void {
+  history(partition: string, key: string, entries: readonly HistoryEntry[], existing: ReadonlySet<number>): void {
     const facts = { partition, key, offsets: entries.map(({ offset }) => offset).join(' ') };
-    entries.forEach(({ offset, mark }, index) => {
-      const attempt = this.#all.get(mark);
+    entries.forEach(({ offset, tag }, index) => {
+      const attempt = this.#all.get(tag);
       const isInOrder = offset > (entries[index - 1]?.offset ?? -1);
       if (isInOrder && attempt?.key === key && attempt.partition === partition) return;
-      throw new Violation('key-history', 'a history has a record that does not belong there', { ...facts, mark });
+      throw new Violation('key-history', 'a key history has a record that is out of order or belongs to another key', {
+        ...facts,
+        tag,
+      });
     });
     const given = new Set(entries.map(({ offset }) => offset));
-    for (const offset of known) {
-      if (!given.has(offset)) throw new Violation('key-history', 'a history lacks a record', { ...facts, offset });
+    for (const offset of existing) {
+      if (!given.has(offset))
+        throw new Violation('key-history', 'a key history is missing a record', { ...facts, offset });
     }
   }
 
@@ -93,17 +100,17 @@ export class Attempts {
   #verifyOne(offset: number, attempt: Attempt, lastOffset: number): void {
     const { expectedEndOffset, expectedLastOffset } = attempt;
     const facts = { ...attempt, offset, lastOffset };
-    if (this.#rejected.has(attempt)) throw new Violation('conflict', 'an append that was refused is there', facts);
+    if (this.#rejected.has(attempt)) throw new Violation('conflict', 'a rejected append is in the log', facts);
     if (expectedEndOffset !== undefined && expectedEndOffset !== offset)
-      throw new Violation('end-condition', 'a record was appended though the log ended elsewhere', facts);
+      throw new Violation('end-condition', 'a record was appended at a different end offset than expected', facts);
     if (expectedLastOffset !== undefined && expectedLastOffset !== lastOffset)
-      throw new Violation('key-condition', 'a record was appended though its key had another last record', facts);
+      throw new Violation('key-condition', 'a record was appended although its key had a different last offset', facts);
   }
 
   #byPartition(found: ReadonlyMap<string, readonly RecordLocation[]>): ReadonlyMap<string, readonly StoredAttempt[]> {
     const partitions = new Map<string, StoredAttempt[]>();
-    for (const [mark, places] of found) {
-      const attempt = this.#all.get(mark);
+    for (const [tag, places] of found) {
+      const attempt = this.#all.get(tag);
       if (attempt === undefined) continue;
       const stored = partitions.get(attempt.partition) ?? [];
       partitions.set(attempt.partition, stored);

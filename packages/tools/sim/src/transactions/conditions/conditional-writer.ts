@@ -23,7 +23,7 @@ export class ConditionalWriter {
   readonly #producer: Producer;
   /** The partition end offsets and last key offsets reported to this client. */
   readonly #knownOffsets = new Map<string, number>();
-  #made = 0;
+  #created = 0;
   #isDone = false;
 
   constructor(
@@ -47,13 +47,13 @@ export class ConditionalWriter {
   }
 
   /** Reads the key's history and compares it with the known offsets. */
-  async readHistory(partition: string, key: string, known: ReadonlySet<number>): Promise<void> {
+  async readHistory(partition: string, key: string, existing: ReadonlySet<number>): Promise<void> {
     const entries: HistoryEntry[] = [];
     const at = { partition: partitionIn(partition), timeoutMs: 8000 };
     for await (const { offset, value } of this.#process.client.history(CONDITIONAL_TOPIC, key, at))
-      entries.push({ offset, mark: value === null ? '' : tagIn(value) });
+      entries.push({ offset, tag: value === null ? '' : tagIn(value) });
     this.world.counters.count('histories read');
-    this.world.runCheck(() => this.attempts.history(partition, key, entries, known));
+    this.world.runCheck(() => this.attempts.history(partition, key, entries, existing));
   }
 
   async #work(): Promise<void> {
@@ -70,7 +70,7 @@ export class ConditionalWriter {
       } catch (error) {
         if (!(error instanceof BarnabasError)) throw error;
         trace.note(`  decider-${this.number} failed: ${error.errorName} ${error.message}`);
-        counters.count(`decisions that failed by ${error.errorName}`);
+        counters.count(`conditional appends that failed with ${error.errorName}`);
       }
     }
   }
@@ -78,12 +78,12 @@ export class ConditionalWriter {
   /** Returns whether the record was appended. */
   async #append(partition: string, key: string): Promise<boolean> {
     const { rng, counters, truth, trace } = this.world;
-    const session = FIRST_SESSION * (this.number + 1) + this.#made++;
-    const mark = tagOf(session, true, partition, 0);
+    const session = FIRST_SESSION * (this.number + 1) + this.#created++;
+    const tag = tagOf(session, true, partition, 0);
     const ofKey = `${partition}/${key}`;
     const isOnEnd = rng.chance(0.4);
     const attempt: Attempt = {
-      mark,
+      tag,
       partition,
       key,
       ...(isOnEnd
@@ -91,20 +91,20 @@ export class ConditionalWriter {
         : { expectedLastOffset: this.#knownOffsets.get(ofKey) ?? -1 }),
     };
     this.attempts.begin(attempt);
-    const record = { topic: CONDITIONAL_TOPIC, partition: partitionIn(partition), key, value: mark };
+    const record = { topic: CONDITIONAL_TOPIC, partition: partitionIn(partition), key, value: tag };
     try {
       const { offset } = await this.#producer.send(record, attempt);
-      trace.note(`  decider-${this.number}: ${mark} at ${offset}`);
-      counters.count('appends on a condition');
+      trace.note(`  decider-${this.number}: ${tag} at ${offset}`);
+      counters.count('conditional appends');
       this.attempts.acknowledged(attempt, offset);
-      if (offset >= 0) this.world.runCheck(() => truth.checkReported('acknowledged', partition, offset, mark));
+      if (offset >= 0) this.world.runCheck(() => truth.checkReported('acknowledged', partition, offset, tag));
       this.#knownOffsets.set(ofKey, offset);
       this.#knownOffsets.set(partition, offset + 1);
       return true;
     } catch (error) {
       const conflict = error instanceof BarnabasError ? conflictOf(error) : undefined;
       if (conflict === undefined) throw error;
-      counters.count('appends refused by their condition');
+      counters.count('conditional appends rejected');
       this.#knownOffsets.set(isOnEnd ? partition : ofKey, conflict.actualOffset);
       this.world.runCheck(() => this.attempts.rejected(attempt, conflict.actualOffset));
       return false;

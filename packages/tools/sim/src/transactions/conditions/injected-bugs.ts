@@ -20,21 +20,21 @@ const withAlteredCondition = (
 
 const ignoreEnds: ClusterBug = {
   name: 'ignore-expected-ends',
-  description: 'a leader appends whatever end offset the client expected',
+  description: 'a leader ignores the expected end offset of a conditional append',
   caughtBy: ['end-condition'],
   logs: withAlteredCondition(({ keys }) => ({ keys })),
 };
 
 const ignoreKeys: ClusterBug = {
   name: 'ignore-expected-keys',
-  description: 'a leader appends whatever last offset of a key the client expected',
+  description: 'a leader ignores the expected key offset of a conditional append',
   caughtBy: ['key-condition'],
   logs: withAlteredCondition(({ endOffset }) => ({ endOffset, keys: [] })),
 };
 
 const judgeRetries: ClusterBug = {
   name: 'judge-retries',
-  description: 'a batch that comes again is refused, since its condition does not hold any more behind itself',
+  description: 'a retried conditional append is rejected because it conflicts with itself',
   caughtBy: ['conflict'],
   needs: ['reset', 'slowLink', 'leaderWithoutFollowers', 'kill'],
   logs: (logs) =>
@@ -51,7 +51,7 @@ const judgeRetries: ClusterBug = {
 
 const forgetEntries: ClusterBug = {
   name: 'forget-key-entries',
-  description: 'the index of keys lacks some records',
+  description: 'the key index omits some records',
   caughtBy: ['key-history'],
   logs: (logs) =>
     wrapEachLog(logs, (log) =>
