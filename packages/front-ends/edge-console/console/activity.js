@@ -2,8 +2,8 @@
 import { sparkline, timeChart } from './chart.js';
 import { button, bytes, count, duration, element, link, pluralize, notice, renderPart } from './elements.js';
 import { fetchJson } from './gateway.js';
-import { refreshPeriodically } from './live.js';
-import { time, zone } from './times.js';
+import { refreshPeriodically } from './refresh.js';
+import { time, zone } from './time-zone.js';
 
 const REFRESH_MS = 10_000;
 const MIN_RANGE_MS = 2 * 60_000;

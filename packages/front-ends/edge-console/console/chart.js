@@ -3,7 +3,7 @@
  * to inspect. A null value means that nothing was measured.
  */
 import { element, svg } from './elements.js';
-import { isLocalTime, time, zone } from './times.js';
+import { isLocalTime, time, zone } from './time-zone.js';
 
 const HEIGHT = 150;
 const TOP = 8;

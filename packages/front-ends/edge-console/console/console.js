@@ -12,7 +12,7 @@ import { queuePage, queuesPage } from './queues.js';
 import { schemaPage, schemasPage } from './schemas.js';
 import { sqlPage } from './sql.js';
 import { streamsPage } from './streams.js';
-import { isLocalTime, setLocalTime } from './times.js';
+import { isLocalTime, setLocalTime } from './time-zone.js';
 import { topicPage, topicsPage } from './topics.js';
 import { transactionsPage } from './transactions.js';
 

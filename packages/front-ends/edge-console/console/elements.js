@@ -4,7 +4,7 @@
  * Invariant: data from the cluster only becomes text nodes or non-executable attributes. No console code parses text as
  * HTML, and the page's Content-Security-Policy (Trusted Types) enforces this.
  */
-import { time } from './times.js';
+import { time } from './time-zone.js';
 
 /** A function attribute becomes a listener for the event of that name. Undefined, null and false children are skipped. */
 export function element(name, attributes = {}, ...children) {

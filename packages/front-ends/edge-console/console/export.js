@@ -2,7 +2,7 @@
 import { element, pluralize, notice } from './elements.js';
 import { fetchJson } from './gateway.js';
 import { base64Of, copy } from './record.js';
-import { isoTime } from './times.js';
+import { isoTime } from './time-zone.js';
 
 const RECORD_COLUMNS = ['topic', 'partition', 'offset', 'timestamp', 'key', 'value', 'headers'];
 

@@ -4,7 +4,7 @@ import { trafficLines, perSecond } from './activity.js';
 import { choice, confirmByName, dialog, field, optionalNumber } from './dialog.js';
 import { badge, button, cards, count, duration, element, filtered, heading, link, notice, table } from './elements.js';
 import { fetchJson, change } from './gateway.js';
-import { TIME_EXAMPLES, typedTime, zone } from './times.js';
+import { TIME_EXAMPLES, typedTime, zone } from './time-zone.js';
 
 const REFRESH_MS = 3_000;
 /** The maximum number of groups whose lag is fetched in one request. */

@@ -6,7 +6,7 @@ import { fetchJson, open } from './gateway.js';
 import { produceDialog } from './produce.js';
 import { copy } from './record.js';
 import { recordTable } from './records.js';
-import { TIME_EXAMPLES, linkedTime, typedTime, zone } from './times.js';
+import { TIME_EXAMPLES, linkedTime, typedTime, zone } from './time-zone.js';
 
 const FIELDS = ['order', 'partition', 'offset', 'since', 'until', 'key', 'text', 'where', 'limit'];
 /** The common search fields are always visible. These are shown on request. */

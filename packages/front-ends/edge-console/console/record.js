@@ -1,7 +1,7 @@
 /** The detail view of a record, and the display formats of keys and values. */
 import { button, bytes, element } from './elements.js';
 import { jsonView } from './json-view.js';
-import { time, zone } from './times.js';
+import { time, zone } from './time-zone.js';
 
 /** A shortened key or value for a table row. */
 export function shortCell(cell) {

@@ -6,7 +6,7 @@ import { button, count, element, link, menu, notice, timeCell } from './elements
 import { fetchJson } from './gateway.js';
 import { produceDialog } from './produce.js';
 import { shortCell, recordDetails } from './record.js';
-import { zone } from './times.js';
+import { zone } from './time-zone.js';
 
 /** The number of fields shown as columns if the user has chosen none. */
 const DEFAULT_COLUMN_COUNT = 5;

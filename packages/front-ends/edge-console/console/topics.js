@@ -18,7 +18,7 @@ import {
   table,
 } from './elements.js';
 import { fetchJson, change } from './gateway.js';
-import { refreshPeriodically } from './live.js';
+import { refreshPeriodically } from './refresh.js';
 import { produceDialog } from './produce.js';
 import { shortCell } from './record.js';
 

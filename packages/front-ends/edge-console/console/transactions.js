@@ -2,7 +2,7 @@
 import { confirmByName, dialog, field } from './dialog.js';
 import { badge, button, count, element, filtered, heading, notice, table, duration } from './elements.js';
 import { fetchJson, change } from './gateway.js';
-import { time, zone } from './times.js';
+import { time, zone } from './time-zone.js';
 
 export async function transactionsPage(_, { signal, reload }) {
   const all = await fetchJson('transactions', {}, signal);

@@ -3,7 +3,7 @@
  * caller, so the caller's permissions apply. A section that is forbidden or currently unavailable reports its own error
  * (`Part`), and the rest of the response is unaffected.
  */
-import * as access from './api/access-rules.js';
+import * as access from './api/access-control.js';
 import * as activity from './api/activity.js';
 import * as cluster from './api/cluster.js';
 import * as connect from './api/connect.js';

@@ -1,7 +1,7 @@
 import { v1 } from '@barnabas/protocol';
 import { matcherOf, withFields } from './matcher.js';
 import type { Filters } from './matcher.js';
-import { PREVIEW, showRecord } from './shapes.js';
+import { PREVIEW, showRecord } from './record-json.js';
 
 const none = () => undefined;
 

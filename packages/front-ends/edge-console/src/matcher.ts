@@ -6,7 +6,7 @@ import { compileFilter } from '@barnabas/sql/filter';
 import type { Fields } from '@barnabas/sql/filter';
 import type { Decode } from './decoding.js';
 import { fieldsOf, valuesAt } from './fields.js';
-import type { ShownRecord } from './shapes.js';
+import type { ShownRecord } from './record-json.js';
 
 /** An undefined filter matches everything. */
 export interface Filters {

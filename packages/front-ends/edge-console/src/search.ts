@@ -2,7 +2,7 @@
  * Reads and searches a topic's records for the console, newest or oldest first, until it has found the requested
  * number, has read everything, or is cancelled by the caller.
  *
- * Partitions are read in growing windows from the end at which the search starts, and merge.ts orders the matches by
+ * Partitions are read in growing windows from the end at which the search starts, and partition-merge.ts orders the matches by
  * timestamp. Reading continues only in partitions that may hold the next result. The results for a partition always
  * cover a contiguous range, and when the search stops, `next` gives the position from which to resume.
  *
@@ -10,15 +10,15 @@
  */
 import type { BarnabasClient } from '@barnabas/client';
 import { BarnabasError, v1 } from '@barnabas/protocol';
-import type { CallerView } from './access.js';
+import type { CallerView } from './caller-view.js';
 import { matcherOf, withFields } from './matcher.js';
 import type { Filters } from './matcher.js';
 import { decodingOfRecord, decodingOfTopic } from './decoding.js';
 import type { Decode } from './decoding.js';
-import { Merge } from './merge.js';
-import type { Cursor } from './merge.js';
-import { PREVIEW, showRecord } from './shapes.js';
-import type { TruncationLimits, ShownRecord } from './shapes.js';
+import { Merge } from './partition-merge.js';
+import type { Cursor } from './partition-merge.js';
+import { PREVIEW, showRecord } from './record-json.js';
+import type { TruncationLimits, ShownRecord } from './record-json.js';
 
 export interface Search extends Filters {
   readonly topic: string;

@@ -9,16 +9,16 @@
  *   GET  /console/oidc/…          single sign-on (sign-on/)
  *
  * First, http/guards.ts rejects cross-site requests. Static files are then served without authentication. For any other
- * request the caller is identified, and the query or mutation runs as that caller (access.ts).
+ * request the caller is identified, and the query or mutation runs as that caller (caller-view.ts).
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { HttpSite } from '@barnabas/common/node';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { LocalServer } from '@barnabas/edge/local-server';
-import { viewOf } from './access.js';
-import type { CallerView, ConnectWorkers } from './access.js';
+import { viewOf } from './caller-view.js';
+import type { CallerView, ConnectWorkers } from './caller-view.js';
 import { CHANGES, PAGES } from './api.js';
-import { readFiles } from './files.js';
+import { readFiles } from './static-files.js';
 import { fail, jsonOf, OriginGuard, Parameters, readBody, send, sendJson } from '@barnabas/edge/http';
 import type { RecentChanges } from './recent-changes.js';
 import { search } from './search.js';

@@ -3,7 +3,7 @@ import type { Edge, EdgeParts, EdgeSettings } from '@barnabas/edge';
 import type { OtlpConfig } from './config.js';
 import { otlpServices, servedSignals } from './otlp-service.js';
 import type { OtlpSettings } from './otlp-service.js';
-import { otlpSites } from './otlp-sites.js';
+import { otlpSites } from './otlp-http.js';
 
 export function makeOtlp(parts: EdgeParts, { config, isLocal }: EdgeSettings<OtlpConfig>): Edge {
   const { environment, localServer, hosts, onFault } = parts;

@@ -11,7 +11,7 @@ import type { Handlers, ServiceRegistration } from '@barnabas/rpc';
 import { LocalServer } from '@barnabas/edge/local-server';
 import { otlpServices } from './otlp-service.js';
 import type { OtlpSettings } from './otlp-service.js';
-import { otlpSites } from './otlp-sites.js';
+import { otlpSites } from './otlp-http.js';
 
 const keyed: otlp.Signal[] = [];
 const SETTINGS: OtlpSettings = {

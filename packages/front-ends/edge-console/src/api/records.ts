@@ -2,12 +2,12 @@
 import { createHash } from 'node:crypto';
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
 import { z } from 'zod';
-import type { CallerView } from '../access.js';
+import type { CallerView } from '../caller-view.js';
 import { change } from '../pages.js';
 import type { Change, Page } from '../pages.js';
 import { readOne, readRecords } from '../search.js';
-import { PREVIEW, NO_TRUNCATION, showBytes } from '../shapes.js';
-import type { Cell } from '../shapes.js';
+import { PREVIEW, NO_TRUNCATION, showBytes } from '../record-json.js';
+import type { Cell } from '../record-json.js';
 
 export const pages: Readonly<Record<string, Page>> = {
   record: (view, parameters) => {

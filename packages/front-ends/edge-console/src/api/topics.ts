@@ -4,14 +4,14 @@ import type { Admin, BarnabasClient, PartitionReplicas, TopicDescription } from 
 import { supportTopicsAmong } from '@barnabas/client/internals';
 import { v1 } from '@barnabas/protocol';
 import { z } from 'zod';
-import type { CallerView } from '../access.js';
-import { historyOf } from '../histories.js';
+import type { CallerView } from '../caller-view.js';
+import { historyOf } from '../metric-history.js';
 import { change, part } from '../pages.js';
 import type { Change, Page } from '../pages.js';
 import { topicRates, trafficRates } from './activity.js';
 import { health } from './cluster.js';
 import { configChange, configsOf, typedConfigValues } from './configs.js';
-import { mapConcurrently } from './in-turns.js';
+import { mapConcurrently } from './map-concurrently.js';
 
 export const pages: Readonly<Record<string, Page>> = {
   topics: (view) => topics(view),

@@ -8,8 +8,8 @@
 import { copied, copyOf } from './copy.js';
 import { PostgresError, SQLSTATE } from './errors.js';
 import type { TransactionState } from './messages.js';
-import { completedRun, done, rowsWithTag } from './run.js';
-import type { Run, Step } from './run.js';
+import { completedRun, done, rowsWithTag } from './running-statement.js';
+import type { Run, Step } from './running-statement.js';
 import type { Settings } from './settings.js';
 import { TEXT } from './types.js';
 

@@ -1,7 +1,7 @@
 /** COPY (SELECT …) TO STDOUT and COPY table TO STDOUT, for bulk export as tab-separated text, CSV or binary data. */
 import { PostgresError, SQLSTATE } from './errors.js';
 import { binaryTuple, copyData, copyOut } from './messages.js';
-import type { Copy, Run, Step } from './run.js';
+import type { Copy, Run, Step } from './running-statement.js';
 import type { Column } from './types.js';
 
 interface Format {

@@ -4,7 +4,7 @@ import { PrometheusMetrics, systemClock, systemRandom, systemTimers } from '@bar
 import type { Answer, ExecuteOptions } from '@barnabas/sql';
 import { until } from '../../../../../test/support/until.js';
 import type { SqlSession } from '../sql-service.js';
-import { settled } from '../test-kit/settled.js';
+import { flushEventLoop } from '../test-kit/flush-event-loop.js';
 import { errorOf, int16, PostgresClient, valuesOf } from '../test-kit/postgres-client.js';
 import { PostgresListener } from './postgres-listener.js';
 
@@ -204,7 +204,7 @@ test('a streaming query pauses while the client does not read, and ends when it 
   client.socket.pause();
   client.send('Q', 'SELECT * FROM clicks EMIT CHANGES');
   await until(() => input > 0);
-  for (let before = -1; before < input; await settled()) before = input;
+  for (let before = -1; before < input; await flushEventLoop()) before = input;
   const waiting = input;
   // The operating system buffers a few megabytes per connection.
   expect(waiting).toBeLessThan(1_500);
@@ -239,7 +239,7 @@ test('a CancelRequest cancels the running statement only if its key matches', as
   const wrong = Buffer.from(key);
   wrong.writeUInt8(wrong.readUInt8(7) ^ 1, 7);
   await cancel(wrong);
-  await settled();
+  await flushEventLoop();
   expect(ended).toBe(0);
   await cancel(key);
   expect(errorOf(await client.until('Z')).C).toBe('57014');

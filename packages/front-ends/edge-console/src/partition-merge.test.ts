@@ -1,6 +1,6 @@
-import { Merge } from './merge.js';
-import type { Cursor, Order } from './merge.js';
-import type { ShownRecord } from './shapes.js';
+import { Merge } from './partition-merge.js';
+import type { Cursor, Order } from './partition-merge.js';
+import type { ShownRecord } from './record-json.js';
 
 /** Creates a cursor whose records have `times` in search order, with offsets counting down from 100. */
 function cursor(

@@ -5,7 +5,7 @@
  * read up to. Records with equal timestamps have no defined order, so the partitions are interleaved, weighted by how
  * many such records each has.
  */
-import type { ShownRecord } from './shapes.js';
+import type { ShownRecord } from './record-json.js';
 
 export type Order = 'newest' | 'oldest';
 

@@ -1,5 +1,5 @@
 import { v1 } from '@barnabas/protocol';
-import { growthOf, merged, newestOf, ratesOf, slopeOf } from './histories.js';
+import { growthOf, merged, newestOf, ratesOf, slopeOf } from './metric-history.js';
 
 const response = (startMs: number, values: number[]) =>
   v1.BrokerHistory.create({ startMs, intervalMs: 10, series: [{ name: 'a', metric: 'in', values }] });
