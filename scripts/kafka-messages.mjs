@@ -149,9 +149,9 @@ function write(jar) {
   ];
   save('table.ts', [
     HEADER,
-    "import type { MessageFacts } from './facts.js';",
+    "import type { MessageSchema } from './schema.js';",
     '',
-    'export const MESSAGES: readonly MessageFacts[] = [',
+    'export const MESSAGES: readonly MessageSchema[] = [',
     ...served.flatMap(inTable),
     '];',
     '',

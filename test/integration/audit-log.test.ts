@@ -17,7 +17,7 @@ import { ACTIONS } from '../../packages/libraries/connect/src/rest/audit.js';
 import { routesOf } from '../../packages/libraries/connect/src/rest/routes.js';
 import { CHANGES as CONSOLE_CHANGES } from '../../packages/front-ends/edge-console/src/api.js';
 import { ROUTES as REGISTRY_ROUTES } from '../../packages/front-ends/edge-schemas/src/routes.js';
-import { ADMINISTRATION } from '../../packages/front-ends/kafka/src/admin/administration.js';
+import { ADMIN_HANDLERS } from '../../packages/front-ends/kafka/src/admin/administration.js';
 import { factsOf, isFlexible, writeRequest } from '../../packages/front-ends/kafka/src/messages/codec.js';
 import { KEYS } from '../../packages/front-ends/kafka/src/messages/table.js';
 import { reservePorts } from '../support/ports.js';
@@ -361,7 +361,7 @@ test('each change over the Kafka protocol writes one audit record', async () => 
     deleteTopics: 'DeleteTopics',
   };
   const changing = Object.entries(KEYS).filter(
-    ([name, key]) => (ADMINISTRATION.has(key) && !READS.test(name)) || name === 'offsetCommit',
+    ([name, key]) => (ADMIN_HANDLERS.has(key) && !READS.test(name)) || name === 'offsetCommit',
   );
   expect(Object.keys(actions).sort()).toEqual(changing.map(([name]) => name).sort());
   // The recorded requests of these kinds name things that do not exist, so they would attempt no change.

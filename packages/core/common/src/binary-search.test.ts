@@ -11,8 +11,8 @@ test.each([
 });
 
 test('does not examine items before the start index', () => {
-  const looked: number[] = [];
-  const isBefore = (item: number) => looked.push(item) > 0 && item < 4;
+  const examined: number[] = [];
+  const isBefore = (item: number) => examined.push(item) > 0 && item < 4;
   expect(firstNotBefore([1, 2, 3, 4, 5], isBefore, 2)).toBe(3);
-  expect(Math.min(...looked)).toBeGreaterThanOrEqual(3);
+  expect(Math.min(...examined)).toBeGreaterThanOrEqual(3);
 });

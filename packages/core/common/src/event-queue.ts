@@ -6,7 +6,7 @@
  * for the running one.
  */
 export class EventQueue {
-  readonly #jobs: { run: () => Promise<void>; refuse: (error: Error) => void }[] = [];
+  readonly #jobs: { run: () => Promise<void>; reject: (error: Error) => void }[] = [];
   #running: Promise<void> | undefined;
   #closed = false;
 
@@ -29,7 +29,7 @@ export class EventQueue {
             reject(error);
           }
         },
-        refuse: reject,
+        reject,
       });
       this.#running ??= this.#drain();
     });
@@ -37,7 +37,7 @@ export class EventQueue {
 
   async close(): Promise<void> {
     this.#closed = true;
-    for (const job of this.#jobs.splice(0)) job.refuse(new Error('The event queue is closed'));
+    for (const job of this.#jobs.splice(0)) job.reject(new Error('The event queue is closed'));
     await this.#running;
   }
 

@@ -1,5 +1,5 @@
 /** Detects the delimiter, the header and the column types of a CSV file from its first lines. */
-import { COMMENT, hasText, headerDoubt, isProvenHeader, isValue, quoteDoubt } from './csv-doubts.js';
+import { COMMENT, hasText, headerAmbiguity, isProvenHeader, isValue, quoteAmbiguity } from './csv-ambiguity.js';
 import { filledLength, splitRows } from './csv-rows.js';
 import type { Row } from './csv-rows.js';
 import { chooseStyles } from './csv-values.js';
@@ -24,7 +24,7 @@ export interface DetectedLayout {
   readonly header: readonly string[] | undefined;
   readonly notes: readonly string[];
   /** Set if reading the file with this layout could lose a row. The message names the option that decides. */
-  readonly doubt: string | undefined;
+  readonly ambiguity: string | undefined;
 }
 
 /** The sample as one delimiter cuts it. */
@@ -63,10 +63,10 @@ export function detectLayout(sample: readonly string[], options: DataOptions): D
     throw new DataFileError(`the header ${quoted(firstLine)} is not valid CSV: check its quotes`);
   }
   const notes: string[] = [];
-  let doubt: string | undefined;
+  let ambiguity: string | undefined;
   if (header !== undefined && !isFirstRowKnown) {
     const isProven = isProvenHeader(header, data);
-    doubt = headerDoubt({ lines, above: rows.slice(0, index), header, data, isProven }, optionNames);
+    ambiguity = headerAmbiguity({ lines, above: rows.slice(0, index), header, data, isProven }, optionNames);
     const chosen = `line ${header.first + 1} is the header (${listed(header.cells.filter(Boolean))})`;
     if (lines.slice(0, header.first).some(hasText)) {
       notes.push(`${chosen}, and the lines above it are skipped; set ${optionNames.headerLine} to choose another line`);
@@ -76,9 +76,9 @@ export function detectLayout(sample: readonly string[], options: DataOptions): D
   } else if (header !== undefined && header.first > skipped) {
     const isMalformed = lines.slice(0, header.first).some(hasText);
     if (isMalformed)
-      doubt = `the header ${quoted(firstLine)} on line ${skipped + 1} is not valid CSV: check its quotes`;
+      ambiguity = `the header ${quoted(firstLine)} on line ${skipped + 1} is not valid CSV: check its quotes`;
     else if (!isProvenHeader(header, data)) {
-      doubt = `${optionNames.headerLine} is ${skipped + 1}, but that line has no names: choose another line, or name the columns with ${optionNames.columns}`;
+      ambiguity = `${optionNames.headerLine} is ${skipped + 1}, but that line has no names: choose another line, or name the columns with ${optionNames.columns}`;
     }
   }
   const columns = namesOf(givenNames ?? usedCells(header?.cells ?? [], data), notes);
@@ -92,8 +92,9 @@ export function detectLayout(sample: readonly string[], options: DataOptions): D
   }
   const dataStart = header === undefined ? skipped : header.last + 1;
   const layout = { delimiter, columns, styles, ...(hasShortRows && { hasShortRows }) };
-  for (const { first, last } of rows) doubt ??= quoteDoubt(lines.slice(first, last + 1), first + 1, layout, options);
-  return { layout, dataStart, header: header?.cells, notes, doubt };
+  for (const { first, last } of rows)
+    ambiguity ??= quoteAmbiguity(lines.slice(first, last + 1), first + 1, layout, options);
+  return { layout, dataStart, header: header?.cells, notes, ambiguity };
 }
 
 /** Rejects a file that has one column with its format's delimiter, if another delimiter plainly separates its fields. */
@@ -120,9 +121,10 @@ function candidateOf(lines: readonly string[], delimiter: string, options: DataO
   const matches = rows.slice(header).filter(({ cells }) => cells.length === width).length;
   const isHeaderSplit = (rows[0]?.cells.length ?? 0) > 1 && (header === 0 || rows[0]?.cells.length === width);
   // A delimiter that occurs in a few rows only is part of the text of a single column.
-  const isMost = (count: number, all: number) => count > 1 && count * 2 > all;
+  const isMajority = (count: number, all: number) => count > 1 && count * 2 > all;
   const isFrequent =
-    headerLine === undefined && (isMost(matches, rows.length - header) || isMost(counts.get(width) ?? 0, rows.length));
+    headerLine === undefined &&
+    (isMajority(matches, rows.length - header) || isMajority(counts.get(width) ?? 0, rows.length));
   const fits = width > 1 && columns?.length !== 1 && (isHeaderSplit || isFrequent);
   return fits
     ? { delimiter, rows, width, header, matches }
@@ -152,20 +154,20 @@ function headerIndex(rows: readonly Row[], width: number): number {
 }
 
 function bestOf(candidates: readonly Candidate[], lines: readonly string[]): Candidate {
-  const fitting = candidates.filter(({ matches }) => matches > 0);
+  const matching = candidates.filter(({ matches }) => matches > 0);
   // In "id,tags" above "1,a;b;c", semicolons fit too, but their header would be a row of the other candidate.
   const isClean = (one: Candidate): number => {
     const text = lines[one.rows[one.header]?.first ?? 0]?.replace(/"[^"]*"/g, '') ?? '';
-    return Number(fitting.every((other) => other === one || text.split(other.delimiter).length !== other.width));
+    return Number(matching.every((other) => other === one || text.split(other.delimiter).length !== other.width));
   };
-  const [best] = fitting.toSorted((a, b) => isClean(b) - isClean(a) || b.matches - a.matches);
+  const [best] = matching.toSorted((a, b) => isClean(b) - isClean(a) || b.matches - a.matches);
   // A single column: commas in it must be quoted.
   return best ?? (candidates.at(-1) as Candidate);
 }
 
 /** Without the unnamed columns at the end that have no values. */
 function usedCells(header: readonly string[], data: readonly Row[]): readonly string[] {
-  const used = data.reduce((most, { cells }) => Math.max(most, filledLength(cells)), filledLength(header));
+  const used = data.reduce((max, { cells }) => Math.max(max, filledLength(cells)), filledLength(header));
   return header.slice(0, used);
 }
 

@@ -2,7 +2,7 @@
  * Reads CSV and TSV as JSON objects whose fields are named by the header. Holds back the first lines to detect the layout;
  * after that, memory use is bounded by one chunk and one row.
  */
-import { quoteDoubt } from './csv-doubts.js';
+import { quoteAmbiguity } from './csv-ambiguity.js';
 import { columnIndex, detectLayout } from './csv-layout.js';
 import { filledLength, splitRows } from './csv-rows.js';
 import type { Row } from './csv-rows.js';
@@ -121,7 +121,7 @@ export class CsvReader implements DataReader {
     if (state === 'paused' && last === -1 && texts.slice(found.dataStart).every((text) => text.trim() === '')) {
       return undefined;
     }
-    if (found.doubt !== undefined) throw new DataFileError(found.doubt);
+    if (found.ambiguity !== undefined) throw new DataFileError(found.ambiguity);
     found.notes.forEach(this.#note);
     this.#pending = this.#pending.slice(found.dataStart);
     return new Table(found.layout, found.header, this.options, this.#note);
@@ -133,7 +133,7 @@ export class CsvReader implements DataReader {
     for (let at = row.first; at <= row.last; at++) message ??= lines[at]?.problem;
     if (row.last > row.first) {
       const texts = lines.slice(row.first, row.last + 1).map(({ text }) => text);
-      message ??= quoteDoubt(texts, line, table.layout, this.options);
+      message ??= quoteAmbiguity(texts, line, table.layout, this.options);
     }
     message ??= table.problemOf(row, line);
     if (message === undefined && !table.isData(row.cells, line)) return;

@@ -36,8 +36,8 @@ function keyOfField(json: string, field: string): string | null | undefined {
 }
 
 function memberOf(object: unknown, name: string): unknown {
-  const isThere = typeof object === 'object' && object !== null && Object.hasOwn(object, name);
-  return isThere ? (object as Readonly<Record<string, unknown>>)[name] : undefined;
+  const hasField = typeof object === 'object' && object !== null && Object.hasOwn(object, name);
+  return hasField ? (object as Readonly<Record<string, unknown>>)[name] : undefined;
 }
 
 export class JsonReader implements DataReader {

@@ -148,7 +148,7 @@ export function conflictOf({ errorName, facts }: BarnabasError): AppendConflict 
  * Errors that may identify a leader. REQUEST_TIMED_OUT does if the broker lost leadership while waiting for other
  * replicas. NOT_COORDINATOR identifies the leader of the group's __consumer_offsets partition.
  */
-const NAMES_A_LEADER: ReadonlySet<ErrorName> = new Set([
+const ERRORS_WITH_LEADER_HINT: ReadonlySet<ErrorName> = new Set([
   'NOT_LEADER_OR_FOLLOWER',
   'FENCED_LEADER_EPOCH',
   'REQUEST_TIMED_OUT',
@@ -159,7 +159,7 @@ const NAMES_A_LEADER: ReadonlySet<ErrorName> = new Set([
  * Returns the leader to retry with, from the error's `leader` and `leaderEpoch` facts, if the rejecting node knew it.
  */
 export function currentLeaderOf({ errorName, facts }: BarnabasError): CurrentLeader | undefined {
-  if (!NAMES_A_LEADER.has(errorName)) return undefined;
+  if (!ERRORS_WITH_LEADER_HINT.has(errorName)) return undefined;
   const { leader, leaderEpoch } = facts ?? {};
   if (typeof leader !== 'number' || typeof leaderEpoch !== 'number' || leader < 0) return undefined;
   return { leaderId: leader, leaderEpoch };

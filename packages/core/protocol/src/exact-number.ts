@@ -3,17 +3,17 @@
  * integer, and an ExactNumber otherwise. Pure.
  */
 
-let isAnyThere = false;
+let hasCreatedAny = false;
 
 /** Whether this process has created an ExactNumber. Until it has, plain JSON.stringify is sufficient. */
-export const areExactNumbersThere = (): boolean => isAnyThere;
+export const areExactNumbersThere = (): boolean => hasCreatedAny;
 
 /** A number with more digits than a double can hold. It is rounded in arithmetic, but its string form is exact. */
 export class ExactNumber extends Number {
   /** `text` must be a JSON number. */
   constructor(readonly text: string) {
     super(text);
-    isAnyThere = true;
+    hasCreatedAny = true;
   }
 
   override toString(): string {

@@ -9,7 +9,7 @@ import { BarnabasError } from './errors.js';
 const UUID_BYTES = 16;
 const NO_UUID = Buffer.alloc(UUID_BYTES);
 const MAX_VARINT_BYTES = 5;
-const NOTHING = Buffer.alloc(0);
+const EMPTY = Buffer.alloc(0);
 
 /**
  * Byte arrays up to this size are copied, which costs less than two more writes to a socket. Larger ones are
@@ -23,7 +23,7 @@ export class KafkaWriter {
   readonly #pieces: Buffer[] = [];
   #isFlexible = false;
   /** The current chunk. The range from `#start` to `#at` has been written but not yet added to `#pieces`. */
-  #chunk = NOTHING;
+  #chunk = EMPTY;
   #start = 0;
   #at = 0;
 
@@ -33,22 +33,22 @@ export class KafkaWriter {
   }
 
   int8(value: number): this {
-    this.#at = this.#room(1).writeInt8(value, this.#at);
+    this.#at = this.#reserve(1).writeInt8(value, this.#at);
     return this;
   }
 
   int16(value: number): this {
-    this.#at = this.#room(2).writeInt16BE(value, this.#at);
+    this.#at = this.#reserve(2).writeInt16BE(value, this.#at);
     return this;
   }
 
   int32(value: number): this {
-    this.#at = this.#room(4).writeInt32BE(value, this.#at);
+    this.#at = this.#reserve(4).writeInt32BE(value, this.#at);
     return this;
   }
 
   int64(value: number): this {
-    const chunk = this.#room(8);
+    const chunk = this.#reserve(8);
     if (Number.isSafeInteger(value)) {
       const high = Math.floor(value / TWO_TO_32);
       chunk.writeInt32BE(high, this.#at);
@@ -59,12 +59,12 @@ export class KafkaWriter {
   }
 
   uint16(value: number): this {
-    this.#at = this.#room(2).writeUInt16BE(value, this.#at);
+    this.#at = this.#reserve(2).writeUInt16BE(value, this.#at);
     return this;
   }
 
   float64(value: number): this {
-    this.#at = this.#room(8).writeDoubleBE(value, this.#at);
+    this.#at = this.#reserve(8).writeDoubleBE(value, this.#at);
     return this;
   }
 
@@ -73,7 +73,7 @@ export class KafkaWriter {
   }
 
   unsigned(value: number): this {
-    const chunk = this.#room(MAX_VARINT_BYTES);
+    const chunk = this.#reserve(MAX_VARINT_BYTES);
     let left = value;
     for (; left > 0x7f; left = Math.floor(left / 128)) chunk[this.#at++] = (left % 128) + 128;
     chunk[this.#at++] = left;
@@ -144,7 +144,7 @@ export class KafkaWriter {
 
   raw(bytes: Uint8Array): this {
     if (bytes.length <= COPIED_BYTES) {
-      this.#room(bytes.length).set(bytes, this.#at);
+      this.#reserve(bytes.length).set(bytes, this.#at);
       this.#at += bytes.length;
       return this;
     }
@@ -155,7 +155,7 @@ export class KafkaWriter {
 
   build(): Buffer {
     const pieces = this.pieces();
-    return pieces.length === 1 ? (pieces[0] ?? NOTHING) : Buffer.concat(pieces);
+    return pieces.length === 1 ? (pieces[0] ?? EMPTY) : Buffer.concat(pieces);
   }
 
   /** Returns the written buffers in order. Large byte arrays are not copied. */
@@ -169,7 +169,7 @@ export class KafkaWriter {
   }
 
   #text(value: string, length: number): this {
-    const chunk = this.#room(length);
+    const chunk = this.#reserve(length);
     this.#at += chunk.write(value, this.#at, length);
     return this;
   }
@@ -181,7 +181,7 @@ export class KafkaWriter {
   }
 
   /** Returns a chunk with at least `size` free bytes after `#at`. */
-  #room(size: number): Buffer {
+  #reserve(size: number): Buffer {
     if (this.#chunk.length - this.#at >= size) return this.#chunk;
     this.#close();
     const next = Math.min(MAX_CHUNK_BYTES, Math.max(FIRST_CHUNK_BYTES, this.#chunk.length * 2));
@@ -322,8 +322,8 @@ export class KafkaReader {
   }
 }
 
-function corrupt(why: string): BarnabasError {
-  return new BarnabasError('CORRUPT_MESSAGE', `Cannot decode a Kafka protocol message: ${why}`);
+function corrupt(reason: string): BarnabasError {
+  return new BarnabasError('CORRUPT_MESSAGE', `Cannot decode a Kafka protocol message: ${reason}`);
 }
 
 // Applications may implement their own readers and writers, which lack methods added later. Those methods are therefore

@@ -37,32 +37,32 @@ export function readOtlpMetrics(bytes: Uint8Array): OtlpMetric[] {
 function readMetric(reader: Reader, end: number): OtlpMetric[] {
   let name = '';
   const values: number[] = [];
-  const points = (addsUp: boolean): Fields => ({
+  const points = (isSum: boolean): Fields => ({
     1: (_, last) => {
-      const { value, isOfAll } = readPoint(reader, last);
-      if (value !== undefined && Number.isFinite(value) && (addsUp || isOfAll)) values.push(value);
+      const { value, isAggregate } = readPoint(reader, last);
+      if (value !== undefined && Number.isFinite(value) && (isSum || isAggregate)) values.push(value);
     },
   });
-  const named = (_: Reader, last: number): void => {
+  const errorNamed = (_: Reader, last: number): void => {
     name = Buffer.from(reader.buf.subarray(reader.pos, last)).toString('utf8');
     reader.pos = last;
   };
-  read(reader, end, { 1: named, 5: inside(points(false)), 7: inside(points(true)) });
+  read(reader, end, { 1: errorNamed, 5: inside(points(false)), 7: inside(points(true)) });
   return values.length === 0 ? [] : [{ name, value: values.reduce((sum, value) => sum + value, 0) }];
 }
 
-function readPoint(reader: Reader, end: number): { readonly value: number | undefined; readonly isOfAll: boolean } {
+function readPoint(reader: Reader, end: number): { readonly value: number | undefined; readonly isAggregate: boolean } {
   let value: number | undefined;
-  let isOfAll = true;
+  let isAggregate = true;
   read(reader, end, {
     4: () => void (value = reader.double()),
     6: () => void (value = Number(reader.sfixed64())),
     7: (_, last) => {
-      isOfAll = false;
+      isAggregate = false;
       reader.pos = last;
     },
   });
-  return { value, isOfAll };
+  return { value, isAggregate };
 }
 
 const inside =

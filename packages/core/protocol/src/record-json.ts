@@ -114,9 +114,9 @@ function jsonHeaders(headers: unknown): readonly InputHeader[] {
     throw new RecordInputError(`has ${shortenedJson(headers)} for headers, which must be an array: ${FORM}`);
   return headers.map((header: unknown) => {
     const { key, ...rest } = (typeof header === 'object' && header !== null ? header : {}) as Record<string, unknown>;
-    const isSound =
+    const isValid =
       typeof key === 'string' && Object.keys(rest).every((name) => name === 'value' || name === 'valueBase64');
-    if (!isSound)
+    if (!isValid)
       throw new RecordInputError(
         `has ${shortenedJson(header)} for a header, which must have the form {"key":"h","value":"1"}`,
       );

@@ -49,10 +49,10 @@ test.each([
   ['((a{100}){100}){100}', 'too many counted repetitions'],
   ['(a|b)*a(a|b){40}', 'too expensive'],
   ['.*[a-e].{200}x|(?:.?){500}[a-e].{20}', 'too expensive'],
-])('rejects the topic pattern %s', (pattern, why) => {
+])('rejects the topic pattern %s', (pattern, reason) => {
   const make = () => new TopicPattern(pattern);
   expect(make).toThrow(BarnabasError);
-  expect(make).toThrow(why);
+  expect(make).toThrow(reason);
 });
 
 test('matches whole names as JavaScript’s RegExp does', () => {

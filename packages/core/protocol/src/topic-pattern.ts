@@ -27,10 +27,10 @@ export class TopicPattern {
       if (hasJavaClass(source)) throw new Error('Java’s && and nested brackets are not supported in a character class');
       buildAutomaton(this.#compiled);
     } catch (error) {
-      const why = (error as Error).message.replace('error parsing regexp: ', '').slice(0, 200);
+      const reason = (error as Error).message.replace('error parsing regexp: ', '').slice(0, 200);
       throw new BarnabasError(
         'INVALID_REGULAR_EXPRESSION',
-        `The pattern ${JSON.stringify(source.slice(0, 200))} is not valid: ${why}. Use RE2 syntax, which has no lookaround or backreferences.`,
+        `The pattern ${JSON.stringify(source.slice(0, 200))} is not valid: ${reason}. Use RE2 syntax, which has no lookaround or backreferences.`,
       );
     }
   }

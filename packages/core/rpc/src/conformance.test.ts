@@ -3,8 +3,8 @@ import { deferred, InvariantError, silentLogger } from '@barnabas/common';
 import type { LogFacts } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
-import { Ear, overGrpc, overLocal, record, settled, text } from './test-kit/index.js';
-import type { Connect, Pair, Side, TestHandlers } from './test-kit/index.js';
+import { StreamRecorder, overGrpc, overLocal, record, settled, text } from './test-kit/index.js';
+import type { Connect, TestConnection, ServerOptions, TestHandlers } from './test-kit/index.js';
 import { copyContext } from './call-context.js';
 import type { Caller } from './caller.js';
 import type { ConnectorOptions } from './connector.js';
@@ -26,15 +26,15 @@ describe.each<[string, Connect]>([
   ['over gRPC', overGrpc],
   ['within a process', overLocal],
 ])('calls %s', (name, connectOver) => {
-  let pair: Pair | undefined;
-  const connect = async (side: Side, options?: ConnectorOptions): Promise<Pair> => {
-    pair = await connectOver(side, options);
-    return pair;
+  let connection: TestConnection | undefined;
+  const connect = async (serverOptions: ServerOptions, options?: ConnectorOptions): Promise<TestConnection> => {
+    connection = await connectOver(serverOptions, options);
+    return connection;
   };
 
   afterEach(async () => {
-    await pair?.close();
-    pair = undefined;
+    await connection?.close();
+    connection = undefined;
   });
 
   describe('a unary call', () => {
@@ -43,7 +43,7 @@ describe.each<[string, Connect]>([
       const { client } = await connect(
         {
           handlers: {
-            ask: async (request, context) => {
+            unary: async (request, context) => {
               contexts.push(context);
               return record(`${text(request)}!`);
             },
@@ -51,12 +51,12 @@ describe.each<[string, Connect]>([
         },
         { clientId: 'me', interceptors: [{ headers: (method) => ({ 'x-trace': `of ${method}` }) }] },
       );
-      const answer = await client.ask(record('hello'), { headers: { 'x-more': '1' }, timeoutMs: 5_000 });
-      expect(text(answer)).toBe('hello!');
+      const response = await client.unary(record('hello'), { headers: { 'x-more': '1' }, timeoutMs: 5_000 });
+      expect(text(response)).toBe('hello!');
       const [context] = contexts;
-      expect(context?.method).toBe('barnabas.test.TestService/Ask');
+      expect(context?.method).toBe('barnabas.test.TestService/Unary');
       expect(context?.clientId).toBe('me');
-      expect(context?.headers.get('x-trace')).toBe('of barnabas.test.TestService/Ask');
+      expect(context?.headers.get('x-trace')).toBe('of barnabas.test.TestService/Unary');
       expect(context?.headers.get('x-more')).toBe('1');
       expect(context?.timeoutMs).toBeGreaterThan(0);
       expect(context?.timeoutMs).toBeLessThanOrEqual(5_000);
@@ -67,7 +67,7 @@ describe.each<[string, Connect]>([
     test('identifies the caller with one object per connection and client ID', async () => {
       const callers: Caller[] = [];
       const handlers: Partial<TestHandlers> = {
-        ask: async (request, { caller }) => {
+        unary: async (request, { caller }) => {
           callers.push(caller);
           return request;
         },
@@ -78,9 +78,9 @@ describe.each<[string, Connect]>([
         },
       };
       const { client } = await connect({ handlers }, { clientId: 'me' });
-      await client.ask(record('1'));
-      await new Ear(client.list(record('2'))).closed;
-      await client.ask(record('3'), { headers: { 'barnabas-client-id': 'other' } });
+      await client.unary(record('1'));
+      await new StreamRecorder(client.list(record('2'))).closed;
+      await client.unary(record('3'), { headers: { 'barnabas-client-id': 'other' } });
 
       const address = name === 'over gRPC' ? '127.0.0.1' : LOCAL_PEER;
       const expected = { principal: 'User:ANONYMOUS', listener: '', address, gateway: undefined };
@@ -92,12 +92,12 @@ describe.each<[string, Connect]>([
     test('fails with the name and message of the error that the handler threw', async () => {
       const { client } = await connect({
         handlers: {
-          ask: async () => {
+          unary: async () => {
             throw new BarnabasError('NOT_CONTROLLER', 'ask node 3 – “there” 100%');
           },
         },
       });
-      const error = await failure(client.ask(record('')));
+      const error = await failure(client.unary(record('')));
       expect(error.errorName).toBe('NOT_CONTROLLER');
       expect(error.message).toBe('ask node 3 – “there” 100%');
       expect(error.retriable).toBe(true);
@@ -107,48 +107,48 @@ describe.each<[string, Connect]>([
       const lines: LogFacts[] = [];
       const { client } = await connect({
         handlers: {
-          ask: async () => {
+          unary: async () => {
             throw new TypeError('x is not a function');
           },
         },
         logger: { ...silentLogger, error: (_message, facts) => lines.push(facts) },
       });
-      expect((await failure(client.ask(record('')))).errorName).toBe('UNKNOWN_SERVER_ERROR');
+      expect((await failure(client.unary(record('')))).errorName).toBe('UNKNOWN_SERVER_ERROR');
       expect(lines).toHaveLength(1);
-      expect(lines[0]).toMatchObject({ method: 'barnabas.test.TestService/Ask', action: expect.any(String) });
+      expect(lines[0]).toMatchObject({ method: 'barnabas.test.TestService/Unary', action: expect.any(String) });
     });
 
     test('reports a violated invariant to onFault without revealing it to the caller', async () => {
       const faults: [string, string][] = [];
       const { client } = await connect({
         handlers: {
-          ask: async () => {
+          unary: async () => {
             throw new InvariantError('secret inner state');
           },
         },
         onFault: (fault, method) => faults.push([fault.message, method]),
       });
-      const error = await failure(client.ask(record('')));
+      const error = await failure(client.unary(record('')));
       expect(error.errorName).toBe('UNKNOWN_SERVER_ERROR');
       expect(error.message).not.toContain('secret');
-      expect(faults).toEqual([['secret inner state', 'barnabas.test.TestService/Ask']]);
+      expect(faults).toEqual([['secret inner state', 'barnabas.test.TestService/Unary']]);
     });
 
     test('fails with REQUEST_TIMED_OUT at its deadline, and aborts the handler’s signal', async () => {
       const aborted = deferred<BarnabasError>();
-      let isAsked = false;
+      let wasCalled = false;
       const { client } = await connect({
         handlers: {
-          ask: (_request, context) =>
+          unary: (_request, context) =>
             new Promise(() => {
-              isAsked = true;
+              wasCalled = true;
               context.signal.addEventListener('abort', () => aborted.resolve(context.signal.reason as BarnabasError));
             }),
         },
       });
       // On a busy machine, the first calls may time out before they reach the handler.
-      for (let timeoutMs = 60; !isAsked; timeoutMs *= 2) {
-        const error = await failure(client.ask(record(''), { timeoutMs }));
+      for (let timeoutMs = 60; !wasCalled; timeoutMs *= 2) {
+        const error = await failure(client.unary(record(''), { timeoutMs }));
         expect(error.errorName).toBe('REQUEST_TIMED_OUT');
       }
       await aborted.promise;
@@ -159,7 +159,7 @@ describe.each<[string, Connect]>([
       const aborted = deferred<void>();
       const { client } = await connect({
         handlers: {
-          ask: (_request, context) =>
+          unary: (_request, context) =>
             new Promise(() => {
               context.signal.addEventListener('abort', () => aborted.resolve());
               started.resolve();
@@ -167,7 +167,7 @@ describe.each<[string, Connect]>([
         },
       });
       const controller = new AbortController();
-      const call = failure(client.ask(record(''), { signal: controller.signal }));
+      const call = failure(client.unary(record(''), { signal: controller.signal }));
       await started.promise;
       controller.abort();
       const error = await call;
@@ -178,7 +178,7 @@ describe.each<[string, Connect]>([
 
     test('is not sent if its signal is already aborted', async () => {
       const { client } = await connect({ handlers: {} });
-      const error = await failure(client.ask(record(''), { signal: AbortSignal.abort() }));
+      const error = await failure(client.unary(record(''), { signal: AbortSignal.abort() }));
       expect(error.facts?.cancelled).toBe(true);
     });
 
@@ -186,13 +186,13 @@ describe.each<[string, Connect]>([
       const started = deferred<void>();
       const { client, kill } = await connect({
         handlers: {
-          ask: () => {
+          unary: () => {
             started.resolve();
             return new Promise(() => {});
           },
         },
       });
-      const call = failure(client.ask(record('')));
+      const call = failure(client.unary(record('')));
       await started.promise;
       await kill();
       expect((await call).errorName).toBe('NETWORK_EXCEPTION');
@@ -201,16 +201,16 @@ describe.each<[string, Connect]>([
     test('rejects an oversized request or response with MESSAGE_TOO_LARGE', async () => {
       const { client } = await connect(
         {
-          handlers: { ask: async (request) => (request.key ? record(Buffer.alloc(5_000)) : request) },
+          handlers: { unary: async (request) => (request.key ? record(Buffer.alloc(5_000)) : request) },
           limits: { maxMessageBytes: 4_000 },
         },
         {},
       );
-      const small = await client.ask(record(Buffer.alloc(3_000)));
+      const small = await client.unary(record(Buffer.alloc(3_000)));
       expect(small.value).toHaveLength(3_000);
-      expect((await failure(client.ask(record(Buffer.alloc(5_000))))).errorName).toBe('MESSAGE_TOO_LARGE');
-      const wantsMuch = { ...record(''), key: Buffer.from('k') };
-      expect((await failure(client.ask(wantsMuch))).errorName).toBe('MESSAGE_TOO_LARGE');
+      expect((await failure(client.unary(record(Buffer.alloc(5_000))))).errorName).toBe('MESSAGE_TOO_LARGE');
+      const largeResponseRequest = { ...record(''), key: Buffer.from('k') };
+      expect((await failure(client.unary(largeResponseRequest))).errorName).toBe('MESSAGE_TOO_LARGE');
     });
 
     test('can be rejected by an interceptor before it reaches the handler', async () => {
@@ -224,7 +224,7 @@ describe.each<[string, Connect]>([
           },
         ],
       });
-      expect((await failure(client.ask(record('')))).errorName).toBe('SASL_AUTHENTICATION_FAILED');
+      expect((await failure(client.unary(record('')))).errorName).toBe('SASL_AUTHENTICATION_FAILED');
     });
 
     test('runs interceptors in order, each with the context returned by the previous one', async () => {
@@ -235,7 +235,7 @@ describe.each<[string, Connect]>([
       const { client } = await connect(
         {
           handlers: {
-            ask: async (request, context) => {
+            unary: async (request, context) => {
               peers.push(context.peer, context.clientId);
               return request;
             },
@@ -244,7 +244,7 @@ describe.each<[string, Connect]>([
         },
         { clientId: 'c' },
       );
-      await client.ask(record(''));
+      await client.unary(record(''));
       expect(peers[0]).toMatch(/12$/);
       expect(peers[1]).toBe('c');
     });
@@ -254,18 +254,18 @@ describe.each<[string, Connect]>([
       const definition = {
         name: 'Other',
         fullName: 'barnabas.test.Other',
-        methods: { ask: (await import('./test-kit/index.js')).TestDefinition.methods.ask },
+        methods: { unary: (await import('./test-kit/index.js')).TestDefinition.methods.unary },
       } as const;
-      const error = await failure(connector.channel(address).client(definition).ask(record('')));
+      const error = await failure(connector.channel(address).client(definition).unary(record('')));
       expect(error.errorName).toBe('UNSUPPORTED_VERSION');
     });
 
     test('fails on a closed channel', async () => {
       const { client, connector } = await connect({ handlers: {} });
       connector.close();
-      expect((await failure(client.ask(record('')))).errorName).toBe('NETWORK_EXCEPTION');
-      const ear = new Ear(client.chat());
-      expect((await ear.closed)?.errorName).toBe('NETWORK_EXCEPTION');
+      expect((await failure(client.unary(record('')))).errorName).toBe('NETWORK_EXCEPTION');
+      const recorder = new StreamRecorder(client.chat());
+      expect((await recorder.closed)?.errorName).toBe('NETWORK_EXCEPTION');
     });
   });
 
@@ -280,10 +280,10 @@ describe.each<[string, Connect]>([
           },
         },
       });
-      const ear = new Ear(client.list(record('m')));
-      expect(await ear.closed).toBeUndefined();
-      expect(ear.messages.map(text)).toEqual(Array.from({ length: 100 }, (_, i) => `m${i}`));
-      expect(ear.events.slice(-2)).toEqual(['end', 'close']);
+      const recorder = new StreamRecorder(client.list(record('m')));
+      expect(await recorder.closed).toBeUndefined();
+      expect(recorder.messages.map(text)).toEqual(Array.from({ length: 100 }, (_, i) => `m${i}`));
+      expect(recorder.events.slice(-2)).toEqual(['end', 'close']);
     });
 
     test('close with the error that the handler passed to end()', async () => {
@@ -295,11 +295,11 @@ describe.each<[string, Connect]>([
           },
         },
       });
-      const ear = new Ear(client.list(record('')));
-      const error = await ear.closed;
+      const recorder = new StreamRecorder(client.list(record('')));
+      const error = await recorder.closed;
       expect(error?.errorName).toBe('OFFSET_OUT_OF_RANGE');
       expect(error?.message).toBe('offset 5 is gone');
-      expect(ear.events).toEqual(['close']);
+      expect(recorder.events).toEqual(['close']);
     });
 
     test('close with the error that the handler threw', async () => {
@@ -310,183 +310,191 @@ describe.each<[string, Connect]>([
           },
         },
       });
-      expect((await new Ear(client.list(record(''))).closed)?.errorName).toBe('INVALID_REQUEST');
+      expect((await new StreamRecorder(client.list(record(''))).closed)?.errorName).toBe('INVALID_REQUEST');
     });
 
     test('notify the server when the client cancels', async () => {
-      const server = deferred<Ear<never, v1.Record>>();
+      const server = deferred<StreamRecorder<never, v1.Record>>();
       const { client } = await connect({
         handlers: {
           list: (_request, stream, context) => {
-            server.resolve(new Ear(stream));
+            server.resolve(new StreamRecorder(stream));
             context.signal.addEventListener('abort', () => signalled.resolve());
           },
         },
       });
       const signalled = deferred<void>();
-      const ear = new Ear(client.list(record('')));
-      const serverEar = await server.promise;
-      ear.stream.cancel();
-      expect((await ear.closed)?.facts?.cancelled).toBe(true);
-      expect((await serverEar.closed)?.errorName).toBe('NETWORK_EXCEPTION');
+      const recorder = new StreamRecorder(client.list(record('')));
+      const serverRecorder = await server.promise;
+      recorder.stream.cancel();
+      expect((await recorder.closed)?.facts?.cancelled).toBe(true);
+      expect((await serverRecorder.closed)?.errorName).toBe('NETWORK_EXCEPTION');
       await signalled.promise;
     });
   });
 
   describe('bidirectional streams', () => {
-    const chatting = async (
+    const connectBidi = async (
       onStream: (stream: RecordStream, context: CallContext) => void,
-      side: Omit<Side, 'handlers'> = {},
+      serverOptions: Omit<ServerOptions, 'handlers'> = {},
       options?: ConnectorOptions,
-    ) => connect({ ...side, handlers: { chat: onStream } }, options);
+    ) => connect({ ...serverOptions, handlers: { chat: onStream } }, options);
 
     test('deliver responses, support a half-close, and close cleanly once on both sides', async () => {
-      const server = deferred<Ear<v1.Record, v1.Record>>();
-      const { client } = await chatting((stream) => {
-        const ear = new Ear(stream, (message) => stream.write(record(`re: ${text(message)}`)));
-        void ear.until(() => ear.ended).then(() => stream.end());
-        server.resolve(ear);
+      const server = deferred<StreamRecorder<v1.Record, v1.Record>>();
+      const { client } = await connectBidi((stream) => {
+        const recorder = new StreamRecorder(stream, (message) => stream.write(record(`re: ${text(message)}`)));
+        void recorder.until(() => recorder.ended).then(() => stream.end());
+        server.resolve(recorder);
       });
-      const ear = new Ear(client.chat());
-      for (const word of ['a', 'b', 'c']) ear.stream.write(record(word));
-      ear.stream.end();
-      expect(await ear.closed).toBeUndefined();
-      expect(ear.messages.map(text)).toEqual(['re: a', 're: b', 're: c']);
-      const serverEar = await server.promise;
-      expect(await serverEar.closed).toBeUndefined();
-      expect(serverEar.events).toEqual(['message', 'message', 'message', 'end', 'close']);
+      const recorder = new StreamRecorder(client.chat());
+      for (const word of ['a', 'b', 'c']) recorder.stream.write(record(word));
+      recorder.stream.end();
+      expect(await recorder.closed).toBeUndefined();
+      expect(recorder.messages.map(text)).toEqual(['re: a', 're: b', 're: c']);
+      const serverRecorder = await server.promise;
+      expect(await serverRecorder.closed).toBeUndefined();
+      expect(serverRecorder.events).toEqual(['message', 'message', 'message', 'end', 'close']);
       await settled();
-      expect(ear.events.filter((event) => event === 'close')).toHaveLength(1);
+      expect(recorder.events.filter((event) => event === 'close')).toHaveLength(1);
     });
 
     test('let the server end first', async () => {
-      const server = deferred<Ear<v1.Record, v1.Record>>();
-      const { client } = await chatting((stream) => {
-        server.resolve(new Ear(stream));
+      const server = deferred<StreamRecorder<v1.Record, v1.Record>>();
+      const { client } = await connectBidi((stream) => {
+        server.resolve(new StreamRecorder(stream));
         stream.write(record('bye'));
         stream.end();
       });
-      const ear = new Ear(client.chat());
-      expect(await ear.closed).toBeUndefined();
-      expect(ear.messages.map(text)).toEqual(['bye']);
+      const recorder = new StreamRecorder(client.chat());
+      expect(await recorder.closed).toBeUndefined();
+      expect(recorder.messages.map(text)).toEqual(['bye']);
       expect(await (await server.promise).closed).toBeUndefined();
-      expect(ear.stream.write(record('too late'))).toBe(true);
+      expect(recorder.stream.write(record('too late'))).toBe(true);
     });
 
     test('fail on both sides when the server cancels', async () => {
-      const server = deferred<Ear<v1.Record, v1.Record>>();
-      const { client } = await chatting((stream) => server.resolve(new Ear(stream, () => stream.cancel())));
-      const ear = new Ear(client.chat());
-      ear.stream.write(record('x'));
-      expect((await ear.closed)?.errorName).toBe('NETWORK_EXCEPTION');
+      const server = deferred<StreamRecorder<v1.Record, v1.Record>>();
+      const { client } = await connectBidi((stream) =>
+        server.resolve(new StreamRecorder(stream, () => stream.cancel())),
+      );
+      const recorder = new StreamRecorder(client.chat());
+      recorder.stream.write(record('x'));
+      expect((await recorder.closed)?.errorName).toBe('NETWORK_EXCEPTION');
       expect((await (await server.promise).closed)?.errorName).toBe('NETWORK_EXCEPTION');
     });
 
     test('do not report a cancellation as a half-close', async () => {
-      const server = deferred<Ear<v1.Record, v1.Record>>();
-      const { client } = await chatting((stream) => server.resolve(new Ear(stream, (said) => stream.write(said))));
-      const ear = new Ear(client.chat());
-      ear.stream.write(record('x'));
-      await ear.until(() => ear.messages.length === 1);
-      ear.stream.cancel();
-      const serverEar = await server.promise;
-      expect((await serverEar.closed)?.errorName).toBe('NETWORK_EXCEPTION');
-      expect(serverEar.events).toEqual(['message', 'close']);
+      const server = deferred<StreamRecorder<v1.Record, v1.Record>>();
+      const { client } = await connectBidi((stream) =>
+        server.resolve(new StreamRecorder(stream, (message) => stream.write(message))),
+      );
+      const recorder = new StreamRecorder(client.chat());
+      recorder.stream.write(record('x'));
+      await recorder.until(() => recorder.messages.length === 1);
+      recorder.stream.cancel();
+      const serverRecorder = await server.promise;
+      expect((await serverRecorder.closed)?.errorName).toBe('NETWORK_EXCEPTION');
+      expect(serverRecorder.events).toEqual(['message', 'close']);
     });
 
     test('fail on both sides when the caller aborts its signal', async () => {
-      const server = deferred<Ear<v1.Record, v1.Record>>();
-      const { client } = await chatting((stream) => server.resolve(new Ear(stream)));
+      const server = deferred<StreamRecorder<v1.Record, v1.Record>>();
+      const { client } = await connectBidi((stream) => server.resolve(new StreamRecorder(stream)));
       const controller = new AbortController();
-      const ear = new Ear(client.chat({ signal: controller.signal }));
-      const serverEar = await server.promise;
+      const recorder = new StreamRecorder(client.chat({ signal: controller.signal }));
+      const serverRecorder = await server.promise;
       controller.abort();
-      expect((await ear.closed)?.facts?.cancelled).toBe(true);
-      expect((await serverEar.closed)?.errorName).toBe('NETWORK_EXCEPTION');
+      expect((await recorder.closed)?.facts?.cancelled).toBe(true);
+      expect((await serverRecorder.closed)?.errorName).toBe('NETWORK_EXCEPTION');
     });
 
     test('end at their deadline on both sides', async () => {
-      const server = deferred<Ear<v1.Record, v1.Record>>();
-      let isHeard = false;
-      const { client } = await chatting((stream) => {
-        isHeard = true;
-        server.resolve(new Ear(stream));
+      const server = deferred<StreamRecorder<v1.Record, v1.Record>>();
+      let wasCalled = false;
+      const { client } = await connectBidi((stream) => {
+        wasCalled = true;
+        server.resolve(new StreamRecorder(stream));
       });
-      for (let timeoutMs = 60; !isHeard; timeoutMs *= 2) {
-        const ear = new Ear(client.chat({ timeoutMs }));
-        expect((await ear.closed)?.errorName).toBe('REQUEST_TIMED_OUT');
+      for (let timeoutMs = 60; !wasCalled; timeoutMs *= 2) {
+        const recorder = new StreamRecorder(client.chat({ timeoutMs }));
+        expect((await recorder.closed)?.errorName).toBe('REQUEST_TIMED_OUT');
       }
       expect(await (await server.promise).closed).toBeInstanceOf(BarnabasError);
     });
 
     test('close with NETWORK_EXCEPTION on both sides when the server crashes', async () => {
-      const server = deferred<Ear<v1.Record, v1.Record>>();
-      const { client, kill } = await chatting((stream) => server.resolve(new Ear(stream)));
-      const ear = new Ear(client.chat());
-      const serverEar = await server.promise;
+      const server = deferred<StreamRecorder<v1.Record, v1.Record>>();
+      const { client, kill } = await connectBidi((stream) => server.resolve(new StreamRecorder(stream)));
+      const recorder = new StreamRecorder(client.chat());
+      const serverRecorder = await server.promise;
       await kill();
-      expect((await ear.closed)?.errorName).toBe('NETWORK_EXCEPTION');
-      expect((await serverEar.closed)?.errorName).toBe('NETWORK_EXCEPTION');
+      expect((await recorder.closed)?.errorName).toBe('NETWORK_EXCEPTION');
+      expect((await serverRecorder.closed)?.errorName).toBe('NETWORK_EXCEPTION');
     });
 
     test('fail the call and deliver nothing more when the server’s listener throws', async () => {
       const faults: string[] = [];
-      const server = deferred<Ear<v1.Record, v1.Record>>();
-      const { client } = await chatting(
+      const server = deferred<StreamRecorder<v1.Record, v1.Record>>();
+      const { client } = await connectBidi(
         (stream) => {
-          const ear: Ear<v1.Record, v1.Record> = new Ear(stream, () => {
+          const recorder: StreamRecorder<v1.Record, v1.Record> = new StreamRecorder(stream, () => {
             throw new InvariantError('broken');
           });
-          server.resolve(ear);
+          server.resolve(recorder);
         },
         { onFault: (fault) => faults.push(fault.message) },
       );
-      const ear = new Ear(client.chat());
-      for (const word of ['a', 'b', 'c']) ear.stream.write(record(word));
-      expect((await ear.closed)?.errorName).toBe('UNKNOWN_SERVER_ERROR');
-      const serverEar = await server.promise;
-      expect((await serverEar.closed)?.errorName).toBe('UNKNOWN_SERVER_ERROR');
-      expect(serverEar.events).toEqual(['message', 'close']);
+      const recorder = new StreamRecorder(client.chat());
+      for (const word of ['a', 'b', 'c']) recorder.stream.write(record(word));
+      expect((await recorder.closed)?.errorName).toBe('UNKNOWN_SERVER_ERROR');
+      const serverRecorder = await server.promise;
+      expect((await serverRecorder.closed)?.errorName).toBe('UNKNOWN_SERVER_ERROR');
+      expect(serverRecorder.events).toEqual(['message', 'close']);
       expect(faults).toEqual(['broken']);
     });
 
     test('close on both sides and report a fault when the client’s listener throws', async () => {
       const faults: string[] = [];
-      const server = deferred<Ear<v1.Record, v1.Record>>();
-      const { client } = await chatting(
-        (stream) => server.resolve(new Ear(stream, (message) => stream.write(message))),
+      const server = deferred<StreamRecorder<v1.Record, v1.Record>>();
+      const { client } = await connectBidi(
+        (stream) => server.resolve(new StreamRecorder(stream, (message) => stream.write(message))),
         {},
         { onFault: (fault) => faults.push(fault.message) },
       );
-      const ear: Ear<v1.Record, v1.Record> = new Ear(client.chat(), () => {
+      const recorder: StreamRecorder<v1.Record, v1.Record> = new StreamRecorder(client.chat(), () => {
         throw new InvariantError('client bug');
       });
-      ear.stream.write(record('x'));
-      expect((await ear.closed)?.errorName).toBe('UNKNOWN_SERVER_ERROR');
+      recorder.stream.write(record('x'));
+      expect((await recorder.closed)?.errorName).toBe('UNKNOWN_SERVER_ERROR');
       expect(await (await server.promise).closed).toBeInstanceOf(BarnabasError);
       expect(faults).toEqual(['client bug']);
     });
 
     test('report a fault if the handler attaches no listener to its stream', async () => {
       const faults: string[] = [];
-      const { client } = await chatting(() => {}, { onFault: (fault) => faults.push(fault.message) });
-      expect((await new Ear(client.chat()).closed)?.errorName).toBe('UNKNOWN_SERVER_ERROR');
+      const { client } = await connectBidi(() => {}, { onFault: (fault) => faults.push(fault.message) });
+      expect((await new StreamRecorder(client.chat()).closed)?.errorName).toBe('UNKNOWN_SERVER_ERROR');
       expect(faults).toHaveLength(1);
     });
 
     test('close with MESSAGE_TOO_LARGE after an oversized message', async () => {
-      const { client } = await chatting((stream) => new Ear(stream), { limits: { maxMessageBytes: 4_000 } });
-      const ear = new Ear(client.chat());
-      ear.stream.write(record(Buffer.alloc(5_000)));
-      expect((await ear.closed)?.errorName).toBe('MESSAGE_TOO_LARGE');
+      const { client } = await connectBidi((stream) => new StreamRecorder(stream), {
+        limits: { maxMessageBytes: 4_000 },
+      });
+      const recorder = new StreamRecorder(client.chat());
+      recorder.stream.write(record(Buffer.alloc(5_000)));
+      expect((await recorder.closed)?.errorName).toBe('MESSAGE_TOO_LARGE');
     });
 
     test('hold messages until a slow interceptor has admitted the call', async () => {
       const admitted = deferred<void>();
-      const { client } = await chatting(
+      const { client } = await connectBidi(
         (stream) => {
-          const ear: Ear<v1.Record, v1.Record> = new Ear(stream, (message) => stream.write(message));
-          void ear.until(() => ear.ended).then(() => stream.end());
+          const recorder: StreamRecorder<v1.Record, v1.Record> = new StreamRecorder(stream, (message) =>
+            stream.write(message),
+          );
+          void recorder.until(() => recorder.ended).then(() => stream.end());
         },
         {
           interceptors: [
@@ -499,24 +507,24 @@ describe.each<[string, Connect]>([
           ],
         },
       );
-      const ear = new Ear(client.chat());
-      ear.stream.write(record('early'));
-      ear.stream.end();
+      const recorder = new StreamRecorder(client.chat());
+      recorder.stream.write(record('early'));
+      recorder.stream.end();
       await settled();
-      expect(ear.events).toEqual([]);
+      expect(recorder.events).toEqual([]);
       admitted.resolve();
-      expect(await ear.closed).toBeUndefined();
-      expect(ear.messages.map(text)).toEqual(['early']);
+      expect(await recorder.closed).toBeUndefined();
+      expect(recorder.messages.map(text)).toEqual(['early']);
     });
 
     test('notify a late-admitted handler of a cancellation only after handle() has returned', async () => {
       const admitting = deferred<void>();
       const admitted = deferred<void>();
-      const told = deferred<[string, BarnabasError | undefined]>();
-      const { client } = await chatting(
+      const closed = deferred<[string, BarnabasError | undefined]>();
+      const { client } = await connectBidi(
         (stream) => {
           let state = 'inside handle';
-          stream.handle({ onMessage() {}, onClose: (error) => told.resolve([state, error]) });
+          stream.handle({ onMessage() {}, onClose: (error) => closed.resolve([state, error]) });
           state = 'after handle';
         },
         {
@@ -533,41 +541,41 @@ describe.each<[string, Connect]>([
           ],
         },
       );
-      const ear = new Ear(client.chat());
+      const recorder = new StreamRecorder(client.chat());
       await admitting.promise;
-      ear.stream.cancel();
+      recorder.stream.cancel();
       await admitted.promise;
-      const [state, error] = await told.promise;
+      const [state, error] = await closed.promise;
       expect(state).toBe('after handle');
       expect(error?.errorName).toBe('NETWORK_EXCEPTION');
     });
 
     test('apply backpressure while the reader is paused, and deliver everything once it resumes', async () => {
-      const server = deferred<Ear<v1.Record, v1.Record>>();
+      const server = deferred<StreamRecorder<v1.Record, v1.Record>>();
       const limits = {
         writeHighWaterBytes: 64 * 1024,
         maxBufferedBytes: 8 * 1024 * 1024,
         streamWindowBytes: 64 * 1024,
       };
-      const { client } = await chatting(
+      const { client } = await connectBidi(
         (stream) => {
-          const ear: Ear<v1.Record, v1.Record> = new Ear(stream);
+          const recorder: StreamRecorder<v1.Record, v1.Record> = new StreamRecorder(stream);
           stream.pause();
-          server.resolve(ear);
+          server.resolve(recorder);
         },
         { limits },
         { limits: { writeHighWaterBytes: limits.writeHighWaterBytes } },
       );
-      const ear = new Ear(client.chat());
-      const { stream } = ear;
+      const recorder = new StreamRecorder(client.chat());
+      const { stream } = recorder;
       const chunk = Buffer.alloc(32 * 1024);
-      const serverEar = await server.promise;
+      const serverRecorder = await server.promise;
 
       // Write until write() returns false and nothing drains any more, so that windows and buffers are full.
       let sent = 0;
       let drains = -1;
-      while (drains !== ear.drains) {
-        drains = ear.drains;
+      while (drains !== recorder.drains) {
+        drains = recorder.drains;
         for (let accepted = true; accepted; sent += 1)
           accepted = stream.write(record(Buffer.concat([chunk, Buffer.from([sent % 256])])));
         await settled();
@@ -576,88 +584,92 @@ describe.each<[string, Connect]>([
       expect(stream.bufferedBytes).toBeGreaterThan(0);
       // The bound: grpc-js's send buffer, one window, one high-water mark, and one message at each stage.
       expect(sent * chunk.length).toBeLessThanOrEqual(1024 * 1024 + 2 * 64 * 1024 + 6 * chunk.length);
-      const before = serverEar.messages.length;
+      const before = serverRecorder.messages.length;
       await settled();
-      expect(serverEar.messages.length).toBe(before);
+      expect(serverRecorder.messages.length).toBe(before);
 
-      serverEar.stream.resume();
-      await serverEar.until(() => serverEar.messages.length === sent);
-      await ear.until(() => ear.drains > drains);
-      expect(serverEar.messages.map((message) => message.value?.at(-1))).toEqual(
+      serverRecorder.stream.resume();
+      await serverRecorder.until(() => serverRecorder.messages.length === sent);
+      await recorder.until(() => recorder.drains > drains);
+      expect(serverRecorder.messages.map((message) => message.value?.at(-1))).toEqual(
         Array.from({ length: sent }, (_, i) => i % 256),
       );
       expect(stream.bufferedBytes).toBe(0);
     });
 
     test('close with THROTTLING_QUOTA_EXCEEDED instead of buffering without limit for a peer that never reads', async () => {
-      const server = deferred<Ear<v1.Record, v1.Record>>();
+      const server = deferred<StreamRecorder<v1.Record, v1.Record>>();
       const limits = { writeHighWaterBytes: 64 * 1024, maxBufferedBytes: 1024 * 1024 };
-      const { client } = await chatting((stream) => server.resolve(new Ear(stream)), { limits });
+      const { client } = await connectBidi((stream) => server.resolve(new StreamRecorder(stream)), { limits });
       const stream = client.chat();
       stream.pause();
-      const ear = new Ear(stream);
-      const serverEar = await server.promise;
-      let most = 0;
+      const recorder = new StreamRecorder(stream);
+      const serverRecorder = await server.promise;
+      let maxBuffered = 0;
       // A handler that ignores what write() returns.
-      for (let i = 0; i < 1_000 && !serverEar.events.includes('close'); i += 1) {
-        serverEar.stream.write(record(Buffer.alloc(64 * 1024)));
-        most = Math.max(most, serverEar.stream.bufferedBytes);
+      for (let i = 0; i < 1_000 && !serverRecorder.events.includes('close'); i += 1) {
+        serverRecorder.stream.write(record(Buffer.alloc(64 * 1024)));
+        maxBuffered = Math.max(maxBuffered, serverRecorder.stream.bufferedBytes);
         if (i % 10 === 0) await settled();
       }
-      const error = await serverEar.closed;
+      const error = await serverRecorder.closed;
       expect(error?.errorName).toBe('THROTTLING_QUOTA_EXCEEDED');
-      expect(most).toBeLessThanOrEqual(limits.maxBufferedBytes + 70 * 1024);
-      expect((await ear.closed)?.errorName).toBe('THROTTLING_QUOTA_EXCEEDED');
+      expect(maxBuffered).toBeLessThanOrEqual(limits.maxBufferedBytes + 70 * 1024);
+      expect((await recorder.closed)?.errorName).toBe('THROTTLING_QUOTA_EXCEEDED');
     });
 
     test('stop delivering as soon as a listener pauses, and resume with the next message', async () => {
-      const server = deferred<Ear<v1.Record, v1.Record>>();
-      const { client } = await chatting((stream) => server.resolve(new Ear(stream, () => stream.pause())));
-      const ear = new Ear(client.chat());
-      for (let i = 0; i < 10; i += 1) ear.stream.write(record(`${i}`));
-      ear.stream.end();
-      const serverEar = await server.promise;
+      const server = deferred<StreamRecorder<v1.Record, v1.Record>>();
+      const { client } = await connectBidi((stream) =>
+        server.resolve(new StreamRecorder(stream, () => stream.pause())),
+      );
+      const recorder = new StreamRecorder(client.chat());
+      for (let i = 0; i < 10; i += 1) recorder.stream.write(record(`${i}`));
+      recorder.stream.end();
+      const serverRecorder = await server.promise;
       for (let i = 1; i <= 10; i += 1) {
-        await serverEar.until(() => serverEar.messages.length === i);
+        await serverRecorder.until(() => serverRecorder.messages.length === i);
         await settled();
-        expect(serverEar.messages.map(text)).toEqual(Array.from({ length: i }, (_, at) => `${at}`));
-        expect(serverEar.ended).toBe(false);
-        serverEar.stream.resume();
+        expect(serverRecorder.messages.map(text)).toEqual(Array.from({ length: i }, (_, at) => `${at}`));
+        expect(serverRecorder.ended).toBe(false);
+        serverRecorder.stream.resume();
       }
-      await serverEar.until(() => serverEar.ended);
-      serverEar.stream.end();
-      expect(await ear.closed).toBeUndefined();
+      await serverRecorder.until(() => serverRecorder.ended);
+      serverRecorder.stream.end();
+      expect(await recorder.closed).toBeUndefined();
     });
 
     test('deliver nothing after a cancellation, not even messages buffered while paused', async () => {
-      const { client } = await chatting((stream) => {
-        void new Ear(stream);
+      const { client } = await connectBidi((stream) => {
+        void new StreamRecorder(stream);
         for (let i = 0; i < 50; i += 1) stream.write(record(`${i}`));
       });
-      const ear = new Ear(client.chat());
-      ear.stream.pause();
+      const recorder = new StreamRecorder(client.chat());
+      recorder.stream.pause();
       for (let i = 0; i < 10; i += 1) await settled();
-      ear.stream.resume();
-      ear.stream.cancel();
-      expect((await ear.closed)?.facts?.cancelled).toBe(true);
-      expect(ear.events).toEqual(['close']);
+      recorder.stream.resume();
+      recorder.stream.cancel();
+      expect((await recorder.closed)?.facts?.cancelled).toBe(true);
+      expect(recorder.events).toEqual(['close']);
     });
 
     test('do not deliver in-flight messages to the side that has cancelled', async () => {
-      const server = deferred<Ear<v1.Record, v1.Record>>();
-      const { client } = await chatting((stream) =>
+      const server = deferred<StreamRecorder<v1.Record, v1.Record>>();
+      const { client } = await connectBidi((stream) =>
         server.resolve(
-          new Ear(stream, () => {
+          new StreamRecorder(stream, () => {
             for (let i = 0; i < 50; i += 1) stream.write(record(`${i}`));
           }),
         ),
       );
-      const ear: Ear<v1.Record, v1.Record> = new Ear(client.chat(), () => ear.stream.cancel());
-      ear.stream.write(record('go'));
-      await ear.closed;
+      const recorder: StreamRecorder<v1.Record, v1.Record> = new StreamRecorder(client.chat(), () =>
+        recorder.stream.cancel(),
+      );
+      recorder.stream.write(record('go'));
+      await recorder.closed;
       await (await server.promise).closed;
       await settled();
-      expect(ear.events).toEqual(['message', 'close']);
+      expect(recorder.events).toEqual(['message', 'close']);
     });
   });
 });

@@ -125,16 +125,16 @@ function checked<L extends Limits>(limits: L): L {
   return limits;
 }
 
-export function callLimits(given: Partial<Limits> = {}): Limits {
-  return checked({ ...CALL_DEFAULTS, ...given });
+export function callLimits(overrides: Partial<Limits> = {}): Limits {
+  return checked({ ...CALL_DEFAULTS, ...overrides });
 }
 
-export function serverLimits(given: Partial<ServerLimits> = {}): ServerLimits {
-  return checked({ ...SERVER_DEFAULTS, ...given });
+export function serverLimits(overrides: Partial<ServerLimits> = {}): ServerLimits {
+  return checked({ ...SERVER_DEFAULTS, ...overrides });
 }
 
-export function clientLimits(given: Partial<ClientLimits> = {}): ClientLimits {
-  return checked({ ...CLIENT_DEFAULTS, ...given });
+export function clientLimits(overrides: Partial<ClientLimits> = {}): ClientLimits {
+  return checked({ ...CLIENT_DEFAULTS, ...overrides });
 }
 
 /** These streams send records after decompression, so one message can be much larger than a batch. */

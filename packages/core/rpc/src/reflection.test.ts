@@ -31,7 +31,7 @@ describe.each(['v1', 'v1alpha'])('reflection %s', (version) => {
     const metadata: Handlers<v1.MetadataServiceDefinition> = {
       getMetadata: unused,
       describeCluster: unused,
-      watchMetadata: (_request, answers) => answers.handle({ onMessage() {}, onClose() {} }),
+      watchMetadata: (_request, responses) => responses.handle({ onMessage() {}, onClose() {} }),
     };
     server = await serve({
       listen: { host: '127.0.0.1', port: 0 },
@@ -60,15 +60,15 @@ describe.each(['v1', 'v1alpha'])('reflection %s', (version) => {
     await server.stop(0);
   });
 
-  const ask = (request: object): Promise<ReflectionResponse> =>
+  const send = (request: object): Promise<ReflectionResponse> =>
     new Promise((resolve) => {
       stream.once('data', resolve);
       stream.write(request);
     });
 
   test('lists exactly the registered services, including health and reflection', async () => {
-    const answer = await ask({ listServices: '*' });
-    expect(answer.listServicesResponse?.service.map(({ name }) => name).sort()).toEqual([
+    const response = await send({ listServices: '*' });
+    expect(response.listServicesResponse?.service.map(({ name }) => name).sort()).toEqual([
       'barnabas.v1.MetadataService',
       'grpc.health.v1.Health',
       'grpc.reflection.v1.ServerReflection',
@@ -77,15 +77,15 @@ describe.each(['v1', 'v1alpha'])('reflection %s', (version) => {
   });
 
   test('describes a service together with all types that it references', async () => {
-    const answer = await ask({ fileContainingSymbol: 'barnabas.v1.MetadataService' });
-    const files = answer.fileDescriptorResponse?.fileDescriptorProto ?? [];
+    const response = await send({ fileContainingSymbol: 'barnabas.v1.MetadataService' });
+    const files = response.fileDescriptorResponse?.fileDescriptorProto ?? [];
     expect(files.some((file) => file.includes('WatchMetadata'))).toBe(true);
     expect(files.some((file) => file.includes('ErrorCode'))).toBe(true);
   });
 
   test('finds a file by name, and returns each of its imports once', async () => {
-    const answer = await ask({ fileByFilename: 'barnabas/v1/metadata_service.proto' });
-    const names = (answer.fileDescriptorResponse?.fileDescriptorProto ?? []).map(fileName);
+    const response = await send({ fileByFilename: 'barnabas/v1/metadata_service.proto' });
+    const names = (response.fileDescriptorResponse?.fileDescriptorProto ?? []).map(fileName);
     expect(names).toEqual(['barnabas/v1/metadata_service.proto', 'barnabas/v1/error.proto']);
   });
 
@@ -96,15 +96,15 @@ describe.each(['v1', 'v1alpha'])('reflection %s', (version) => {
       'barnabas.v1.ACKS_ALL',
       'grpc.health.v1.HealthCheckResponse.ServingStatus',
     ]) {
-      const answer = await ask({ fileContainingSymbol: symbol });
-      expect([symbol, answer.fileDescriptorResponse?.fileDescriptorProto.length]).not.toEqual([symbol, undefined]);
+      const response = await send({ fileContainingSymbol: symbol });
+      expect([symbol, response.fileDescriptorResponse?.fileDescriptorProto.length]).not.toEqual([symbol, undefined]);
     }
   });
 
   // protobufjs generates descriptors for these two that Go rejects or misreads.
   test('names map entries and marks optional fields as protoc does', async () => {
-    const answer = await ask({ fileContainingSymbol: 'barnabas.v1.NewTopic' });
-    const [bytes] = answer.fileDescriptorResponse?.fileDescriptorProto ?? [];
+    const response = await send({ fileContainingSymbol: 'barnabas.v1.NewTopic' });
+    const [bytes] = response.fileDescriptorResponse?.fileDescriptorProto ?? [];
     const file = FileDescriptorProto.decode(bytes ?? Buffer.alloc(0)) as IFileDescriptorProto;
     const message = file.messageType?.find(({ name }) => name === 'NewTopic');
     expect(message?.nestedType?.map(({ name }) => name)).toEqual(['ConfigsEntry']);
@@ -114,8 +114,8 @@ describe.each(['v1', 'v1alpha'])('reflection %s', (version) => {
   });
 
   test('returns NOT_FOUND for an unknown symbol, and keeps the stream usable', async () => {
-    expect((await ask({ fileContainingSymbol: 'no.such.Thing' })).errorResponse?.errorCode).toBe(5);
-    expect((await ask({ listServices: '*' })).listServicesResponse).toBeTruthy();
+    expect((await send({ fileContainingSymbol: 'no.such.Thing' })).errorResponse?.errorCode).toBe(5);
+    expect((await send({ listServices: '*' })).listServicesResponse).toBeTruthy();
   });
 });
 

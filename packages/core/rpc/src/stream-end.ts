@@ -18,7 +18,7 @@ export abstract class StreamEnd<In, Out> implements MessageStream<In, Out> {
   #listener: StreamListener<In> | undefined;
   #over = false;
   /** Only `onClose` remains to be delivered. */
-  #muted = false;
+  #eventsSuppressed = false;
   /** Set if the stream ended before it had a listener. */
   #pendingClose: { readonly error: BarnabasError | undefined } | undefined;
 
@@ -33,7 +33,7 @@ export abstract class StreamEnd<In, Out> implements MessageStream<In, Out> {
   /** Starts delivery, once the listener is set. */
   protected abstract begin(): void;
   /** Aborts the stream with `error` because this end cannot continue. `finish` follows. */
-  protected abstract breakOff(error: BarnabasError): void;
+  protected abstract abortStream(error: BarnabasError): void;
 
   handle(listener: StreamListener<In>): void {
     assert(this.#listener === undefined, 'handle() must be called only once per stream');
@@ -59,38 +59,38 @@ export abstract class StreamEnd<In, Out> implements MessageStream<In, Out> {
   }
 
   /** Suppresses all further events except `onClose`. */
-  protected mute(): void {
-    this.#muted = true;
+  protected suppressEvents(): void {
+    this.#eventsSuppressed = true;
   }
 
-  protected get muted(): boolean {
-    return this.#muted;
+  protected get eventsSuppressed(): boolean {
+    return this.#eventsSuppressed;
   }
 
   protected receive(message: In): void {
-    if (this.#over || this.#muted) return;
+    if (this.#over || this.#eventsSuppressed) return;
     try {
       this.#listener?.onMessage(message);
     } catch (error) {
-      this.breakOff(this.classify(error));
+      this.abortStream(this.classify(error));
     }
   }
 
   protected receiveEnd(): void {
-    if (this.#over || this.#muted) return;
+    if (this.#over || this.#eventsSuppressed) return;
     try {
       this.#listener?.onEnd?.();
     } catch (error) {
-      this.breakOff(this.classify(error));
+      this.abortStream(this.classify(error));
     }
   }
 
   protected receiveDrain(): void {
-    if (this.#over || this.#muted) return;
+    if (this.#over || this.#eventsSuppressed) return;
     try {
       this.#listener?.onDrain?.();
     } catch (error) {
-      this.breakOff(this.classify(error));
+      this.abortStream(this.classify(error));
     }
   }
 

@@ -22,7 +22,7 @@ export interface KafkaApi<Req, Res> {
 export function kafkaApi<Key extends keyof Requests, Req, Res>(
   key: Key,
   version: number,
-  toRequest: (question: Req) => Given<Requests[Key]>,
+  toRequest: (query: Req) => Given<Requests[Key]>,
   fromResponse: (response: Responses[Key]) => Res,
 ): KafkaApi<Req, Res> {
   const { name } = present(factsOf(key), `Kafka's request ${key}`);
@@ -40,7 +40,7 @@ export function kafkaApi<Key extends keyof Requests, Req, Res>(
     key,
     version,
     isFlexible: isFlexible(key, version),
-    encode: (question) => writeRequest(key, version, new KafkaWriter(), toRequest(question)).build(),
+    encode: (query) => writeRequest(key, version, new KafkaWriter(), toRequest(query)).build(),
     decode: (reader) => fromResponse(read(reader)),
   };
 }

@@ -11,7 +11,7 @@ import type { KafkaApi } from './api.js';
 import { KafkaConnection, kafkaError } from './connection.js';
 import type { KafkaSecurity } from './connection.js';
 import { FIND_COORDINATOR, METADATA } from './requests.js';
-import type { KafkaPlace, KafkaPlaceAnswer } from './requests.js';
+import type { KafkaPartition, KafkaPartitionResult } from './requests.js';
 
 export interface KafkaClusterOptions {
   readonly bootstrap: readonly Address[];
@@ -20,7 +20,7 @@ export interface KafkaClusterOptions {
   readonly timers: Timers;
 }
 
-type Purpose = 'questions' | 'fetches';
+type Purpose = 'queries' | 'fetches';
 
 const TIMEOUT_MS = 10_000;
 
@@ -40,8 +40,8 @@ export class KafkaCluster {
 
   /** Fetches the metadata of these topics, or of all topics, from any broker that responds. */
   async metadata(topics: readonly string[] | undefined): Promise<MetadataResponse> {
-    const asked = topics?.map((name) => ({ name })) ?? null;
-    const metadata = await this.any(METADATA, { topics: asked, allowAutoTopicCreation: false });
+    const requested = topics?.map((name) => ({ name })) ?? null;
+    const metadata = await this.any(METADATA, { topics: requested, allowAutoTopicCreation: false });
     // Forget removed brokers, so that they are no longer queried for groups.
     this.#addresses.clear();
     for (const { nodeId, host, port } of metadata.brokers) this.#addresses.set(nodeId, { host, port });
@@ -57,9 +57,9 @@ export class KafkaCluster {
     const known = [...this.#addresses.values(), ...this.#options.bootstrap];
     for (const address of [...known.filter((one) => !isSilent(one)), ...known.filter(isSilent)]) {
       try {
-        const answer = await this.#connection(address, 'questions').call(api, request);
+        const response = await this.#connection(address, 'queries').call(api, request);
         this.#silent.delete(formatAddress(address));
-        return answer;
+        return response;
       } catch (thrown) {
         failure = toBarnabasError(thrown);
         if (failure.errorName !== 'NETWORK_EXCEPTION') throw failure;
@@ -73,7 +73,7 @@ export class KafkaCluster {
     brokerId: number,
     api: KafkaApi<Req, Res>,
     request: Req,
-    purpose: Purpose = 'questions',
+    purpose: Purpose = 'queries',
   ): Promise<Res> {
     const address = this.#addresses.get(brokerId);
     if (address === undefined)
@@ -95,7 +95,7 @@ export class KafkaCluster {
   }
 
   /** The leader of a partition; throws LEADER_NOT_AVAILABLE. */
-  async leader({ topic, partition }: KafkaPlace): Promise<number> {
+  async leader({ topic, partition }: KafkaPartition): Promise<number> {
     const key = `${partition}/${topic}`;
     if (!this.#leaders.has(key)) await this.metadata([topic]);
     const leader = this.#leaders.get(key);
@@ -108,39 +108,39 @@ export class KafkaCluster {
   }
 
   /** Forgets the partition's leader, which is looked up again at the next request. */
-  forget({ topic, partition }: KafkaPlace): void {
+  forget({ topic, partition }: KafkaPartition): void {
     this.#leaders.delete(`${partition}/${topic}`);
   }
 
   /** Sends one request to each leader. Returns the results in input order, with an error for each failed entry. */
-  async leaders<Req extends KafkaPlace, Res extends KafkaPlaceAnswer>(
+  async leaders<Req extends KafkaPartition, Res extends KafkaPartitionResult>(
     api: KafkaApi<readonly Req[], readonly Res[]>,
-    questions: readonly Req[],
+    queries: readonly Req[],
   ): Promise<readonly (Res | BarnabasError)[]> {
     const byLeader = new Map<number, Req[]>();
-    const answers = new Map<Req, Res | BarnabasError>();
-    for (const question of questions) {
+    const responses = new Map<Req, Res | BarnabasError>();
+    for (const query of queries) {
       try {
-        const leader = await this.leader(question);
-        byLeader.set(leader, [...(byLeader.get(leader) ?? []), question]);
+        const leader = await this.leader(query);
+        byLeader.set(leader, [...(byLeader.get(leader) ?? []), query]);
       } catch (error) {
-        answers.set(question, toBarnabasError(error));
+        responses.set(query, toBarnabasError(error));
       }
     }
     await Promise.all(
       [...byLeader].map(async ([leader, own]) => {
         try {
           const results = await this.at(leader, api, own);
-          for (const question of own) answers.set(question, this.#answerTo(question, results));
+          for (const query of own) responses.set(query, this.#resultFor(query, results));
         } catch (error) {
-          for (const question of own) {
-            this.forget(question);
-            answers.set(question, toBarnabasError(error));
+          for (const query of own) {
+            this.forget(query);
+            responses.set(query, toBarnabasError(error));
           }
         }
       }),
     );
-    return questions.map((question) => answers.get(question) ?? notAnswered(question));
+    return queries.map((query) => responses.get(query) ?? missingResult(query));
   }
 
   close(): void {
@@ -149,12 +149,12 @@ export class KafkaCluster {
     this.#connections.clear();
   }
 
-  #answerTo<Res extends KafkaPlaceAnswer>(question: KafkaPlace, results: readonly Res[]): Res | BarnabasError {
-    const { topic, partition } = question;
+  #resultFor<Res extends KafkaPartitionResult>(query: KafkaPartition, results: readonly Res[]): Res | BarnabasError {
+    const { topic, partition } = query;
     const result = results.find((one) => one.topic === topic && one.partition === partition);
-    if (result === undefined) return notAnswered(question);
+    if (result === undefined) return missingResult(query);
     if (result.errorCode === 0) return result;
-    this.forget(question);
+    this.forget(query);
     return kafkaError(result.errorCode, `partition ${partition} of ${topic} in the Kafka cluster`);
   }
 
@@ -170,7 +170,7 @@ export class KafkaCluster {
   }
 }
 
-function notAnswered({ topic, partition }: KafkaPlace): BarnabasError {
+function missingResult({ topic, partition }: KafkaPartition): BarnabasError {
   return new BarnabasError(
     'NETWORK_EXCEPTION',
     `Kafka’s response has no result for partition ${partition} of ${topic}`,

@@ -31,13 +31,13 @@ export interface KafkaConnectionOptions {
 
 interface Waiting {
   readonly name: string;
-  readonly resolve: (answer: Buffer) => void;
+  readonly resolve: (response: Buffer) => void;
   readonly reject: (error: BarnabasError) => void;
   readonly timer: Timer;
 }
 
 /** Kafka's socket.request.max.bytes. A peer that sends more is not a Kafka broker. */
-const MAX_ANSWER_BYTES = 100 * 1024 * 1024;
+const MAX_RESPONSE_BYTES = 100 * 1024 * 1024;
 
 export class KafkaConnection {
   readonly #options: KafkaConnectionOptions;
@@ -76,7 +76,7 @@ export class KafkaConnection {
         `The Kafka cluster is too old: it does not support ${api.name} version ${api.version}`,
       );
     }
-    return this.#ask(api, request);
+    return this.#sendRequest(api, request);
   }
 
   close(): void {
@@ -99,7 +99,7 @@ export class KafkaConnection {
 
   async #begin(): Promise<void> {
     try {
-      const { apiKeys } = await this.#ask(API_VERSIONS, {});
+      const { apiKeys } = await this.#sendRequest(API_VERSIONS, {});
       this.#versions = new Map(apiKeys.map(({ apiKey, maxVersion }) => [apiKey, maxVersion]));
       if ((this.#versions.get(METADATA.key) ?? -1) < METADATA.version) {
         throw new BarnabasError(
@@ -119,7 +119,7 @@ export class KafkaConnection {
     const { login } = this.#options.security;
     if (login === undefined) return;
     const { mechanism, username, secret } = login;
-    const { errorCode, mechanisms } = await this.#ask(SASL_HANDSHAKE, { mechanism });
+    const { errorCode, mechanisms } = await this.#sendRequest(SASL_HANDSHAKE, { mechanism });
     if (errorCode !== 0) {
       const text = `The Kafka cluster does not support SASL mechanism ${mechanism}. It supports ${mechanisms.join(', ')}.`;
       throw new BarnabasError('UNSUPPORTED_SASL_MECHANISM', text);
@@ -136,24 +136,26 @@ export class KafkaConnection {
   }
 
   async #authenticate(text: string): Promise<string> {
-    const { errorCode, errorMessage, authBytes } = await this.#ask(SASL_AUTHENTICATE, { authBytes: Buffer.from(text) });
+    const { errorCode, errorMessage, authBytes } = await this.#sendRequest(SASL_AUTHENTICATE, {
+      authBytes: Buffer.from(text),
+    });
     if (errorCode !== 0) throw kafkaError(errorCode, errorMessage || 'Invalid credentials');
     return authBytes.toString('utf8');
   }
 
-  async #ask<Req, Res>(api: KafkaApi<Req, Res>, request: Req): Promise<Res> {
+  async #sendRequest<Req, Res>(api: KafkaApi<Req, Res>, request: Req): Promise<Res> {
     if (this.#error !== undefined) throw this.#error;
     const { clientId, timers, timeoutMs } = this.#options;
     const id = this.#nextId++;
     const header = new KafkaWriter().int16(api.key).int16(api.version).int32(id).string(clientId);
     if (api.isFlexible) header.tags();
     const message = header.raw(api.encode(request)).build();
-    const answer = await new Promise<Buffer>((resolve, reject) => {
+    const response = await new Promise<Buffer>((resolve, reject) => {
       const timer = timers.after(timeoutMs, () => this.#fail(`${api.name} request timed out after ${timeoutMs} ms`));
       this.#waiting.push({ name: api.name, resolve, reject, timer });
       this.#socket.write(new KafkaWriter().int32(message.length).raw(message).build());
     });
-    const reader = new KafkaReader(answer);
+    const reader = new KafkaReader(response);
     if (reader.int32() !== id)
       throw new BarnabasError(
         'CORRUPT_MESSAGE',
@@ -169,7 +171,7 @@ export class KafkaConnection {
     while (this.#received >= 4) {
       if ((this.#chunks[0]?.length ?? 0) < 4) this.#chunks = [Buffer.concat(this.#chunks)];
       const size = this.#chunks[0]?.readInt32BE(0) ?? 0;
-      if (size < 4 || size > MAX_ANSWER_BYTES) {
+      if (size < 4 || size > MAX_RESPONSE_BYTES) {
         this.#fail(
           'the server does not use the Kafka protocol, or requires TLS and the mirror is not configured for it',
         );
@@ -186,10 +188,10 @@ export class KafkaConnection {
     }
   }
 
-  #fail(why: string, error?: BarnabasError): void {
+  #fail(reason: string, error?: BarnabasError): void {
     if (this.#error !== undefined) return;
     const { host, port } = this.#options;
-    this.#error = error ?? new BarnabasError('NETWORK_EXCEPTION', `Kafka broker ${host}:${port}: ${why}`);
+    this.#error = error ?? new BarnabasError('NETWORK_EXCEPTION', `Kafka broker ${host}:${port}: ${reason}`);
     this.#socket.destroy();
     for (const { timer, reject } of this.#waiting.splice(0)) {
       timer.cancel();

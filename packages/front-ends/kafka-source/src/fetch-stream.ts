@@ -15,7 +15,7 @@ import type { KafkaFetched } from './requests.js';
 
 type FetchStream = Pick<MessageStream<v1.FetchRequest, v1.FetchResponse>, 'handle' | 'write' | 'end'>;
 
-interface Reading {
+interface Subscription {
   readonly id: number;
   readonly topic: string;
   readonly partition: number;
@@ -24,7 +24,7 @@ interface Reading {
   /** The log has been verified not to have diverged from what was read. */
   isCompared: boolean;
   /** The partition state that was last reported. */
-  told: string;
+  reportedState: string;
 }
 
 /** How long a leader holds a request when there are no new records. */
@@ -36,9 +36,9 @@ const LENGTH_AT = 8;
 const PREFIX_BYTES = 12;
 
 export class KafkaFetchStream {
-  readonly #readings = new Map<number, Reading>();
+  readonly #subscriptions = new Map<number, Subscription>();
   /** The leaders that have a request in flight. */
-  readonly #asked = new Set<number>();
+  readonly #busyLeaders = new Set<number>();
   #credit = 0;
   #isBlocked = false;
   #isOver = false;
@@ -70,20 +70,20 @@ export class KafkaFetchStream {
 
   async #subscribe(subscribe: v1.FetchSubscribe): Promise<void> {
     const { subscriptionId: id, topic, partition, offset, maxBytes, lastFetchedEpoch = -1 } = subscribe;
-    const reading = {
+    const subscription = {
       id,
       topic,
       partition,
       maxBytes: maxBytes || DEFAULT_PARTITION_BYTES,
       offset,
       isCompared: false,
-      told: '',
+      reportedState: '',
     };
-    this.#readings.set(id, reading);
+    this.#subscriptions.set(id, subscription);
     try {
-      await this.cluster.leader(reading);
-      if (lastFetchedEpoch >= 0 && offset > 0) await this.#compare(reading, lastFetchedEpoch);
-      reading.isCompared = true;
+      await this.cluster.leader(subscription);
+      if (lastFetchedEpoch >= 0 && offset > 0) await this.#compare(subscription, lastFetchedEpoch);
+      subscription.isCompared = true;
     } catch (error) {
       this.#end(id, toBarnabasError(error));
     }
@@ -91,100 +91,104 @@ export class KafkaFetchStream {
   }
 
   /** Checks that the log has not diverged from what was read (KIP-320). */
-  async #compare(reading: Reading, leaderEpoch: number): Promise<void> {
-    const [found] = await this.cluster.leaders(EPOCH_ENDS, [{ ...reading, leaderEpoch }]);
+  async #compare(subscription: Subscription, leaderEpoch: number): Promise<void> {
+    const [found] = await this.cluster.leaders(EPOCH_ENDS, [{ ...subscription, leaderEpoch }]);
     if (found === undefined) return;
     if (found instanceof BarnabasError) throw found;
     // The log no longer has its epoch history, so no comparison is possible.
-    if (found.endOffset < 0 || found.endOffset >= reading.offset) return;
-    if (!this.#readings.delete(reading.id)) return;
+    if (found.endOffset < 0 || found.endOffset >= subscription.offset) return;
+    if (!this.#subscriptions.delete(subscription.id)) return;
     const error = new BarnabasError('OFFSET_OUT_OF_RANGE', `The log was truncated at offset ${found.endOffset}`);
     const diverging = { leaderEpoch: found.leaderEpoch, endOffset: found.endOffset };
-    this.#write(reading.id, { ended: true, error: errorToProto(error), diverging });
+    this.#write(subscription.id, { ended: true, error: errorToProto(error), diverging });
   }
 
   #end(id: number, error: BarnabasError | undefined): void {
-    if (!this.#readings.delete(id)) return;
+    if (!this.#subscriptions.delete(id)) return;
     this.#write(id, { ended: true, error: error && errorToProto(error) });
   }
 
   /** While there is credit, sends a request to each leader that has none in flight. */
   #pump(): void {
     if (this.#isOver || this.#isBlocked || this.#credit <= 0) return;
-    this.#guard(this.#askLeaders());
+    this.#guard(this.#fetchFromLeaders());
   }
 
-  async #askLeaders(): Promise<void> {
-    const byLeader = new Map<number, Reading[]>();
-    for (const reading of [...this.#readings.values()].filter(({ isCompared }) => isCompared)) {
+  async #fetchFromLeaders(): Promise<void> {
+    const byLeader = new Map<number, Subscription[]>();
+    for (const subscription of [...this.#subscriptions.values()].filter(({ isCompared }) => isCompared)) {
       try {
-        const leader = await this.cluster.leader(reading);
-        byLeader.set(leader, [...(byLeader.get(leader) ?? []), reading]);
+        const leader = await this.cluster.leader(subscription);
+        byLeader.set(leader, [...(byLeader.get(leader) ?? []), subscription]);
       } catch (error) {
-        this.#end(reading.id, toBarnabasError(error));
+        this.#end(subscription.id, toBarnabasError(error));
       }
     }
-    for (const [leader, readings] of byLeader) {
-      if (this.#asked.has(leader) || this.#credit <= 0) continue;
-      this.#asked.add(leader);
-      this.#guard(this.#ask(leader, readings));
+    for (const [leader, subscriptions] of byLeader) {
+      if (this.#busyLeaders.has(leader) || this.#credit <= 0) continue;
+      this.#busyLeaders.add(leader);
+      this.#guard(this.#fetchFrom(leader, subscriptions));
     }
   }
 
-  async #ask(leader: number, readings: readonly Reading[]): Promise<void> {
+  async #fetchFrom(leader: number, subscriptions: readonly Subscription[]): Promise<void> {
     const maxBytes = Math.min(this.#credit, MAX_REQUEST_BYTES);
     this.#credit -= maxBytes;
     let used = 0;
     try {
-      const request = { maxWaitMs: MAX_WAIT_MS, maxBytes, partitions: readings.map((reading) => ({ ...reading })) };
+      const request = {
+        maxWaitMs: MAX_WAIT_MS,
+        maxBytes,
+        partitions: subscriptions.map((subscription) => ({ ...subscription })),
+      };
       const { errorCode, partitions } = await this.cluster.at(leader, FETCH, request, 'fetches');
       if (errorCode !== 0) throw kafkaError(errorCode, `broker ${leader} of the Kafka cluster`);
       for (const fetched of partitions) {
-        const reading = readings.find(
+        const subscription = subscriptions.find(
           ({ topic, partition }) => topic === fetched.topic && partition === fetched.partition,
         );
-        if (reading !== undefined) used += this.#deliver(reading, fetched);
+        if (subscription !== undefined) used += this.#deliver(subscription, fetched);
       }
     } catch (thrown) {
       const error = toBarnabasError(thrown);
-      for (const reading of readings) this.#lose(reading, error);
+      for (const subscription of subscriptions) this.#lose(subscription, error);
     } finally {
       this.#credit += maxBytes - used;
-      this.#asked.delete(leader);
+      this.#busyLeaders.delete(leader);
     }
     // Rotate the first partition to the end, so that one partition's large batch cannot starve the others.
-    for (const reading of readings.slice(0, 1)) {
-      if (this.#readings.delete(reading.id)) this.#readings.set(reading.id, reading);
+    for (const subscription of subscriptions.slice(0, 1)) {
+      if (this.#subscriptions.delete(subscription.id)) this.#subscriptions.set(subscription.id, subscription);
     }
     this.#pump();
   }
 
   /** Returns the bytes of credit consumed. */
-  #deliver(reading: Reading, fetched: KafkaFetched): number {
-    if (!this.#readings.has(reading.id)) return 0;
+  #deliver(subscription: Subscription, fetched: KafkaFetched): number {
+    if (!this.#subscriptions.has(subscription.id)) return 0;
     const { errorCode, highWatermark, lastStableOffset, logStartOffset } = fetched;
     if (errorCode !== 0) {
       this.#lose(
-        reading,
-        kafkaError(errorCode, `partition ${reading.partition} of ${reading.topic} in the Kafka cluster`),
+        subscription,
+        kafkaError(errorCode, `partition ${subscription.partition} of ${subscription.topic} in the Kafka cluster`),
       );
       return 0;
     }
     const batches = wholeBatches(fetched.records ?? Buffer.alloc(0));
     const last = [...splitBatches(batches)].at(-1)?.header;
-    reading.offset = last === undefined ? reading.offset : last.lastOffset + 1;
+    subscription.offset = last === undefined ? subscription.offset : last.lastOffset + 1;
     const state = `${highWatermark} ${logStartOffset}`;
-    if (batches.length === 0 && state === reading.told) return 0;
-    reading.told = state;
+    if (batches.length === 0 && state === subscription.reportedState) return 0;
+    subscription.reportedState = state;
     const leaderEpoch = last?.partitionLeaderEpoch ?? -1;
-    const at = { highWatermark, lastStableOffset, logStartOffset, leaderEpoch, nextOffset: reading.offset };
-    this.#write(reading.id, { batches, ...at });
+    const at = { highWatermark, lastStableOffset, logStartOffset, leaderEpoch, nextOffset: subscription.offset };
+    this.#write(subscription.id, { batches, ...at });
     return batches.length;
   }
 
-  #lose(reading: Reading, error: BarnabasError): void {
-    this.cluster.forget(reading);
-    this.#end(reading.id, error);
+  #lose(subscription: Subscription, error: BarnabasError): void {
+    this.cluster.forget(subscription);
+    this.#end(subscription.id, error);
   }
 
   #write(subscriptionId: number, fields: Partial<v1.FetchResponse>): void {

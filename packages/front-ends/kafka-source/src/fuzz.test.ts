@@ -7,18 +7,18 @@ import { runs } from '../../../../test/support/runs.js';
 import type { KafkaApi } from './api.js';
 import * as requests from './requests.js';
 
-const ANSWERS = JSON.parse(readFileSync(path.join(__dirname, 'test-kit/responses.json'), 'utf8')) as Record<
+const RESPONSES = JSON.parse(readFileSync(path.join(__dirname, 'test-kit/responses.json'), 'utf8')) as Record<
   string,
   string
 >;
 const APIS = (Object.values(requests) as unknown[])
   .filter((one): one is KafkaApi<never, unknown> => typeof one === 'object' && one !== null && 'decode' in one)
-  .filter(({ name }) => name in ANSWERS);
+  .filter(({ name }) => name in RESPONSES);
 
 test.each(APIS.map((api) => [api.name, api] as const))(
   'decodes a corrupted %s response or rejects it with CORRUPT_MESSAGE',
   (name, { decode, isFlexible }) => {
-    const whole = Buffer.from(ANSWERS[name] ?? '', 'hex');
+    const whole = Buffer.from(RESPONSES[name] ?? '', 'hex');
     const random = new SeededRandom(7);
     const read = (bytes: Buffer): void => {
       const reader = new KafkaReader(bytes);

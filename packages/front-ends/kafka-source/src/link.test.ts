@@ -15,7 +15,7 @@ import { kafkaLink } from './link.js';
 import type { KafkaLink } from './link.js';
 import { LIST_GROUPS } from './requests.js';
 
-const ANSWERS = JSON.parse(readFileSync(path.join(__dirname, 'test-kit/responses.json'), 'utf8')) as Record<
+const RESPONSES = JSON.parse(readFileSync(path.join(__dirname, 'test-kit/responses.json'), 'utf8')) as Record<
   string,
   string
 >;
@@ -39,7 +39,7 @@ let port: number;
 let link: KafkaLink;
 let client: BarnabasClient;
 let fetches = 0;
-let answers = ANSWERS;
+let responses = RESPONSES;
 
 /** Splits the input into requests and replays the recorded responses, each in two pieces. */
 function serve(): Server {
@@ -57,14 +57,14 @@ function serve(): Server {
         recorded.writeInt32BE(RECORDED_PORT);
         own.writeInt32BE(port);
         const body = Buffer.from(
-          (answers[name] ?? '').replaceAll(recorded.toString('hex'), own.toString('hex')),
+          (responses[name] ?? '').replaceAll(recorded.toString('hex'), own.toString('hex')),
           'hex',
         );
         const length = Buffer.alloc(4);
         length.writeInt32BE(id.length + body.length);
-        const answer = Buffer.concat([length, id, body]);
-        socket.write(answer.subarray(0, 7));
-        socket.write(answer.subarray(7));
+        const response = Buffer.concat([length, id, body]);
+        socket.write(response.subarray(0, 7));
+        socket.write(response.subarray(7));
       }
     });
   });
@@ -72,7 +72,7 @@ function serve(): Server {
 
 beforeEach(async () => {
   fetches = 0;
-  answers = ANSWERS;
+  responses = RESPONSES;
   server = serve();
   server.on('connection', (socket) => sockets.add(socket.on('error', () => {})));
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -149,10 +149,10 @@ test('skips an unresponsive broker after the first request to it times out', asy
 });
 
 test('ends a subscription with CORRUPT_MESSAGE if a batch has an invalid length', async () => {
-  const damaged = Buffer.from(ANSWERS['Fetch'] ?? '', 'hex');
+  const damaged = Buffer.from(RESPONSES['Fetch'] ?? '', 'hex');
   const batchAt = damaged.indexOf(Buffer.from('0000000000002ee0', 'hex'));
   damaged.writeInt32BE(-12, batchAt + 8);
-  answers = { ...ANSWERS, Fetch: damaged.toString('hex') };
+  responses = { ...RESPONSES, Fetch: damaged.toString('hex') };
   const ended = new Promise<v1.FetchResponse>((resolve) => {
     const stream = link.reached.connector.channel(link.reached.bootstrap).client(v1.LogServiceDefinition).fetch();
     stream.handle({ onMessage: (message) => (message.ended ? resolve(message) : undefined), onClose: () => {} });

@@ -67,11 +67,11 @@ function loginOf(settings: SecuritySettings): KafkaSecurity['login'] {
   if (mechanism === 'OAUTHBEARER') {
     const url = settings['sasl.oauthbearer.token.endpoint.url'] ?? '';
     if (!url.startsWith('file:'))
-      throw illegal('OAUTHBEARER requires a file:///… URL in sasl.oauthbearer.token.endpoint.url');
+      throw invalidConfig('OAUTHBEARER requires a file:///… URL in sasl.oauthbearer.token.endpoint.url');
     return { mechanism, username: '', secret: read(new URL(url)).trim() };
   }
   if (username === undefined || password === undefined) {
-    throw illegal(`${mechanism} requires sasl.username and sasl.password.location`);
+    throw invalidConfig(`${mechanism} requires sasl.username and sasl.password.location`);
   }
   return { mechanism, username, secret: password };
 }
@@ -80,10 +80,10 @@ function read(file: string | URL): string {
   try {
     return readTextFile(file);
   } catch (error) {
-    throw illegal(error instanceof Error ? error.message : String(error));
+    throw invalidConfig(error instanceof Error ? error.message : String(error));
   }
 }
 
-function illegal(why: string): BarnabasError {
-  return new BarnabasError('INVALID_CONFIG', why);
+function invalidConfig(reason: string): BarnabasError {
+  return new BarnabasError('INVALID_CONFIG', reason);
 }

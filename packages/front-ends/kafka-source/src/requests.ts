@@ -16,13 +16,13 @@ export const LIST_GROUPS = plainApi(KEYS.listGroups, 2);
 export const FIND_COORDINATOR = plainApi(KEYS.findCoordinator, 2);
 export const OFFSET_FETCH = plainApi(KEYS.offsetFetch, 5);
 
-export interface KafkaPlace {
+export interface KafkaPartition {
   readonly topic: string;
   readonly partition: number;
 }
 
 /** Kafka's requests list partitions by topic. */
-function byTopic<T extends KafkaPlace, Entry>(places: readonly T[], entryOf: (place: T) => Entry) {
+function byTopic<T extends KafkaPartition, Entry>(places: readonly T[], entryOf: (place: T) => Entry) {
   const topics = new Map<string, Entry[]>();
   for (const place of places) topics.set(place.topic, [...(topics.get(place.topic) ?? []), entryOf(place)]);
   return [...topics].map(([topic, partitions]) => ({ topic, partitions }));
@@ -34,26 +34,26 @@ const NO_REPLICA = -1;
 export const EARLIEST = -2;
 export const LATEST = -1;
 
-export interface KafkaOffsetQuestion extends KafkaPlace {
+export interface KafkaOffsetQuery extends KafkaPartition {
   /** EARLIEST, LATEST, or the timestamp to search for. */
   readonly timestamp: number;
 }
 
-export interface KafkaPlaceAnswer extends KafkaPlace {
+export interface KafkaPartitionResult extends KafkaPartition {
   readonly errorCode: number;
 }
 
-export interface KafkaOffsetAnswer extends KafkaPlaceAnswer {
+export interface KafkaOffsetResult extends KafkaPartitionResult {
   readonly timestamp: number;
   readonly offset: number;
   readonly leaderEpoch: number;
 }
 
-export const LIST_OFFSETS: KafkaApi<readonly KafkaOffsetQuestion[], readonly KafkaOffsetAnswer[]> = kafkaApi(
+export const LIST_OFFSETS: KafkaApi<readonly KafkaOffsetQuery[], readonly KafkaOffsetResult[]> = kafkaApi(
   KEYS.listOffsets,
   4,
-  (questions) => {
-    const topics = byTopic(questions, ({ partition, timestamp }) => ({ partitionIndex: partition, timestamp }));
+  (queries) => {
+    const topics = byTopic(queries, ({ partition, timestamp }) => ({ partitionIndex: partition, timestamp }));
     return { replicaId: NO_REPLICA, topics: topics.map(({ topic, partitions }) => ({ name: topic, partitions })) };
   },
   ({ topics }) =>
@@ -62,20 +62,20 @@ export const LIST_OFFSETS: KafkaApi<readonly KafkaOffsetQuestion[], readonly Kaf
     ),
 );
 
-export interface KafkaEpochQuestion extends KafkaPlace {
+export interface KafkaEpochQuery extends KafkaPartition {
   readonly leaderEpoch: number;
 }
 
 /** The end offset of a leader epoch and all earlier ones (KIP-320); -1 if the log does not know it. */
 export const EPOCH_ENDS: KafkaApi<
-  readonly KafkaEpochQuestion[],
-  readonly (KafkaPlaceAnswer & { readonly leaderEpoch: number; readonly endOffset: number })[]
+  readonly KafkaEpochQuery[],
+  readonly (KafkaPartitionResult & { readonly leaderEpoch: number; readonly endOffset: number })[]
 > = kafkaApi(
   KEYS.offsetForLeaderEpoch,
   3,
-  (questions) => ({
+  (queries) => ({
     replicaId: NO_REPLICA,
-    topics: byTopic(questions, ({ partition, leaderEpoch }) => ({ partition, leaderEpoch })),
+    topics: byTopic(queries, ({ partition, leaderEpoch }) => ({ partition, leaderEpoch })),
   }),
   ({ topics }) => topics.flatMap(({ topic, partitions }) => partitions.map((one) => ({ ...one, topic }))),
 );
@@ -83,10 +83,10 @@ export const EPOCH_ENDS: KafkaApi<
 export interface KafkaFetch {
   readonly maxWaitMs: number;
   readonly maxBytes: number;
-  readonly partitions: readonly (KafkaPlace & { readonly offset: number; readonly maxBytes: number })[];
+  readonly partitions: readonly (KafkaPartition & { readonly offset: number; readonly maxBytes: number })[];
 }
 
-export interface KafkaFetched extends KafkaPlaceAnswer {
+export interface KafkaFetched extends KafkaPartitionResult {
   readonly highWatermark: number;
   readonly lastStableOffset: number;
   readonly logStartOffset: number;

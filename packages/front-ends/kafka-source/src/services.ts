@@ -59,16 +59,16 @@ export function kafkaServices(cluster: KafkaCluster, onFault: (fault: Error) => 
 
 function metadataService(cluster: KafkaCluster): ServiceRegistration {
   // Kafka does not version its responses, so number them: later ones are newer.
-  let answers = 0;
+  let responses = 0;
   const head = ({ clusterId, controllerId, brokers }: MetadataResponse) => {
     const known = brokers.map(({ nodeId }) => v1.Broker.create({ id: nodeId, ...KAFKA_ADDRESS }));
-    return { clusterId: clusterId ?? '', controllerId, brokers: known, metadataOffset: ++answers };
+    return { clusterId: clusterId ?? '', controllerId, brokers: known, metadataOffset: ++responses };
   };
   return service(v1.MetadataServiceDefinition, {
     ...rejectAll(v1.MetadataServiceDefinition),
     getMetadata: async ({ topics, brokersOnly }) => {
-      const asked = topics.length === 0 && !brokersOnly ? undefined : topics;
-      const metadata = await cluster.metadata(asked);
+      const requested = topics.length === 0 && !brokersOnly ? undefined : topics;
+      const metadata = await cluster.metadata(requested);
       return { ...head(metadata), topics: metadata.topics.map(topicOf) };
     },
     describeCluster: async () => ({ ...head(await cluster.metadata([])), controllers: [] }),
@@ -99,14 +99,14 @@ async function listOffsets(
   cluster: KafkaCluster,
   entries: readonly v1.ListOffsetsEntry[],
 ): Promise<v1.ListOffsetsResult[]> {
-  const questions = entries.map(({ topic, partition, spec }) => ({ topic, partition, timestamp: timestampOf(spec) }));
-  const answers = await cluster.leaders(LIST_OFFSETS, questions);
-  return answers.map((answer, index) => {
+  const queries = entries.map(({ topic, partition, spec }) => ({ topic, partition, timestamp: timestampOf(spec) }));
+  const responses = await cluster.leaders(LIST_OFFSETS, queries);
+  return responses.map((response, index) => {
     const { topic = '', partition = 0 } = entries[index] ?? {};
-    if (answer instanceof BarnabasError) {
-      return v1.ListOffsetsResult.create({ topic, partition, offset: -1, error: errorToProto(answer) });
+    if (response instanceof BarnabasError) {
+      return v1.ListOffsetsResult.create({ topic, partition, offset: -1, error: errorToProto(response) });
     }
-    const { offset, timestamp, leaderEpoch } = answer;
+    const { offset, timestamp, leaderEpoch } = response;
     return v1.ListOffsetsResult.create({ topic, partition, offset, timestampMs: timestamp, leaderEpoch });
   });
 }
@@ -148,9 +148,9 @@ function groupService(cluster: KafkaCluster): ServiceRegistration {
     },
     fetchOffsets: async ({ groupId }) => {
       // Without topics, this returns all of the group's committed offsets.
-      const answer = await cluster.coordinator(groupId, OFFSET_FETCH, { groupId, topics: null });
-      if (answer.errorCode !== 0) throw kafkaError(answer.errorCode, `committed offsets of group ${groupId}`);
-      const committed = answer.topics
+      const response = await cluster.coordinator(groupId, OFFSET_FETCH, { groupId, topics: null });
+      if (response.errorCode !== 0) throw kafkaError(response.errorCode, `committed offsets of group ${groupId}`);
+      const committed = response.topics
         .flatMap(({ name, partitions }) => partitions.map((one) => ({ ...one, topic: name })))
         .filter(({ errorCode, committedOffset }) => errorCode === 0 && committedOffset >= 0);
       const { topics } = await cluster.metadata([...new Set(committed.map(({ topic }) => topic))]);

@@ -4,12 +4,12 @@ import type { ShareBatch } from '@barnabas/kafka/messages';
 import { ERRORS } from '@barnabas/protocol';
 import { kafkaApi, plainApi } from './api.js';
 import type { KafkaApi } from './api.js';
-import type { KafkaPlaceAnswer } from './requests.js';
+import type { KafkaPartitionResult } from './requests.js';
 
 /** The first version that reports a group's type. */
 export const GROUP_TYPES = plainApi(KEYS.listGroups, 5);
 
-export interface KafkaShareStart extends KafkaPlaceAnswer {
+export interface KafkaShareStart extends KafkaPartitionResult {
   readonly topicId: string;
   /** All records before this offset are complete. -1 if the group has not started. */
   readonly startOffset: number;
@@ -34,7 +34,7 @@ export const SHARE_STARTS: KafkaApi<
   },
 );
 
-export interface KafkaSharePlace {
+export interface KafkaSharePartition {
   readonly groupId: string;
   readonly topicId: string;
   readonly partition: number;
@@ -43,7 +43,7 @@ export interface KafkaSharePlace {
 const SHARE_KEY = 2;
 
 /** Finds the coordinator that stores a group's state for a partition. */
-export const SHARE_COORDINATOR: KafkaApi<KafkaSharePlace, { readonly errorCode: number; readonly nodeId: number }> =
+export const SHARE_COORDINATOR: KafkaApi<KafkaSharePartition, { readonly errorCode: number; readonly nodeId: number }> =
   kafkaApi(
     KEYS.findCoordinator,
     6,
@@ -61,7 +61,7 @@ const NO_STATE = { errorCode: ERRORS.GROUP_ID_NOT_FOUND.code, startOffset: -1, s
  * one is rejected.
  */
 export const SHARE_STATE: KafkaApi<
-  KafkaSharePlace & { readonly leaderEpoch: number },
+  KafkaSharePartition & { readonly leaderEpoch: number },
   { readonly errorCode: number; readonly startOffset: number; readonly stateBatches: readonly ShareBatch[] }
 > = kafkaApi(
   KEYS.readShareGroupState,

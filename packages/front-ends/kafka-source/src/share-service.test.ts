@@ -4,24 +4,24 @@ import { GROUP_TYPES, SHARE_COORDINATOR, SHARE_STARTS, SHARE_STATE } from './sha
 import { pagesOf } from './share-service.js';
 
 const topicId = 'QgCigXAeQ6CwUtSqFhh1Sg';
-const answer = (hex: string) => new KafkaReader(Buffer.from(hex, 'hex'));
+const respond = (hex: string) => new KafkaReader(Buffer.from(hex, 'hex'));
 
 test('decodes share group responses recorded from Kafka', () => {
-  const groups = answer('00000000000002087061636b65727306736861726506456d7074790673686172650000');
+  const groups = respond('00000000000002087061636b65727306736861726506456d7074790673686172650000');
   expect(GROUP_TYPES.decode(groups)).toMatchObject({
     errorCode: 0,
     groups: [{ groupId: 'packers', groupType: 'share' }],
   });
-  const starts = answer(
+  const starts = respond(
     '0000000002087061636b65727302056a6f62734200a281701e43a0b052d4aa1618754a020000000000000000000000050000000000000000000000000000',
   );
   const start = { topic: 'jobs', topicId, partition: 0, startOffset: 5, leaderEpoch: 0, errorCode: 0 };
   expect(SHARE_STARTS.decode(starts)).toMatchObject({ errorCode: 0, starts: [start] });
-  const coordinator = answer(
+  const coordinator = respond(
     '0000000002217061636b6572733a516743696758416551364377557453714668683153673a30000000010a3132372e302e302e31000079740000010000',
   );
   expect(SHARE_COORDINATOR.decode(coordinator)).toMatchObject({ errorCode: 0, nodeId: 1 });
-  const state = answer(
+  const state = respond(
     '024200a281701e43a0b052d4aa1618754a0200000000000000000000020000000000000005020000000000000005000000000000001300000300000000',
   );
   const stateBatches = [{ firstOffset: 5, lastOffset: 19, deliveryState: 0, deliveryCount: 3 }];

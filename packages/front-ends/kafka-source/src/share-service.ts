@@ -41,10 +41,10 @@ export function shareService(cluster: KafkaCluster): ServiceRegistration {
 async function stateOf(cluster: KafkaCluster, groupId: string): Promise<v1.ShareGroupState> {
   const { errorCode, starts } = await cluster.coordinator(groupId, SHARE_STARTS, groupId);
   if (errorCode !== 0) throw kafkaError(errorCode, `share group ${groupId}`);
-  const begun = starts.filter((one) => one.errorCode === 0 && one.startOffset >= 0);
+  const started = starts.filter((one) => one.errorCode === 0 && one.startOffset >= 0);
   return v1.ShareGroupState.create({
     groupId,
-    partitions: await Promise.all(begun.map((start) => partitionOf(cluster, groupId, start))),
+    partitions: await Promise.all(started.map((start) => partitionOf(cluster, groupId, start))),
   });
 }
 

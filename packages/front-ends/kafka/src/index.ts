@@ -3,4 +3,4 @@ export { knownGateways } from './cluster/gateway-nodes.js';
 export { KafkaListener } from './listener/kafka-listener.js';
 export type { KafkaListenerOptions, KafkaServices } from './listener/kafka-listener.js';
 export { knownMetadata } from './cluster/known-metadata.js';
-export type { SharePace } from './share-groups/share-members.js';
+export type { ShareTiming } from './share-groups/share-members.js';

@@ -36,8 +36,8 @@ export function ticksOf(config: RaftConfig): Ticks {
   };
 }
 
-export function checkedConfig(given: Partial<RaftConfig> = {}): RaftConfig {
-  const config = { ...RAFT_DEFAULTS, ...given };
+export function checkedConfig(overrides: Partial<RaftConfig> = {}): RaftConfig {
+  const config = { ...RAFT_DEFAULTS, ...overrides };
   for (const [key, value] of Object.entries(config) as [keyof RaftConfig, number][]) {
     const min = key === 'keepBehindSnapshotBytes' ? 0 : 1;
     if (!Number.isSafeInteger(value) || value < min) {

@@ -65,7 +65,7 @@ function* dumped(part: StoredPart): Generator<DumpedMetadata> {
       yield part;
       return;
     case 'damage':
-      yield { kind: 'corrupt', index: part.index, why: part.why };
+      yield { kind: 'corrupt', index: part.index, why: part.reason };
   }
 }
 
@@ -169,8 +169,8 @@ async function readImage(store: KeyValueStore): Promise<Omit<StoredMetadata, key
         break;
       case 'damage':
         if (part.index === undefined)
-          throw new BarnabasError('KAFKA_STORAGE_ERROR', `Cannot show the metadata: ${part.why}`);
-        return until(`entry ${part.index} of the log is corrupt: ${part.why}`);
+          throw new BarnabasError('KAFKA_STORAGE_ERROR', `Cannot show the metadata: ${part.reason}`);
+        return until(`entry ${part.index} of the log is corrupt: ${part.reason}`);
     }
   }
   return until(undefined);

@@ -43,14 +43,14 @@ export function meantName(name: string, names: readonly string[]): string | unde
 }
 
 /** Returns the names that are similar to a mistyped one, closest first. The result may be empty. */
-export function nearNames(name: string, names: Iterable<string>, most: number): readonly string[] {
+export function nearNames(name: string, names: Iterable<string>, maxCount: number): readonly string[] {
   const wanted = name.toLowerCase();
-  const farthest = Math.ceil(name.length / 3);
+  const maxDistance = Math.ceil(name.length / 3);
   return [...new Set(names)]
-    .map((one) => ({ one, away: distance(wanted, one.toLowerCase()) }))
-    .filter(({ away }) => away <= farthest)
-    .sort((a, b) => a.away - b.away)
-    .slice(0, most)
+    .map((one) => ({ one, distance: distance(wanted, one.toLowerCase()) }))
+    .filter(({ distance }) => distance <= maxDistance)
+    .sort((a, b) => a.distance - b.distance)
+    .slice(0, maxCount)
     .map(({ one }) => one);
 }
 

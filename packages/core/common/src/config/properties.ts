@@ -25,10 +25,10 @@ export function parseProperties(text: string): readonly Property[] {
     let whole = (lines[at] ?? '').replace(LEADING_BLANKS, '');
     // The text after a lone backslash starts a new logical line, which may be a comment.
     if (whole === '' || whole === '\\' || whole.startsWith('#') || whole.startsWith('!')) continue;
-    while (goesOn(whole) && at + 1 < lines.length) {
+    while (isContinued(whole) && at + 1 < lines.length) {
       whole = whole.slice(0, -1) + (lines[++at] ?? '').replace(LEADING_BLANKS, '');
     }
-    if (goesOn(whole)) whole = whole.slice(0, -1);
+    if (isContinued(whole)) whole = whole.slice(0, -1);
     const [, key = '', value = ''] =
       /^((?:\\.|[^\\=: \t\f])*)(?:[ \t\f]*[=:][ \t\f]*|[ \t\f]+|$)(.*)$/s.exec(whole) ?? [];
     properties.push({ key: unescaped(key), value: withoutQuotes(unescaped(withoutTrailingBlanks(value))), line });
@@ -37,13 +37,13 @@ export function parseProperties(text: string): readonly Property[] {
 }
 
 /** Whether the line ends with an odd number of backslashes, the last of which escapes the line break. */
-function goesOn(line: string): boolean {
+function isContinued(line: string): boolean {
   return (/\\+$/.exec(line)?.[0].length ?? 0) % 2 === 1;
 }
 
 function withoutTrailingBlanks(value: string): string {
   const kept = value.replace(/[ \t\f]+$/, '');
-  return kept.length < value.length && goesOn(kept) ? value.slice(0, kept.length + 1) : kept;
+  return kept.length < value.length && isContinued(kept) ? value.slice(0, kept.length + 1) : kept;
 }
 
 /** Java keeps quotes around a value, but users add them out of habit from other formats, and no value needs them. */
@@ -66,5 +66,5 @@ export function looksLikeProperties(text: string, file = ''): boolean {
   const [first] = lines;
   if (first === undefined) return false;
   if (/^\s*[\w.-]+\s*=/.test(first)) return true;
-  return file.endsWith('.properties') && (/^\s*[\w.-]+[ \t]+[^\s:]/.test(first) || lines.some(goesOn));
+  return file.endsWith('.properties') && (/^\s*[\w.-]+[ \t]+[^\s:]/.test(first) || lines.some(isContinued));
 }

@@ -68,8 +68,8 @@ export class JavaPattern {
   /** Literal text and group numbers. */
   #partsOf(replacement: string): readonly (string | number)[] {
     const { groupCount, groupNumbers, unreliableGroups } = this.#translation;
-    const fail = (why: string): never => {
-      throw new SyntaxError(`Cannot use the replacement ${JSON.stringify(replacement.slice(0, 200))}: ${why}`);
+    const fail = (reason: string): never => {
+      throw new SyntaxError(`Cannot use the replacement ${JSON.stringify(replacement.slice(0, 200))}: ${reason}`);
     };
     return [...replacement.matchAll(/\\([^])|\$\{(\w+)\}|\$(\d+)|[^]/g)].flatMap(([whole, escaped, name, digits]) => {
       if (whole === '$' || whole === '\\') fail(`put a backslash before a literal ${whole}`);

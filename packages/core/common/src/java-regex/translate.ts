@@ -76,8 +76,8 @@ class Translator {
     return { source, groupCount: this.#groupCount, groupNumbers: this.#numbers, unreliableGroups: this.#unreliable };
   }
 
-  #fail(why: string): never {
-    throw new SyntaxError(`Cannot use the regular expression ${JSON.stringify(this.pattern.slice(0, 200))}: ${why}`);
+  #fail(reason: string): never {
+    throw new SyntaxError(`Cannot use the regular expression ${JSON.stringify(this.pattern.slice(0, 200))}: ${reason}`);
   }
 
   #take(pattern: RegExp): RegExpExecArray | undefined {
@@ -135,9 +135,9 @@ class Translator {
     const atom = this.#atom();
     const found = this.#take(/^([*+?]|\{(\d{1,9})(?:(,)(\d{0,9}))?\})([?+]?)/);
     if (found === undefined) return atom;
-    const [, count = '', least, comma, most, mode] = found;
-    const min = Number(least ?? count === '+');
-    const max = count === '?' ? 1 : least !== undefined && comma === undefined ? min : Number(most || Infinity);
+    const [, count = '', minText, comma, maxText, mode] = found;
+    const min = Number(minText ?? count === '+');
+    const max = count === '?' ? 1 : minText !== undefined && comma === undefined ? min : Number(maxText || Infinity);
     if (max < min) this.#fail(`the repetition ${count} has its bounds in the wrong order`);
     if (this.#lookbehinds > 0 && (max === Infinity || (max > 1 && atom.source.startsWith('('))))
       this.#fail('a lookbehind can repeat only single characters, and a limited number of times');
@@ -219,10 +219,10 @@ class Translator {
     const group = special === undefined && !hasFlags ? ++this.#groupCount : undefined;
     if (name !== undefined && this.#numbers.has(name)) this.#fail(`two groups are named ${name}`);
     if (name !== undefined) this.#numbers.set(name, firstGroup);
-    const behind = Number(special?.startsWith('<') === true);
-    this.#lookbehinds += behind;
+    const lookbehind = Number(special?.startsWith('<') === true);
+    this.#lookbehinds += lookbehind;
     const inner = this.#alternatives();
-    this.#lookbehinds -= behind;
+    this.#lookbehinds -= lookbehind;
     if (!this.#take(/^\)/)) this.#fail('a group is not closed');
     this.#flags = flags;
     if (group !== undefined)

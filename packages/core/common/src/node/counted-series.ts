@@ -8,7 +8,7 @@
 import type { Counter, Histogram, Labels, MetricOptions } from '../metrics.js';
 
 const MAX_SERIES = 2_000;
-const OTHERS = '(others)';
+const OVERFLOW_LABEL = '(others)';
 const NO_LABELS: Labels = {};
 
 /** A metric's state for each label set. */
@@ -45,7 +45,7 @@ export class Series<T> {
     const unknown = Object.keys(given).find((name) => !this.#names.includes(name));
     if (unknown !== undefined) throw new Error(`Metric ${this.metric.name} has no label ${unknown}`);
     const isFull = this.#byKey.size >= MAX_SERIES;
-    const labels = isFull ? Object.fromEntries(this.#names.map((name) => [name, OTHERS])) : { ...given };
+    const labels = isFull ? Object.fromEntries(this.#names.map((name) => [name, OVERFLOW_LABEL])) : { ...given };
     const key = this.#keyOf(labels);
     const series = this.#byKey.get(key) ?? this.make(labels);
     this.#byKey.set(key, series);

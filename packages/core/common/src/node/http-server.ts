@@ -11,7 +11,7 @@ import { createServer } from 'node:http';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { hostToListenOn } from '../config/index.js';
-import { refusalOf, secureHttp } from './http-tls.js';
+import { rejectionOf, secureHttp } from './http-tls.js';
 import type { HttpTls } from './http-tls.js';
 
 /** The part of PrometheusMetrics that the server uses. */
@@ -57,7 +57,7 @@ const PROBES: readonly string[] = ['/livez', '/health/live', '/readyz', '/health
 export async function startHttpServer(options: HttpServerOptions): Promise<HttpServer> {
   const server = createServer({ requestTimeout: REQUEST_TIMEOUT_MS, headersTimeout: REQUEST_TIMEOUT_MS });
   server.on('request', (request, response) => {
-    answer(options, request, response).catch(() => response.destroy());
+    handleRequest(options, request, response).catch(() => response.destroy());
   });
   const endTls = options.tls && secureHttp(server, options.tls);
   server.listen(options.port, hostToListenOn(options.host));
@@ -75,7 +75,7 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
   };
 }
 
-async function answer(
+async function handleRequest(
   { notReady, metricsPage, site, moreSites = [], tls }: HttpServerOptions,
   request: IncomingMessage,
   response: ServerResponse,
@@ -86,7 +86,7 @@ async function answer(
   };
   const { method = '', url = '' } = request;
   const [path = ''] = url.split('?');
-  const refusal = tls && refusalOf(tls, request.socket, PROBES.includes(path));
+  const refusal = tls && rejectionOf(tls, request.socket, PROBES.includes(path));
   if (refusal !== undefined) {
     response.setHeader('connection', 'close');
     send(refusal.status, JSON_TYPE, JSON.stringify({ message: refusal.message }));

@@ -40,25 +40,25 @@ export function secureHttp(server: Server, { context, onChange, clientAuth }: Ht
   });
   const stopRenewing = onChange(() => secure.setSecureContext(context()));
   const serveHttp = server.listeners('connection') as ((socket: Socket) => void)[];
-  const handOver = (socket: Socket): void => {
+  const dispatch = (socket: Socket): void => {
     for (const listener of serveHttp) listener.call(server, socket);
   };
-  secure.on('secureConnection', handOver).on('tlsClientError', (_error, socket) => socket.destroy());
+  secure.on('secureConnection', dispatch).on('tlsClientError', (_error, socket) => socket.destroy());
 
   const open = new Set<Socket>();
   server.removeAllListeners('connection').on('connection', (socket: Socket) => {
     open.add(socket);
-    const giveUp = (): void => void socket.destroy();
+    const destroy = (): void => void socket.destroy();
     // An error event without a listener would end the process.
-    socket.on('error', giveUp).once('close', () => open.delete(socket));
-    socket.setTimeout(HANDSHAKE_MS, giveUp);
-    socket.once('end', giveUp).on('readable', function begin() {
+    socket.on('error', destroy).once('close', () => open.delete(socket));
+    socket.setTimeout(HANDSHAKE_MS, destroy);
+    socket.once('end', destroy).on('readable', function begin() {
       const first = socket.read() as Buffer | null;
       if (first === null) return;
-      socket.setTimeout(0).off('timeout', giveUp).off('end', giveUp).off('readable', begin);
+      socket.setTimeout(0).off('timeout', destroy).off('end', destroy).off('readable', begin);
       socket.unshift(first);
       if (first[0] === TLS_HANDSHAKE) secure.emit('connection', socket);
-      else handOver(socket);
+      else dispatch(socket);
     });
   });
   return () => {
@@ -67,13 +67,13 @@ export function secureHttp(server: Server, { context, onChange, clientAuth }: Ht
   };
 }
 
-export interface HttpRefusal {
+export interface HttpRejection {
   readonly status: number;
   readonly message: string;
 }
 
 /** Returns the reason to reject a request on this connection, or undefined if it may be served. */
-export function refusalOf(tls: HttpTls, socket: Socket, isProbe: boolean): HttpRefusal | undefined {
+export function rejectionOf(tls: HttpTls, socket: Socket, isProbe: boolean): HttpRejection | undefined {
   const { encrypted, authorized } = socket as Partial<TLSSocket>;
   if (encrypted !== true) {
     return tls.acceptsPlaintext

@@ -24,9 +24,9 @@ export interface OtlpTracerOptions {
 const KINDS = { internal: 1, server: 2, producer: 4, consumer: 5 } as const;
 const ERROR_STATUS = 2;
 const SEND_EVERY_MS = 1_000;
-const SENT_AT_ONCE = 512;
+const MAX_SPANS_PER_REQUEST = 512;
 const MAX_WAITING = 8_192;
-const ANSWER_MS = 10_000;
+const RESPONSE_TIMEOUT_MS = 10_000;
 
 type Value = { readonly stringValue: string } | { readonly intValue: string } | { readonly doubleValue: number };
 type Attributes = readonly { readonly key: string; readonly value: Value }[];
@@ -91,7 +91,8 @@ export class OtlpTracer implements Tracer {
     const spans = this.#waiting;
     this.#waiting = [];
     this.#sending = this.#sending.then(async () => {
-      for (let at = 0; at < spans.length; at += SENT_AT_ONCE) await this.#post(spans.slice(at, at + SENT_AT_ONCE));
+      for (let at = 0; at < spans.length; at += MAX_SPANS_PER_REQUEST)
+        await this.#post(spans.slice(at, at + MAX_SPANS_PER_REQUEST));
     });
   }
 
@@ -102,9 +103,14 @@ export class OtlpTracer implements Tracer {
     });
     try {
       const headers = { 'content-type': 'application/json' };
-      const answer = await fetch(this.#url, { method: 'POST', headers, body, signal: AbortSignal.timeout(ANSWER_MS) });
-      await answer.arrayBuffer();
-      if (!answer.ok) throw new Error(`HTTP status ${answer.status}`);
+      const response = await fetch(this.#url, {
+        method: 'POST',
+        headers,
+        body,
+        signal: AbortSignal.timeout(RESPONSE_TIMEOUT_MS),
+      });
+      await response.arrayBuffer();
+      if (!response.ok) throw new Error(`HTTP status ${response.status}`);
       this.#isFailing = false;
     } catch (error) {
       if (!this.#isFailing) {

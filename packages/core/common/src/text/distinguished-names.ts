@@ -24,12 +24,12 @@ const ATTRIBUTES: readonly (readonly [name: string, oid: string, type: number])[
 ];
 
 /** One attribute of each spelling, with the separator after it. */
-const OURS = /([\w.]+)=((?:\\.|[^\\,+])*?)(,| \+ |$)/gy;
-const JAVAS = /([\w.]+)=((?:\\.|[^\\,+])*)(,|\+|$)/gy;
+const NODE_FORMAT = /([\w.]+)=((?:\\.|[^\\,+])*?)(,| \+ |$)/gy;
+const JAVA_ATTRIBUTE = /([\w.]+)=((?:\\.|[^\\,+])*)(,|\+|$)/gy;
 
 /** Returns `subject` itself if it is not a distinguished name in our spelling. */
 export function toKafkaSpelling(subject: string): string {
-  return respelled(subject, OURS, '+', (name, value) => {
+  return respelled(subject, NODE_FORMAT, '+', (name, value) => {
     const [, oid, type] = ATTRIBUTES.find(([known]) => known === name) ?? [];
     const bytes = Buffer.from(unescaped(value));
     if (oid === undefined || type === undefined || bytes.length > 0xff) {
@@ -42,7 +42,7 @@ export function toKafkaSpelling(subject: string): string {
 
 /** Returns `subject` itself if it is not a distinguished name in Kafka's spelling. */
 export function fromKafkaSpelling(subject: string): string {
-  return respelled(subject, JAVAS, ' + ', (name, value) => {
+  return respelled(subject, JAVA_ATTRIBUTE, ' + ', (name, value) => {
     const [known] = ATTRIBUTES.find(([, oid]) => oid === name) ?? [];
     const text = known === undefined ? unescaped(value) : decoded(value);
     if (text === undefined) return `${name}=${value}`;

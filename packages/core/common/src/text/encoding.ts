@@ -34,7 +34,7 @@ const MARKS: readonly (readonly [encoding: UnicodeEncoding | 'utf-32', mark: rea
   ['utf-16be', [0xfe, 0xff]],
 ];
 /** Enough bytes to detect any byte order mark, or UTF-16 without one. */
-const TELLING_BYTES = 4;
+const DETECTION_BYTES = 4;
 
 /**
  * Detects a text's encoding from its byte order mark, or from the NUL byte that UTF-16 adds to each of the first two
@@ -44,7 +44,7 @@ const TELLING_BYTES = 4;
 export function detectEncoding(start: Uint8Array, isWhole: true): DetectedEncoding;
 export function detectEncoding(start: Uint8Array, isWhole?: boolean): DetectedEncoding | undefined;
 export function detectEncoding(start: Uint8Array, isWhole = false): DetectedEncoding | undefined {
-  if (!isWhole && start.length < TELLING_BYTES && mayTellMore(start)) return undefined;
+  if (!isWhole && start.length < DETECTION_BYTES && needsMoreBytes(start)) return undefined;
   for (const [encoding, mark] of MARKS) {
     if (start.length < mark.length || !mark.every((byte, at) => start[at] === byte)) continue;
     if (encoding === 'utf-32') throw new TextEncodingError(`UTF-32 is not supported: ${REMEDY}`);
@@ -59,7 +59,7 @@ export function detectEncoding(start: Uint8Array, isWhole = false): DetectedEnco
 }
 
 /** Whether the bytes could be the start of a byte order mark, or of a UTF-16 character that contains a NUL byte. */
-function mayTellMore(start: Uint8Array): boolean {
+function needsMoreBytes(start: Uint8Array): boolean {
   if (start.length <= 1 || (start[0] === 0) !== (start[1] === 0)) return true;
   return MARKS.some(([, mark]) => start.every((byte, at) => byte === mark[at]));
 }

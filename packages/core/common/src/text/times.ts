@@ -67,9 +67,9 @@ function clockOf(text: string): number | undefined {
   const clock = CLOCK.exec(text);
   const [whole = '', hourText = '0', minuteText, secondText, fraction, minutes, seconds, ending, half] = clock ?? [];
   // In `2026-01-31-05`, the suffix is a mistake and not a zone. Systems disagree about an offset after `pm`.
-  const isDoubtful =
+  const isAmbiguous =
     half === undefined ? clock === null && text.startsWith('-') : /^[+-]/.test(text.slice(whole.length));
-  const zone = isDoubtful ? undefined : zoneOf(text.slice(whole.length));
+  const zone = isAmbiguous ? undefined : zoneOf(text.slice(whole.length));
   const [minute, second] = [Number(minuteText ?? minutes ?? 0), Number(secondText ?? seconds ?? 0)];
   const ms = Math.trunc(Number(`0.${fraction ?? ending ?? 0}`) * 1_000 + 1e-9);
   let hour = Number(hourText);

@@ -9,7 +9,7 @@ export function writeFailure(target: string, error: unknown): string {
   let place = path.resolve(target);
   while (!existsSync(place) && path.dirname(place) !== place) place = path.dirname(place);
   const code = codeOf(error);
-  switch (refusalOf(place) ?? code) {
+  switch (writeErrorCode(place) ?? code) {
     case 'EROFS':
       return `${place} is on a read-only file system`;
     case 'EACCES':
@@ -23,7 +23,7 @@ export function writeFailure(target: string, error: unknown): string {
 }
 
 /** Returns the error code that prevents writing to the path, or undefined if it is writable. */
-function refusalOf(place: string): string | undefined {
+function writeErrorCode(place: string): string | undefined {
   try {
     accessSync(place, constants.W_OK);
     return undefined;

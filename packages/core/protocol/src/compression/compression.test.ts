@@ -13,7 +13,7 @@ import { zstdCompressByWasm, zstdDecompressByWasm } from './zstd-wasm.js';
 const COMPRESSED = COMPRESSION_TYPES.filter((type) => type !== 'none');
 const TEXT = Buffer.from('The Castle hill was hidden, veiled in mist and darkness. '.repeat(400));
 
-function named(name: ErrorName): Error {
+function errorNamed(name: ErrorName): Error {
   return expect.objectContaining({ errorName: name }) as Error;
 }
 
@@ -40,14 +40,14 @@ test.each(COMPRESSION_TYPES)('%s round-trips more than one block of its framing'
 test.each(COMPRESSION_TYPES)('%s decompresses up to exactly the size limit, and rejects more', (type) => {
   const data = compress(type, TEXT);
   expect(decompress(type, data, TEXT.length)).toEqual(TEXT);
-  expect(() => decompress(type, data, TEXT.length - 1)).toThrow(named('MESSAGE_TOO_LARGE'));
-  expect(() => decompress(type, data, 0)).toThrow(named('MESSAGE_TOO_LARGE'));
+  expect(() => decompress(type, data, TEXT.length - 1)).toThrow(errorNamed('MESSAGE_TOO_LARGE'));
+  expect(() => decompress(type, data, 0)).toThrow(errorNamed('MESSAGE_TOO_LARGE'));
 });
 
 test.each(COMPRESSED)('rejects a %s decompression bomb before allocating its output', (type) => {
   const bomb = compress(type, Buffer.alloc(runs(200, 40) * 1024 * 1024));
   const before = process.memoryUsage();
-  expect(() => decompress(type, bomb, 1024 * 1024)).toThrow(named('MESSAGE_TOO_LARGE'));
+  expect(() => decompress(type, bomb, 1024 * 1024)).toThrow(errorNamed('MESSAGE_TOO_LARGE'));
   const after = process.memoryUsage();
   const growth = after.arrayBuffers + after.external - before.arrayBuffers - before.external;
   expect(growth).toBeLessThan(16 * 1024 * 1024);
@@ -58,9 +58,9 @@ test.each(COMPRESSED)('rejects %s data that is truncated at any byte or has a tr
   for (let length = 0; length < data.length; length++) {
     // A xerial header without blocks is valid, empty data. The batch decoder rejects the missing records.
     if (type === 'snappy' && length === 16) continue;
-    expect(() => decompress(type, data.subarray(0, length))).toThrow(named('CORRUPT_MESSAGE'));
+    expect(() => decompress(type, data.subarray(0, length))).toThrow(errorNamed('CORRUPT_MESSAGE'));
   }
-  expect(() => decompress(type, Buffer.concat([data, Buffer.from([0x55])]))).toThrow(named('CORRUPT_MESSAGE'));
+  expect(() => decompress(type, Buffer.concat([data, Buffer.from([0x55])]))).toThrow(errorNamed('CORRUPT_MESSAGE'));
 });
 
 test.each(COMPRESSED)('%s data with any byte changed throws a typed error or stays within the size limit', (type) => {
@@ -100,7 +100,7 @@ describe('levels', () => {
     ['lz4', 1],
     ['none', 1],
   ])('%s rejects compression level %d', (type, level) => {
-    expect(() => compress(type, TEXT, level)).toThrow(named('INVALID_CONFIG'));
+    expect(() => compress(type, TEXT, level)).toThrow(errorNamed('INVALID_CONFIG'));
   });
 });
 
@@ -122,7 +122,7 @@ describe('snappy', () => {
   });
 
   test('rejects a declared size of more than 32 bits', () => {
-    expect(() => decompress('snappy', Buffer.from('ffffffffff7f00', 'hex'))).toThrow(named('CORRUPT_MESSAGE'));
+    expect(() => decompress('snappy', Buffer.from('ffffffffff7f00', 'hex'))).toThrow(errorNamed('CORRUPT_MESSAGE'));
   });
 });
 
@@ -133,13 +133,13 @@ describe('lz4', () => {
     for (const at of [6, data.length - 1]) {
       const changed = Buffer.from(data);
       changed.writeUInt8(changed.readUInt8(at) ^ 1, at);
-      expect(() => decompress('lz4', changed)).toThrow(named('CORRUPT_MESSAGE'));
+      expect(() => decompress('lz4', changed)).toThrow(errorNamed('CORRUPT_MESSAGE'));
     }
   });
 
   test('rejects a second lz4 frame, because a batch has only one', () => {
     const frame = compress('lz4', TEXT);
-    expect(() => decompress('lz4', Buffer.concat([frame, frame]))).toThrow(named('CORRUPT_MESSAGE'));
+    expect(() => decompress('lz4', Buffer.concat([frame, frame]))).toThrow(errorNamed('CORRUPT_MESSAGE'));
   });
 });
 
@@ -147,8 +147,8 @@ describe('gzip', () => {
   test('rejects a wrong gzip checksum and raw deflate data', () => {
     const data = gzipSync(TEXT);
     data.writeUInt8(data.readUInt8(data.length - 8) ^ 1, data.length - 8);
-    expect(() => decompress('gzip', data)).toThrow(named('CORRUPT_MESSAGE'));
-    expect(() => decompress('gzip', deflateRawSync(TEXT))).toThrow(named('CORRUPT_MESSAGE'));
+    expect(() => decompress('gzip', data)).toThrow(errorNamed('CORRUPT_MESSAGE'));
+    expect(() => decompress('gzip', deflateRawSync(TEXT))).toThrow(errorNamed('CORRUPT_MESSAGE'));
   });
 });
 
@@ -181,8 +181,8 @@ describe('zstd', () => {
     expect(walkZstdFrame(frame, 300_000)).toEqual({ contentBound: 300_000, contentSize: undefined });
     expect(decompress('zstd', frame).equals(data)).toBe(true);
     expect(decompress('zstd', frame, data.length).equals(data)).toBe(true);
-    expect(() => decompress('zstd', frame, data.length - 1)).toThrow(named('MESSAGE_TOO_LARGE'));
-    expect(() => decompress('zstd', frame, 300_000)).toThrow(named('MESSAGE_TOO_LARGE'));
+    expect(() => decompress('zstd', frame, data.length - 1)).toThrow(errorNamed('MESSAGE_TOO_LARGE'));
+    expect(() => decompress('zstd', frame, 300_000)).toThrow(errorNamed('MESSAGE_TOO_LARGE'));
   });
 
   test('the WebAssembly fallback for Node before 22.15 is compatible with the native codec', () => {
@@ -190,14 +190,14 @@ describe('zstd', () => {
     expect(zstdDecompressByWasm(frame, walkZstdFrame(frame, TEXT.length), TEXT.length)).toEqual(TEXT);
     expect(decompress('zstd', frame)).toEqual(TEXT);
     const short = { contentBound: 1000, contentSize: undefined };
-    expect(() => zstdDecompressByWasm(frame, short, 1000)).toThrow(named('MESSAGE_TOO_LARGE'));
+    expect(() => zstdDecompressByWasm(frame, short, 1000)).toThrow(errorNamed('MESSAGE_TOO_LARGE'));
   });
 
   test('the WebAssembly fallback frees its memory even when decompression fails', () => {
     // WebAssembly has 2 GiB. If these buffers leaked, the last ones could not be allocated.
     for (let round = 0; round < 40; round++) {
       const frame = { contentBound: 64 << 20, contentSize: undefined };
-      expect(() => zstdDecompressByWasm(TEXT, frame, 64 << 20)).toThrow(named('CORRUPT_MESSAGE'));
+      expect(() => zstdDecompressByWasm(TEXT, frame, 64 << 20)).toThrow(errorNamed('CORRUPT_MESSAGE'));
     }
   });
 });

@@ -20,9 +20,9 @@ export function tooLargeWhenDecompressed(type: CompressionType, maxBytes: number
   );
 }
 
-/** Creates the error for malformed compressed data. `why` is the codec's exception or a description. */
-export function undecodable(type: CompressionType, why: unknown): BarnabasError {
-  return new BarnabasError('CORRUPT_MESSAGE', `The ${type} data of a batch cannot be decompressed: ${String(why)}`);
+/** Creates the error for malformed compressed data. `reason` is the codec's exception or a description. */
+export function undecodable(type: CompressionType, reason: unknown): BarnabasError {
+  return new BarnabasError('CORRUPT_MESSAGE', `The ${type} data of a batch cannot be decompressed: ${String(reason)}`);
 }
 
 /** Whether node:zlib stopped because its output reached `maxOutputLength`. */

@@ -8,8 +8,8 @@ export function onDemand<T>(name: string, load: () => T): () => T {
       loaded ??= load();
       return loaded;
     } catch (error) {
-      const why = `This compression type requires the package ${name}, which cannot be loaded. Run "npm install ${name}".`;
-      throw new BarnabasError('UNSUPPORTED_COMPRESSION_TYPE', why, { cause: String(error) });
+      const reason = `This compression type requires the package ${name}, which cannot be loaded. Run "npm install ${name}".`;
+      throw new BarnabasError('UNSUPPORTED_COMPRESSION_TYPE', reason, { cause: String(error) });
     }
   };
 }

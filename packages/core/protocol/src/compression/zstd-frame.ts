@@ -35,7 +35,7 @@ export function walkZstdFrame(data: Uint8Array, maxBytes: number): ZstdFrame {
   if (contentSize !== undefined && contentSize > maxBytes) throw tooLargeWhenDecompressed('zstd', maxBytes);
   let at = header.headerBytes;
   let atLeast = 0;
-  let atMost = 0;
+  let upperBound = 0;
   let isLast = false;
   while (!isLast) {
     if (at + 3 > frame.length) throw undecodable('zstd', 'the frame has no last block');
@@ -48,16 +48,16 @@ export function walkZstdFrame(data: Uint8Array, maxBytes: number): ZstdFrame {
       case 0: // raw
         at += size;
         atLeast += size;
-        atMost += size;
+        upperBound += size;
         break;
       case 1: // one byte, repeated
         at += 1;
         atLeast += size;
-        atMost += size;
+        upperBound += size;
         break;
       case 2: // compressed
         at += size;
-        atMost += header.blockMaxBytes;
+        upperBound += header.blockMaxBytes;
         break;
       default:
         throw undecodable('zstd', 'a block has the reserved type');
@@ -66,9 +66,9 @@ export function walkZstdFrame(data: Uint8Array, maxBytes: number): ZstdFrame {
   }
   if (at + header.checksumBytes !== frame.length)
     throw undecodable('zstd', 'the frame does not end at the end of the data');
-  if (contentSize !== undefined && contentSize > atMost)
+  if (contentSize !== undefined && contentSize > upperBound)
     throw undecodable('zstd', 'the frame declares more bytes than it holds');
-  return { contentBound: Math.min(contentSize ?? atMost, maxBytes), contentSize };
+  return { contentBound: Math.min(contentSize ?? upperBound, maxBytes), contentSize };
 }
 
 function readHeader(frame: Buffer): ZstdFrameHeader {

@@ -38,9 +38,9 @@ let loaded: ZstdModule | undefined;
 function zstd(): ZstdModule {
   if (loaded !== undefined) return loaded;
   // The package exports only its wrapper. The module is in the same directory.
-  const requireBeside = createRequire(require.resolve('@bokuweb/zstd-wasm'));
-  const { Module: module } = requireBeside('./zstd.js') as { Module: ZstdModule };
-  const bytes = readFileSync(requireBeside.resolve('./zstd.wasm'));
+  const requireFromPackage = createRequire(require.resolve('@bokuweb/zstd-wasm'));
+  const { Module: module } = requireFromPackage('./zstd.js') as { Module: ZstdModule };
+  const bytes = readFileSync(requireFromPackage.resolve('./zstd.wasm'));
   module.instantiateWasm = (imports, receive) =>
     receive(new WebAssembly.Instance(new WebAssembly.Module(bytes), imports));
   module.init(bytes);

@@ -83,14 +83,14 @@ export function fromJsonValue(value: unknown, shape: Shape): Uint8Array {
 }
 
 function writeMessage(writer: protobuf.Writer, value: unknown, shape: Shape, place: string, depth: number): void {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw wrong(place, 'an object');
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw invalidValue(place, 'an object');
   if (depth > MAX_DEPTH) throw new RangeError(`objects are nested more than ${MAX_DEPTH} levels deep`);
   for (const [name, member] of Object.entries(value)) {
     const field = shape.byName.get(name);
     if (field === undefined || member === null) continue;
     const at = place === '' ? name : `${place}.${name}`;
     if (!field.isRepeated) writeValue(writer, member, field, at, depth);
-    else if (!Array.isArray(member)) throw wrong(at, 'an array');
+    else if (!Array.isArray(member)) throw invalidValue(at, 'an array');
     else writeValues(writer, member, field, at, depth);
   }
 }
@@ -119,19 +119,19 @@ function writeValue(writer: protobuf.Writer, value: unknown, field: Field, at: s
 function writeScalar(writer: protobuf.Writer, value: unknown, type: Scalar, at: string): void {
   switch (type) {
     case 'string':
-      if (typeof value !== 'string') throw wrong(at, 'a string');
+      if (typeof value !== 'string') throw invalidValue(at, 'a string');
       writer.string(value);
       return;
     case 'bytes':
-      if (typeof value !== 'string' || !/^[\w+/-]*={0,2}$/.test(value)) throw wrong(at, 'bytes in base64');
+      if (typeof value !== 'string' || !/^[\w+/-]*={0,2}$/.test(value)) throw invalidValue(at, 'bytes in base64');
       writer.bytes(Buffer.from(value, 'base64'));
       return;
     case 'id':
-      if (typeof value !== 'string' || !/^([\da-f]{2})*$/i.test(value)) throw wrong(at, 'hexadecimal digits');
+      if (typeof value !== 'string' || !/^([\da-f]{2})*$/i.test(value)) throw invalidValue(at, 'hexadecimal digits');
       writer.bytes(Buffer.from(value, 'hex'));
       return;
     case 'bool':
-      if (typeof value !== 'boolean') throw wrong(at, 'true or false');
+      if (typeof value !== 'boolean') throw invalidValue(at, 'true or false');
       writer.bool(value);
       return;
     case 'double':
@@ -157,7 +157,7 @@ function writeScalar(writer: protobuf.Writer, value: unknown, type: Scalar, at: 
 function doubleOf(value: unknown, at: string): number {
   const isText = typeof value === 'string' && value.trim() !== '';
   const number = typeof value === 'number' || typeof value === 'bigint' || isText ? Number(value) : Number.NaN;
-  if (Number.isNaN(number) && value !== 'NaN') throw wrong(at, 'a number');
+  if (Number.isNaN(number) && value !== 'NaN') throw invalidValue(at, 'a number');
   return number;
 }
 
@@ -169,11 +169,11 @@ function integerOf(value: unknown, type: string, at: string): bigint {
   const bits = type.endsWith('64') ? 64 : 32;
   const fits = integer !== undefined && (isSigned ? BigInt.asIntN(bits, integer) : BigInt.asUintN(bits, integer));
   if (integer === undefined || fits !== integer) {
-    throw wrong(at, `${isSigned ? 'a signed' : 'an unsigned'} ${bits}-bit integer`);
+    throw invalidValue(at, `${isSigned ? 'a signed' : 'an unsigned'} ${bits}-bit integer`);
   }
   return integer;
 }
 
-function wrong(at: string, what: string): RangeError {
+function invalidValue(at: string, what: string): RangeError {
   return new RangeError(`${at === '' ? 'the message' : at} must be ${what}`);
 }

@@ -130,8 +130,8 @@ test.each<[Signal, object, string]>([
   ['traces', spanOf({ kind: 'SPAN_KIND_SERVER' }), 'kind must be a signed 32-bit integer'],
   ['traces', spanOf({ startTimeUnixNano: '-1' }), 'startTimeUnixNano must be an unsigned 64-bit integer'],
   ['traces', spanOf({ name: 1 }), 'name must be a string'],
-])('rejects invalid %s JSON: %j', (signal, request, why) => {
-  expect(() => otlp.requestFromJson(signal, JSON.stringify(request))).toThrow(why);
+])('rejects invalid %s JSON: %j', (signal, request, reason) => {
+  expect(() => otlp.requestFromJson(signal, JSON.stringify(request))).toThrow(reason);
 });
 
 function spanOf(span: object) {
@@ -139,7 +139,7 @@ function spanOf(span: object) {
 }
 
 test('rejects corrupted bytes unless protobufjs also accepts them', () => {
-  let refused = 0;
+  let rejected = 0;
   const damaged = fc.constantFrom(...SIGNALS).chain((signal) => {
     const bytes = encoded(signal);
     return fc.record({
@@ -157,7 +157,7 @@ test('rejects corrupted bytes unless protobufjs also accepts them', () => {
       try {
         otlp.requestFromBytes(signal, sent);
       } catch (error) {
-        refused += 1;
+        rejected += 1;
         expect(error).toMatchObject({ errorName: 'INVALID_REQUEST' });
         return;
       }
@@ -166,7 +166,7 @@ test('rejects corrupted bytes unless protobufjs also accepts them', () => {
     }),
     { numRuns: 300 },
   );
-  expect(refused).toBeGreaterThan(runs(20, 0));
+  expect(rejected).toBeGreaterThan(runs(20, 0));
   let deep: object = { stringValue: 'x' };
   for (let level = 0; level < 60; level += 1) deep = { arrayValue: { values: [deep] } };
   expect(() => encoded('logs', { resourceLogs: [{ scopeLogs: [{ logRecords: [{ body: deep }] }] }] })).toThrow('deep');
@@ -189,10 +189,10 @@ test('splits a request into items and reassembles it, preserving unknown fields'
 test('encodes and decodes export responses compatibly with protobufjs', () => {
   const type = root.lookupType('opentelemetry.proto.collector.metrics.v1.ExportMetricsServiceResponse');
   const { encode, decode } = otlp.MetricsServiceDefinition.methods.export.responseType;
-  const answer = { partialSuccess: { rejected: 3, errorMessage: 'why' } };
-  const told = { partialSuccess: { rejectedDataPoints: '3', errorMessage: 'why' } };
-  expect(type.toObject(type.decode(encode(answer).finish()), { longs: String })).toEqual(told);
-  expect(JSON.parse(otlp.responseToJson('metrics', answer))).toEqual(told);
-  expect(decode(type.encode(type.fromObject(told)).finish())).toEqual(answer);
+  const response = { partialSuccess: { rejected: 3, errorMessage: 'why' } };
+  const expected = { partialSuccess: { rejectedDataPoints: '3', errorMessage: 'why' } };
+  expect(type.toObject(type.decode(encode(response).finish()), { longs: String })).toEqual(expected);
+  expect(JSON.parse(otlp.responseToJson('metrics', response))).toEqual(expected);
+  expect(decode(type.encode(type.fromObject(expected)).finish())).toEqual(response);
   expect(decode(encode({}).finish())).toEqual({});
 });

@@ -103,7 +103,7 @@ export function requestFromBytes(signal: Signal, bytes: Uint8Array): ExportReque
   try {
     return SERVICES[signal].methods.export.requestType.decode(bytes);
   } catch (error) {
-    throw notThese(signal, 'Protocol Buffers', error);
+    throw invalidRequest(signal, 'Protocol Buffers', error);
   }
 }
 
@@ -112,13 +112,13 @@ export function requestFromJson(signal: Signal, text: string): ExportRequest {
   try {
     return { resources: messagesIn(fromJsonValue(parseJson(text), SHAPES[signal][0]), 1) };
   } catch (error) {
-    throw notThese(signal, 'JSON', error);
+    throw invalidRequest(signal, 'JSON', error);
   }
 }
 
-function notThese(signal: Signal, encoding: string, error: unknown): BarnabasError {
-  const why = error instanceof Error ? error.message : String(error);
-  return new BarnabasError('INVALID_REQUEST', `The request is not valid OTLP ${signal} in ${encoding}: ${why}`);
+function invalidRequest(signal: Signal, encoding: string, error: unknown): BarnabasError {
+  const reason = error instanceof Error ? error.message : String(error);
+  return new BarnabasError('INVALID_REQUEST', `The request is not valid OTLP ${signal} in ${encoding}: ${reason}`);
 }
 
 export function responseToJson(signal: Signal, response: ExportResponse): string {

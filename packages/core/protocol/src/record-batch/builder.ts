@@ -89,7 +89,7 @@ export class BatchBuilder {
     this.#maxBytes = Math.min(maxBytes, maxBatchBytes);
     this.#maxBatchBytes = maxBatchBytes;
     this.#limitName = options.limitName ?? "the topic's max.message.bytes";
-    this.#larger = options.grow ?? twiceAsLarge;
+    this.#larger = options.grow ?? doubleCapacity;
     this.#buffer = options.buffer ?? Buffer.allocUnsafeSlow(INITIAL_BYTES);
     assert(this.#buffer.length >= layout.RECORDS_AT, 'the buffer has space for the batch header');
   }
@@ -133,7 +133,7 @@ export class BatchBuilder {
       sizeOfHeaders(headers);
     const recordBytes = sizeOfVarint(bodyBytes) + bodyBytes;
     const end = this.#position + recordBytes;
-    if (end > this.#maxBytes && !this.#acceptsAnyway(recordBytes)) return false;
+    if (end > this.#maxBytes && !this.#acceptsOversized(recordBytes)) return false;
     if (end > this.#buffer.length && !this.#grow(end)) return false;
     this.#write(record, bodyBytes, timestampDelta);
     if (count === 0) this.#baseTimestamp = timestamp;
@@ -166,7 +166,7 @@ export class BatchBuilder {
   }
 
   /** Accepts a record that exceeds maxBytes only if it is the first. Throws if it cannot fit in any batch. */
-  #acceptsAnyway(recordBytes: number): boolean {
+  #acceptsOversized(recordBytes: number): boolean {
     const alone = layout.RECORDS_AT + recordBytes;
     if (alone > this.#maxBatchBytes) {
       throw new BarnabasError(
@@ -220,7 +220,7 @@ export class BatchBuilder {
   }
 }
 
-function twiceAsLarge(buffer: Buffer, neededBytes: number): Buffer {
+function doubleCapacity(buffer: Buffer, neededBytes: number): Buffer {
   return Buffer.allocUnsafeSlow(Math.max(neededBytes, buffer.length * 2));
 }
 

@@ -125,10 +125,10 @@ describe('records encoded from batches', () => {
   });
 
   it('are returned before the error of a later corrupt batch', () => {
-    const rotten = numbered(3, 2);
-    rotten.writeUInt8(rotten.readUInt8(rotten.length - 2) ^ 1, rotten.length - 2);
+    const corrupt = numbered(3, 2);
+    corrupt.writeUInt8(corrupt.readUInt8(corrupt.length - 2) ^ 1, corrupt.length - 2);
     const encoder = new ConsumedRecordsEncoder({
-      batches: Buffer.concat([numbered(0, 3), rotten]),
+      batches: Buffer.concat([numbered(0, 3), corrupt]),
       from: 0,
       nextOffset: 5,
     });

@@ -83,7 +83,7 @@ export class ConsumedRecordsEncoder {
   #leaderEpoch = -1;
   /** Whether a record has been read but not yet returned. */
   #isPending = false;
-  #refusal: { readonly error: unknown } | undefined;
+  #pendingError: { readonly error: unknown } | undefined;
 
   constructor(source: EncodedSource) {
     this.#source = source;
@@ -93,7 +93,7 @@ export class ConsumedRecordsEncoder {
 
   /** Whether all records have been returned. */
   get isDone(): boolean {
-    return !this.#isPending && this.#refusal === undefined;
+    return !this.#isPending && this.#pendingError === undefined;
   }
 
   /**
@@ -101,9 +101,9 @@ export class ConsumedRecordsEncoder {
    * validation error for an invalid batch.
    */
   next(frame: EncodeFrame, limits: EncodeLimits): EncodedRecords {
-    if (!this.#isPending && this.#refusal !== undefined) throw this.#refusal.error;
+    if (!this.#isPending && this.#pendingError !== undefined) throw this.#pendingError.error;
     const { headBytes, tailBytes, tag } = frame;
-    let buffer: Buffer = Buffer.allocUnsafe(headBytes + this.#roomFor(limits) + tailBytes);
+    let buffer: Buffer = Buffer.allocUnsafe(headBytes + this.#capacityFor(limits) + tailBytes);
     let at = headBytes;
     let records = 0;
     let bytes = 0;
@@ -113,7 +113,7 @@ export class ConsumedRecordsEncoder {
       const weight = placeholder?.length ?? weightOf(span);
       const end = at + RECORD_OVERHEAD_BYTES + weight + (placeholder === undefined ? overheadOf(span) : 0);
       if (records > 0 && end - headBytes > CHUNK_BYTES) break;
-      buffer = withRoom(buffer, at, end + tailBytes);
+      buffer = withCapacity(buffer, at, end + tailBytes);
       at =
         placeholder === undefined
           ? writeRecord(buffer, at, tag, span, this.#content)
@@ -168,7 +168,7 @@ export class ConsumedRecordsEncoder {
       }
     } catch (error) {
       this.#isPending = false;
-      this.#refusal = { error };
+      this.#pendingError = { error };
     }
   }
 
@@ -180,7 +180,7 @@ export class ConsumedRecordsEncoder {
       const header = readBatchHeader(batches, at);
       validateBatch(batches, at);
       this.#at += header.sizeInBytes;
-      if (isPassedOver(header, this.#source.from)) {
+      if (isSkipped(header, this.#source.from)) {
         this.#leaderEpoch = header.partitionLeaderEpoch;
         continue;
       }
@@ -202,7 +202,7 @@ export class ConsumedRecordsEncoder {
    * Estimates the buffer size for the remaining records, capped at the message limit, because growing a buffer requires
    * a copy. The record that reaches `maxBytes` is assumed to be as large as the first.
    */
-  #roomFor({ maxBytes, maxRecords }: EncodeLimits): number {
+  #capacityFor({ maxBytes, maxRecords }: EncodeLimits): number {
     const reader = this.#reader;
     if (!this.#isPending || reader === undefined) return 0;
     const left = this.#source.batches.length - this.#at + reader.content.length;
@@ -212,7 +212,7 @@ export class ConsumedRecordsEncoder {
   }
 }
 
-function isPassedOver(header: BatchHeader, from: number): boolean {
+function isSkipped(header: BatchHeader, from: number): boolean {
   return header.isControl || header.recordCount === 0 || header.lastOffset < from;
 }
 
@@ -226,7 +226,7 @@ function overheadOf({ headers }: RecordSpan): number {
   return headers.length * HEADER_OVERHEAD_BYTES;
 }
 
-function withRoom(buffer: Buffer, used: number, needed: number): Buffer {
+function withCapacity(buffer: Buffer, used: number, needed: number): Buffer {
   if (needed <= buffer.length) return buffer;
   const larger = Buffer.allocUnsafe(Math.max(needed, buffer.length * 2));
   buffer.copy(larger, 0, 0, used);

@@ -6,7 +6,7 @@ import type { ConsumedChunk, Record, WantedRecords } from './index.js';
 const EVERYTHING: WantedRecords = { topic: 'orders', partition: 3, from: 0, until: Infinity };
 const CHUNK_BYTES = 256 * 1024;
 
-function named(name: ErrorName): Error {
+function errorNamed(name: ErrorName): Error {
   return expect.objectContaining({ errorName: name }) as Error;
 }
 
@@ -127,12 +127,13 @@ describe('consumed records', () => {
     const batches = corrupted(Buffer.concat([numbered(0, 5_000), numbered(5_000, 1)]), 1);
     const checked = consumedRecords(EVERYTHING, batches, { checkCrcs: true });
     expect(checked.next().value?.records).toHaveLength(5_000);
-    expect(() => checked.next()).toThrow(named('CORRUPT_MESSAGE'));
+    expect(() => checked.next()).toThrow(errorNamed('CORRUPT_MESSAGE'));
     expect(offsets(chunks(batches, {}, false))).toHaveLength(5_001);
   });
 
   it('are rejected for a truncated batch, with or without checkCrcs', () => {
     const cut = numbered(0, 3).subarray(0, -1);
-    for (const checkCrcs of [true, false]) expect(() => chunks(cut, {}, checkCrcs)).toThrow(named('CORRUPT_MESSAGE'));
+    for (const checkCrcs of [true, false])
+      expect(() => chunks(cut, {}, checkCrcs)).toThrow(errorNamed('CORRUPT_MESSAGE'));
   });
 });

@@ -82,6 +82,6 @@ function view(bytes: Uint8Array | null, atLeast: number, field: string): Buffer 
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
-function malformed(why: string): BarnabasError {
-  return new BarnabasError('INVALID_RECORD', `Invalid control record: ${why}`);
+function malformed(reason: string): BarnabasError {
+  return new BarnabasError('INVALID_RECORD', `Invalid control record: ${reason}`);
 }

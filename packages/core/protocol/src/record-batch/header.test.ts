@@ -14,7 +14,7 @@ import { computeCrc } from './header.js';
 
 const NOW = 1_700_000_000_000;
 
-function named(name: ErrorName): Error {
+function errorNamed(name: ErrorName): Error {
   return expect.objectContaining({ errorName: name }) as Error;
 }
 
@@ -100,22 +100,22 @@ describe('malformed headers', () => {
     ],
   ])('rejects %s with %s', (_what, name, write) => {
     const batch = patched(write);
-    expect(() => readBatchHeader(batch)).toThrow(named(name));
-    expect(() => validateBatch(batch)).toThrow(named(name));
-    expect(() => decodeRecords(batch)).toThrow(named(name));
+    expect(() => readBatchHeader(batch)).toThrow(errorNamed(name));
+    expect(() => validateBatch(batch)).toThrow(errorNamed(name));
+    expect(() => decodeRecords(batch)).toThrow(errorNamed(name));
   });
 
   test('rejects a batch truncated at any byte', () => {
     const batch = batchOf(['one', 'two', 'three']);
     for (let length = 0; length < batch.length; length++) {
-      expect(() => validateBatch(batch.subarray(0, length))).toThrow(named('CORRUPT_MESSAGE'));
+      expect(() => validateBatch(batch.subarray(0, length))).toThrow(errorNamed('CORRUPT_MESSAGE'));
     }
   });
 
   test('rejects a batch position at or after the end of the buffer', () => {
     const batch = batchOf(['one']);
-    expect(() => readBatchHeader(batch, batch.length)).toThrow(named('CORRUPT_MESSAGE'));
-    expect(() => readBatchHeader(batch, batch.length + 5)).toThrow(named('CORRUPT_MESSAGE'));
+    expect(() => readBatchHeader(batch, batch.length)).toThrow(errorNamed('CORRUPT_MESSAGE'));
+    expect(() => readBatchHeader(batch, batch.length + 5)).toThrow(errorNamed('CORRUPT_MESSAGE'));
   });
 });
 
@@ -139,7 +139,7 @@ test('rejects an oversized batch before computing its CRC', () => {
   const batch = batchOf(['one']);
   expect(validateBatch(batch, 0, { maxBatchBytes: batch.length }).recordCount).toBe(1);
   batch.writeUInt32BE(0, 17);
-  expect(() => validateBatch(batch, 0, { maxBatchBytes: batch.length - 1 })).toThrow(named('MESSAGE_TOO_LARGE'));
+  expect(() => validateBatch(batch, 0, { maxBatchBytes: batch.length - 1 })).toThrow(errorNamed('MESSAGE_TOO_LARGE'));
 });
 
 describe('several batches in one buffer', () => {
@@ -162,10 +162,10 @@ describe('several batches in one buffer', () => {
 
   test('are rejected if trailing bytes follow the last batch', () => {
     const rest = Buffer.concat([both, Buffer.alloc(1)]);
-    expect(() => [...splitBatches(rest)]).toThrow(named('CORRUPT_MESSAGE'));
+    expect(() => [...splitBatches(rest)]).toThrow(errorNamed('CORRUPT_MESSAGE'));
     expect(() => {
       forEachBatch(rest, () => undefined);
-    }).toThrow(named('CORRUPT_MESSAGE'));
+    }).toThrow(errorNamed('CORRUPT_MESSAGE'));
   });
 });
 
@@ -187,7 +187,7 @@ describe('producer batch validation', () => {
     ['a transaction without a producer id', 'INVALID_RECORD', (batch) => batch.writeInt16BE(0x10, 21)],
     ['a producer id without an epoch', 'INVALID_RECORD', (batch) => batch.writeBigInt64BE(5n, 43)],
   ])('rejects %s', (_what, name, write) => {
-    expect(check(write)).toThrow(named(name));
+    expect(check(write)).toThrow(errorNamed(name));
   });
 
   test('rejects an empty batch', () => {
@@ -196,18 +196,18 @@ describe('producer batch validation', () => {
     empty.writeInt32BE(0, 57);
     expect(() => {
       validateProducerBatch(readBatchHeader(empty));
-    }).toThrow(named('INVALID_RECORD'));
+    }).toThrow(errorNamed('INVALID_RECORD'));
   });
 });
 
 describe('modifying a batch in place', () => {
   test('setting the base offset and leader epoch keeps the CRC valid', () => {
     const batch = batchOf(['a', 'b']);
-    const behind = Buffer.concat([Buffer.alloc(3), batch]);
-    patchBatch(behind, 3, { baseOffset: 2 ** 40 + 5, partitionLeaderEpoch: 2 });
-    expect(validateBatch(behind, 3)).toMatchObject({ baseOffset: 2 ** 40 + 5, partitionLeaderEpoch: 2 });
-    expect(decodeRecords(behind, 3).map((record) => record.offset)).toEqual([2 ** 40 + 5, 2 ** 40 + 6]);
-    expect(behind.subarray(0, 3)).toEqual(Buffer.alloc(3));
+    const padded = Buffer.concat([Buffer.alloc(3), batch]);
+    patchBatch(padded, 3, { baseOffset: 2 ** 40 + 5, partitionLeaderEpoch: 2 });
+    expect(validateBatch(padded, 3)).toMatchObject({ baseOffset: 2 ** 40 + 5, partitionLeaderEpoch: 2 });
+    expect(decodeRecords(padded, 3).map((record) => record.offset)).toEqual([2 ** 40 + 5, 2 ** 40 + 6]);
+    expect(padded.subarray(0, 3)).toEqual(Buffer.alloc(3));
   });
 
   test('setting the log append time changes the timestamp of every record', () => {

@@ -27,7 +27,12 @@ export function readBatchHeader(buffer: Buffer, at = 0): BatchHeader {
   const compression = COMPRESSION_TYPES[attributes & layout.COMPRESSION_MASK];
   if (compression === undefined) throw unknownCompression(attributes & layout.COMPRESSION_MASK, at);
   if ((attributes & ~layout.KNOWN_ATTRIBUTES) !== 0) {
-    throw refused('UNSUPPORTED_FOR_MESSAGE_FORMAT', 'its attributes use bits that no version defines', at, attributes);
+    throw invalidHeader(
+      'UNSUPPORTED_FOR_MESSAGE_FORMAT',
+      'its attributes use bits that no version defines',
+      at,
+      attributes,
+    );
   }
   const baseOffset = layout.readInt64(buffer, at + layout.BASE_OFFSET_AT);
   const lastOffsetDelta = buffer.readInt32BE(at + layout.LAST_OFFSET_DELTA_AT);
@@ -188,17 +193,23 @@ function readSize(buffer: Buffer, at: number): number {
   if (available > layout.MAGIC_AT) {
     const magic = buffer.readInt8(at + layout.MAGIC_AT);
     if (magic === 0 || magic === 1) {
-      throw refused('UNSUPPORTED_FOR_MESSAGE_FORMAT', 'it uses the message format from before Kafka 0.11', at, magic);
+      throw invalidHeader(
+        'UNSUPPORTED_FOR_MESSAGE_FORMAT',
+        'it uses the message format from before Kafka 0.11',
+        at,
+        magic,
+      );
     }
-    if (magic !== layout.MAGIC) throw refused('CORRUPT_MESSAGE', `its magic byte is not ${layout.MAGIC}`, at, magic);
+    if (magic !== layout.MAGIC)
+      throw invalidHeader('CORRUPT_MESSAGE', `its magic byte is not ${layout.MAGIC}`, at, magic);
   }
-  if (available < layout.RECORDS_AT) throw refused('CORRUPT_MESSAGE', 'its header is truncated', at, available);
+  if (available < layout.RECORDS_AT) throw invalidHeader('CORRUPT_MESSAGE', 'its header is truncated', at, available);
   const batchLength = buffer.readInt32BE(at + layout.BATCH_LENGTH_AT);
   const sizeInBytes = batchLength + layout.LENGTH_OVERHEAD_BYTES;
   if (sizeInBytes < layout.RECORDS_AT) {
-    throw refused('CORRUPT_MESSAGE', 'its length is too small for a header', at, batchLength);
+    throw invalidHeader('CORRUPT_MESSAGE', 'its length is too small for a header', at, batchLength);
   }
-  if (sizeInBytes > available) throw refused('CORRUPT_MESSAGE', 'it is truncated', at, batchLength);
+  if (sizeInBytes > available) throw invalidHeader('CORRUPT_MESSAGE', 'it is truncated', at, batchLength);
   return sizeInBytes;
 }
 
@@ -216,7 +227,7 @@ function checkRanges(header: BatchHeader, at: number): void {
 
 function checkFrom(lowest: number, value: number, field: string, at: number): void {
   if (value < lowest || value > Number.MAX_SAFE_INTEGER) {
-    throw refused('CORRUPT_MESSAGE', `its ${field} is out of range`, at, value);
+    throw invalidHeader('CORRUPT_MESSAGE', `its ${field} is out of range`, at, value);
   }
 }
 
@@ -225,27 +236,27 @@ function checkCount(header: BatchHeader, at: number): void {
   const { recordCount, lastOffsetDelta, compression } = header;
   const payloadBytes = header.sizeInBytes - layout.RECORDS_AT;
   if (recordCount < 0 || recordCount > lastOffsetDelta + 1) {
-    throw refused('CORRUPT_MESSAGE', 'its record count does not match its offsets', at, recordCount);
+    throw invalidHeader('CORRUPT_MESSAGE', 'its record count does not match its offsets', at, recordCount);
   }
-  const fewestBytes = compression === 'none' ? recordCount * layout.SMALLEST_RECORD_BYTES : Math.min(recordCount, 1);
-  if (payloadBytes < fewestBytes) {
-    throw refused('CORRUPT_MESSAGE', 'its record count is more than its bytes can hold', at, recordCount);
+  const minBytes = compression === 'none' ? recordCount * layout.SMALLEST_RECORD_BYTES : Math.min(recordCount, 1);
+  if (payloadBytes < minBytes) {
+    throw invalidHeader('CORRUPT_MESSAGE', 'its record count is more than its bytes can hold', at, recordCount);
   }
   if (recordCount === 0 && payloadBytes !== 0) {
-    throw refused('CORRUPT_MESSAGE', 'it has no records, but has bytes after its header', at, payloadBytes);
+    throw invalidHeader('CORRUPT_MESSAGE', 'it has no records, but has bytes after its header', at, payloadBytes);
   }
 }
 
 function unknownCompression(code: number, at: number): BarnabasError {
-  return refused('UNSUPPORTED_COMPRESSION_TYPE', `its compression type ${code} is unknown`, at, code);
+  return invalidHeader('UNSUPPORTED_COMPRESSION_TYPE', `its compression type ${code} is unknown`, at, code);
 }
 
-function refused(name: ErrorName, why: string, at: number, value: number): BarnabasError {
-  return new BarnabasError(name, `Invalid batch at byte ${at}: ${why}`, { at, value });
+function invalidHeader(name: ErrorName, reason: string, at: number, value: number): BarnabasError {
+  return new BarnabasError(name, `Invalid batch at byte ${at}: ${reason}`, { at, value });
 }
 
-function invalid(why: string): BarnabasError {
-  return new BarnabasError('INVALID_RECORD', `Invalid producer batch: ${why}`);
+function invalid(reason: string): BarnabasError {
+  return new BarnabasError('INVALID_RECORD', `Invalid producer batch: ${reason}`);
 }
 
 const INT16_MAX = 0x7fff;

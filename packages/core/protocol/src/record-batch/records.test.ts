@@ -12,7 +12,7 @@ const NOW = 1_700_000_000_000;
 /** The largest timestamp whose difference from -1 is still a safe integer. */
 const MAX_TIMESTAMP = Number.MAX_SAFE_INTEGER - 1;
 
-function named(name: ErrorName): Error {
+function errorNamed(name: ErrorName): Error {
   return expect.objectContaining({ errorName: name }) as Error;
 }
 
@@ -60,7 +60,7 @@ test.each(COMPRESSION_TYPES)('rejects a batch truncated at any byte (compression
     compression,
   );
   for (let length = 0; length < batch.length; length++) {
-    expect(() => decodeRecords(batch.subarray(0, length))).toThrow(named('CORRUPT_MESSAGE'));
+    expect(() => decodeRecords(batch.subarray(0, length))).toThrow(errorNamed('CORRUPT_MESSAGE'));
   }
 });
 
@@ -81,14 +81,14 @@ test('decodes records lazily, and throws when reading past the last one', () => 
   reader.read();
   expect(reader.remaining).toBe(1);
   reader.read();
-  expect(() => reader.read()).toThrow(named('INVALID_RECORD'));
+  expect(() => reader.read()).toThrow(errorNamed('INVALID_RECORD'));
 });
 
 test('rejects a decompression bomb with MESSAGE_TOO_LARGE', () => {
   const large = { key: null, value: Buffer.alloc(900_000), headers: [], timestamp: NOW };
   for (const compression of COMPRESSION_TYPES.filter((type) => type !== 'none')) {
     const batch = build([large], compression);
-    expect(() => decodeRecords(batch, 0, { maxDecompressedBytes: 100_000 })).toThrow(named('MESSAGE_TOO_LARGE'));
+    expect(() => decodeRecords(batch, 0, { maxDecompressedBytes: 100_000 })).toThrow(errorNamed('MESSAGE_TOO_LARGE'));
     expect(decodeRecords(batch, 0, { maxDecompressedBytes: 1_000_000 })).toHaveLength(1);
   }
 });
@@ -166,8 +166,8 @@ describe.each(COMPRESSION_TYPES)('malformed records in a valid %s batch', (compr
     ['a negative offset delta', { offsetDelta: -1 }],
   ])('rejects a record with %s', (_what, fields) => {
     const batch = around([encode(fields)], compression);
-    expect(() => decodeRecords(batch)).toThrow(named('INVALID_RECORD'));
-    expect(() => [...iterateRecords(batch)]).toThrow(named('INVALID_RECORD'));
+    expect(() => decodeRecords(batch)).toThrow(errorNamed('INVALID_RECORD'));
+    expect(() => [...iterateRecords(batch)]).toThrow(errorNamed('INVALID_RECORD'));
   });
 
   test('rejects offset deltas that repeat, decrease or exceed the batch', () => {
@@ -182,14 +182,14 @@ describe.each(COMPRESSION_TYPES)('malformed records in a valid %s batch', (compr
         deltas.map((offsetDelta) => encode({ offsetDelta })),
         compression,
       );
-      expect(() => decodeRecords(batch)).toThrow(named('INVALID_RECORD'));
+      expect(() => decodeRecords(batch)).toThrow(errorNamed('INVALID_RECORD'));
     }
   });
 
   test('rejects trailing bytes after the last record', () => {
     const batch = around([encode({})], compression, Buffer.alloc(1));
-    expect(() => decodeRecords(batch)).toThrow(named('INVALID_RECORD'));
-    expect(() => [...iterateRecords(batch)]).toThrow(named('INVALID_RECORD'));
+    expect(() => decodeRecords(batch)).toThrow(errorNamed('INVALID_RECORD'));
+    expect(() => [...iterateRecords(batch)]).toThrow(errorNamed('INVALID_RECORD'));
   });
 
   test('rejects an overlong varint', () => {
@@ -204,7 +204,7 @@ test('rejects a record count that the compressed bytes cannot hold, before alloc
   const batch = around([encode({})], 'gzip');
   batch.writeInt32BE(2 ** 31 - 2, 23);
   batch.writeInt32BE(2 ** 31 - 1, 57);
-  expect(() => decodeRecords(batch)).toThrow(named('CORRUPT_MESSAGE'));
+  expect(() => decodeRecords(batch)).toThrow(errorNamed('CORRUPT_MESSAGE'));
 });
 
 test('decodes a batch with offset gaps from compaction', () => {
@@ -227,17 +227,17 @@ describe('BatchBuilder', () => {
 
   test('accepts a single record above maxBytes, but never one above maxBatchBytes', () => {
     const builder = new BatchBuilder({ maxBytes: 100, maxBatchBytes: 1000 });
-    expect(() => builder.tryAppend(record('x'.repeat(1000)))).toThrow(named('MESSAGE_TOO_LARGE'));
+    expect(() => builder.tryAppend(record('x'.repeat(1000)))).toThrow(errorNamed('MESSAGE_TOO_LARGE'));
     expect(builder.tryAppend(record('x'.repeat(500)))).toBe(true);
     expect(builder.tryAppend(record('y'))).toBe(false);
-    expect(() => builder.tryAppend(record('x'.repeat(1000)))).toThrow(named('MESSAGE_TOO_LARGE'));
+    expect(() => builder.tryAppend(record('x'.repeat(1000)))).toThrow(errorNamed('MESSAGE_TOO_LARGE'));
     expect(decodeRecords(builder.build())).toHaveLength(1);
   });
 
   test('rejects invalid timestamps', () => {
     const builder = new BatchBuilder({ maxBytes: 100 });
     for (const timestamp of [-2, 0.5, NaN, MAX_TIMESTAMP + 1, 2 ** 53, Infinity]) {
-      expect(() => builder.tryAppend(record('x', timestamp))).toThrow(named('INVALID_TIMESTAMP'));
+      expect(() => builder.tryAppend(record('x', timestamp))).toThrow(errorNamed('INVALID_TIMESTAMP'));
     }
     expect(builder.recordCount).toBe(0);
   });
@@ -253,7 +253,7 @@ describe('BatchBuilder', () => {
 
   test('rejects an invalid compression level in the constructor', () => {
     expect(() => new BatchBuilder({ compression: 'gzip', compressionLevel: 42, maxBytes: 100 })).toThrow(
-      named('INVALID_CONFIG'),
+      errorNamed('INVALID_CONFIG'),
     );
   });
 });
@@ -291,9 +291,9 @@ describe('transaction markers', () => {
       ['ffff0001', '000000000007'],
       ['00000001', 'ffff00000007'],
     ] as const) {
-      expect(() => readControlRecord({ key: key(keyHex), value: key(valueHex) })).toThrow(named('INVALID_RECORD'));
+      expect(() => readControlRecord({ key: key(keyHex), value: key(valueHex) })).toThrow(errorNamed('INVALID_RECORD'));
     }
-    expect(() => readControlRecord({ key: null, value: null })).toThrow(named('INVALID_RECORD'));
-    expect(() => readControlRecord({ key: key('00000001'), value: null })).toThrow(named('INVALID_RECORD'));
+    expect(() => readControlRecord({ key: null, value: null })).toThrow(errorNamed('INVALID_RECORD'));
+    expect(() => readControlRecord({ key: key('00000001'), value: null })).toThrow(errorNamed('INVALID_RECORD'));
   });
 });

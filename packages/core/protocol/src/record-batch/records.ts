@@ -222,6 +222,6 @@ export class RecordReader {
   }
 }
 
-function invalid(why: string, position: number): BarnabasError {
-  return new BarnabasError('INVALID_RECORD', `Invalid record before byte ${position}: ${why}`, { position });
+function invalid(reason: string, position: number): BarnabasError {
+  return new BarnabasError('INVALID_RECORD', `Invalid record before byte ${position}: ${reason}`, { position });
 }

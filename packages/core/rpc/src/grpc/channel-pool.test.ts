@@ -1,12 +1,12 @@
 /** Opening more streams than one connection allows. */
 import type { v1 } from '@barnabas/protocol';
-import { Ear, overGrpc, record, text } from '../test-kit/index.js';
-import type { Pair } from '../test-kit/index.js';
+import { StreamRecorder, overGrpc, record, text } from '../test-kit/index.js';
+import type { TestConnection } from '../test-kit/index.js';
 import { GrpcChannel } from './channel.js';
 
-type Chat = Ear<v1.Record, v1.Record>;
+type Chat = StreamRecorder<v1.Record, v1.Record>;
 
-let pair: Pair;
+let connection: TestConnection;
 
 /** The server allows ten streams per connection, and sends each stream the peer address of its connection. */
 beforeEach(async () => {
@@ -14,15 +14,15 @@ beforeEach(async () => {
     stream.handle({ onMessage() {}, onEnd: () => stream.end(), onClose() {} });
     stream.write(record(peer));
   };
-  pair = await overGrpc(
-    { handlers: { ask: async (request) => request, chat }, limits: { maxStreamsPerConnection: 10 } },
+  connection = await overGrpc(
+    { handlers: { unary: async (request) => request, chat }, limits: { maxStreamsPerConnection: 10 } },
     { limits: { maxStreamsPerConnection: 8 } },
   );
 });
-afterEach(() => pair.close());
+afterEach(() => connection.close());
 
 async function open(count: number): Promise<Chat[]> {
-  const chats = Array.from({ length: count }, () => new Ear(pair.client.chat()));
+  const chats = Array.from({ length: count }, () => new StreamRecorder(connection.client.chat()));
   await Promise.all(chats.map((chat) => chat.until(() => chat.messages.length === 1)));
   return chats;
 }
@@ -38,7 +38,7 @@ async function end(chats: readonly Chat[]): Promise<void> {
 test('opens more connections so that long-lived streams do not block other calls', async () => {
   const chats = await open(25);
   expect(connections(chats)).toBe(4);
-  expect(text(await pair.client.ask(record('passes')))).toBe('passes');
+  expect(text(await connection.client.unary(record('passes')))).toBe('passes');
   await end(chats);
 });
 

@@ -77,7 +77,7 @@ export class GrpcChannel {
 
   #sendHealthCheck(): void {
     const deadline = Date.now() + HEALTH_CHECK_TIMEOUT_MS;
-    this.#client.makeUnaryRequest(HEALTH_CHECK_PATH, asBytes, asBytes, NOTHING, { deadline }, () => {});
+    this.#client.makeUnaryRequest(HEALTH_CHECK_PATH, asBytes, asBytes, EMPTY, { deadline }, () => {});
   }
 
   #unary(call: OutgoingCall, request: unknown, deadline: SentCall['deadline']): Promise<unknown> {
@@ -87,7 +87,7 @@ export class GrpcChannel {
       const sent = { bytes, metadata: metadataOf(call), deadline };
       this.#send(call, sent, RESENDS, (error, response) => {
         if (error !== undefined) reject(error);
-        else settle(resolve, reject, () => decodeResponse(call.method.responseType, response ?? NOTHING, call.name));
+        else settle(resolve, reject, () => decodeResponse(call.method.responseType, response ?? EMPTY, call.name));
       });
     });
   }
@@ -164,7 +164,7 @@ interface SentCall {
   readonly deadline: { deadline?: number };
 }
 
-const NOTHING = Buffer.alloc(0);
+const EMPTY = Buffer.alloc(0);
 
 function settle<T>(resolve: (value: T) => void, reject: (error: unknown) => void, result: () => T): void {
   try {

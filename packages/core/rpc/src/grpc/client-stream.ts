@@ -91,28 +91,28 @@ export class GrpcClientStream extends GrpcStream {
     this.heartbeats?.watch(missed * intervalMs);
   }
 
-  protected giveUp(error: BarnabasError): void {
+  protected onPeerSilent(error: BarnabasError): void {
     if (!this.#hasShortWait) this.hedging?.activate();
-    this.breakOff(error);
+    this.abortStream(error);
   }
 
   cancel(): void {
     if (this.over) return;
-    this.breakOff(cancelledByCaller());
+    this.abortStream(cancelledByCaller());
   }
 
-  protected breakOff(error: BarnabasError): void {
+  protected abortStream(error: BarnabasError): void {
     this.#failure ??= error;
-    this.mute();
+    this.suppressEvents();
     this.call.cancel();
   }
 
   protected abandon(error: BarnabasError): void {
-    this.breakOff(error);
+    this.abortStream(error);
   }
 
   protected sendEnd(error: BarnabasError | undefined): void {
-    if (error !== undefined) this.breakOff(error);
+    if (error !== undefined) this.abortStream(error);
     else if ('end' in this.call) this.call.end();
   }
 

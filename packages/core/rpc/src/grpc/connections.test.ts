@@ -17,7 +17,7 @@ import { createConnector } from '../connector.js';
 import type { ConnectorOptions } from '../connector.js';
 import type { ConnectionAge } from '../limits.js';
 import { rejectAll, service } from '../role.js';
-import { Ear, record, TestDefinition, text } from '../test-kit/index.js';
+import { StreamRecorder, record, TestDefinition, text } from '../test-kit/index.js';
 import type { StreamEnd } from '../stream-end.js';
 import type { Connector, MessageStream, RunningServer } from '../types.js';
 import { ConnectionLifetime } from './connection-lifetime.js';
@@ -33,7 +33,7 @@ async function start(options: Partial<ServeOptions>, connectorOptions: Connector
     listen: { host: '127.0.0.1', port: 0 },
     services: [
       service(TestDefinition, {
-        ask: async (request, { caller }) => {
+        unary: async (request, { caller }) => {
           callers.push(caller);
           return request;
         },
@@ -65,14 +65,14 @@ test('the connection gate can delay or reject a connection, and is notified when
     closed: (address: string) => void open.splice(open.indexOf(address), 1),
   };
   const client = await start({ connectionGate });
-  expect(text(await client.ask(record('late')))).toBe('late');
+  expect(text(await client.unary(record('late')))).toBe('late');
   expect(open).toEqual(['127.0.0.1']);
   connector?.close();
   await until(() => open.length === 0);
 
   verdict = undefined;
-  const refused = connect({ port: server?.port ?? 0, host: '127.0.0.1' }).on('error', () => {});
-  await once(refused, 'close');
+  const rejected = connect({ port: server?.port ?? 0, host: '127.0.0.1' }).on('error', () => {});
+  await once(rejected, 'close');
   // A delayed connection does not prevent the server from stopping.
   verdict = 1_000_000;
   const waiting = connect({ port: server?.port ?? 0, host: '127.0.0.1' }).on('error', () => {});
@@ -86,17 +86,17 @@ const sinceNode22 = Number(process.versions.node.split('.')[0]) < 22 ? test.skip
 
 sinceNode22('many cancelled calls do not end the connection that others use', async () => {
   const client = await start({}, { limits: { maxStreamsPerConnection: 900 } });
-  const chat = new Ear(client.chat());
+  const chat = new StreamRecorder(client.chat());
   chat.stream.write(record('before'));
   await chat.until(() => chat.messages.length === 1);
   // By default, Node closes a connection after 1,000 cancellations.
   for (let round = 0; round < 3; round += 1) {
-    const streams = Array.from({ length: 400 }, () => new Ear(client.list(record(''))));
-    await client.ask(record('all of them are there'));
+    const streams = Array.from({ length: 400 }, () => new StreamRecorder(client.list(record(''))));
+    await client.unary(record('all of them are there'));
     for (const { stream } of streams) stream.cancel();
     await Promise.all(streams.map(({ closed }) => closed));
   }
-  await client.ask(record('all resets have come'));
+  await client.unary(record('all resets have come'));
   chat.stream.write(record('after'));
   await chat.until(() => chat.messages.length === 2 || chat.events.includes('close'));
   expect(chat.events).not.toContain('close');
@@ -107,12 +107,12 @@ test('closes a connection at its maximum age without failing unary calls, and en
   const maxAgeGraceMs = 654_321;
   const timers = jest.spyOn(globalThis, 'setTimeout');
   const client = await start({ connectionAge: { maxAgeMs: 150, maxAgeGraceMs } });
-  const chat = new Ear(client.chat());
+  const chat = new StreamRecorder(client.chat());
   let isOver = false;
   void chat.closed.then(() => (isOver = true));
   for (let calls = 0; !isOver || calls < 50; calls++) {
     const graceTimers = timers.mock.calls.filter(([, delayMs]) => delayMs === maxAgeGraceMs);
-    expect(text(await client.ask(record(`${calls}`)))).toBe(`${calls}`);
+    expect(text(await client.unary(record(`${calls}`)))).toBe(`${calls}`);
     for (const [expire] of graceTimers) expire();
   }
   timers.mockRestore();
@@ -133,7 +133,7 @@ test('pings are answered during the grace period, so keepalive does not end its 
   const connected = jest.spyOn(http2, 'connect');
   const timers = jest.spyOn(globalThis, 'setTimeout');
   const connectionAge = { maxAgeMs: 1e9, maxAgeGraceMs: 600_000 };
-  const chat = new Ear((await start({ services, connectionAge })).chat());
+  const chat = new StreamRecorder((await start({ services, connectionAge })).chat());
   chat.stream.write(record('before'));
   await chat.until(() => chat.messages.length === 1);
   const session = connected.mock.results[0]?.value as http2.ClientHttp2Session;
@@ -191,12 +191,14 @@ test('a call fails after connectTimeoutMs if the server accepts the connection b
   const sockets: Socket[] = [];
   const silent = createServer((socket) => sockets.push(socket)).listen(0, '127.0.0.1');
   await once(silent, 'listening');
-  const impatient = createConnector({ limits: { connectTimeoutMs: 50 } });
+  const shortTimeout = createConnector({ limits: { connectTimeoutMs: 50 } });
   const { port } = silent.address() as AddressInfo;
-  await expect(impatient.channel(`127.0.0.1:${port}`).client(TestDefinition).ask(record(''))).rejects.toMatchObject({
+  await expect(
+    shortTimeout.channel(`127.0.0.1:${port}`).client(TestDefinition).unary(record('')),
+  ).rejects.toMatchObject({
     errorName: 'NETWORK_EXCEPTION',
   });
-  impatient.close();
+  shortTimeout.close();
   for (const socket of sockets) socket.destroy();
   silent.close();
 });
@@ -224,7 +226,7 @@ describe('callers', () => {
 
   test('without authentication, a gateway can forward a client ID but not a principal', async () => {
     const server = await start({ identity: { name: 'INTERNAL' } });
-    await server.ask(record(''), { onBehalfOf: client });
+    await server.unary(record(''), { onBehalfOf: client });
     expect(callers[0]).toEqual({
       principal: 'User:ANONYMOUS',
       clientId: 'letters',
@@ -236,8 +238,8 @@ describe('callers', () => {
 
   test('a client listener ignores headers that claim the caller is a node', async () => {
     const server = await start({ identity: { name: 'CLIENT', isForClients: true } });
-    await server.ask(record(''), { onBehalfOf: client, headers: NODE_HEADERS });
-    await server.ask(record(''), { headers: NODE_HEADERS });
+    await server.unary(record(''), { onBehalfOf: client, headers: NODE_HEADERS });
+    await server.unary(record(''), { headers: NODE_HEADERS });
     const own = { principal: 'User:ANONYMOUS', listener: 'CLIENT', address: '127.0.0.1', gateway: undefined };
     expect(callers).toEqual([
       { ...own, clientId: 'letters' },
@@ -247,19 +249,19 @@ describe('callers', () => {
 
   test('accepts a forwarded identity only from a principal that may forward', async () => {
     const server = await start({ identity });
-    await server.ask(record(''), { onBehalfOf: client, headers: { authorization: 'gateway' } });
+    await server.unary(record(''), { onBehalfOf: client, headers: { authorization: 'gateway' } });
     expect(callers[0]).toEqual({ ...client, listener: 'INTERNAL', gateway: 'User:gateway' });
     await expect(
-      server.ask(record(''), { onBehalfOf: client, headers: { authorization: 'Frieda' } }),
+      server.unary(record(''), { onBehalfOf: client, headers: { authorization: 'Frieda' } }),
     ).rejects.toMatchObject({ errorName: 'CLUSTER_AUTHORIZATION_FAILED' });
-    await server.ask(record(''), { headers: { authorization: 'Frieda' } });
+    await server.unary(record(''), { headers: { authorization: 'Frieda' } });
     expect(callers[1]).toMatchObject({ principal: 'User:Frieda', clientId: 'gateway-1', gateway: undefined });
   });
 
   test('rejects unary calls and streams without credentials', async () => {
     const server = await start({ identity });
-    await expect(server.ask(record(''))).rejects.toMatchObject({ errorName: 'SASL_AUTHENTICATION_FAILED' });
-    expect((await new Ear(server.chat()).closed)?.errorName).toBe('SASL_AUTHENTICATION_FAILED');
+    await expect(server.unary(record(''))).rejects.toMatchObject({ errorName: 'SASL_AUTHENTICATION_FAILED' });
+    expect((await new StreamRecorder(server.chat()).closed)?.errorName).toBe('SASL_AUTHENTICATION_FAILED');
     expect(callers).toEqual([]);
   });
 });

@@ -7,7 +7,7 @@ import { deferred } from '@barnabas/common';
 import { until } from '../../../../../test/support/until.js';
 import type { RunningServer } from '../types.js';
 import { service } from '../role.js';
-import { Ear, TestDefinition } from '../test-kit/index.js';
+import { StreamRecorder, TestDefinition } from '../test-kit/index.js';
 import type { TestHandlers } from '../test-kit/index.js';
 import { v1 } from '@barnabas/protocol';
 import { serve } from './server.js';
@@ -30,7 +30,7 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
 
   const start = async (limits: Partial<ServerLimits>): Promise<Settings> => {
     const handlers: TestHandlers = {
-      ask: async (request) => request,
+      unary: async (request) => request,
       list: (_request, stream) => stream.handle({ onMessage() {}, onClose() {} }),
       chat: (stream, context) => onChat(stream, context),
     };
@@ -104,18 +104,18 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
 
   test('does not report a lost connection as a half-close', async () => {
     await start({});
-    const heard = deferred<Ear<v1.Record, v1.Record>>();
-    onChat = (given) => heard.resolve(new Ear(given, (message) => given.write(message)));
+    const received = deferred<StreamRecorder<v1.Record, v1.Record>>();
+    onChat = (given) => received.resolve(new StreamRecorder(given, (message) => given.write(message)));
     session.destroy();
     const socket = connectSocket(server.port, '127.0.0.1');
     session = connect(`http://127.0.0.1:${server.port}`, { createConnection: () => socket }).on('error', () => {});
     const open = call('Chat').on('error', () => {});
     open.write(frame(Buffer.alloc(0)));
     await once(open, 'data');
-    const ear = await heard.promise;
+    const recorder = await received.promise;
     socket.end();
-    expect((await ear.closed)?.errorName).toBe('NETWORK_EXCEPTION');
-    expect(ear.events).toEqual(['message', 'close']);
+    expect((await recorder.closed)?.errorName).toBe('NETWORK_EXCEPTION');
+    expect(recorder.events).toEqual(['message', 'close']);
   });
 
   test('lets a sender get only one flow control window ahead of a paused reader', async () => {
@@ -143,7 +143,7 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
 
   test('yields to the event loop between slow messages, and still delivers all of them in order', async () => {
     await start({});
-    const heard: string[] = [];
+    const received: string[] = [];
     const turns = new Set<number>();
     const ended = deferred<void>();
     let turn = 0;
@@ -154,9 +154,9 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
     onChat = (stream) =>
       stream.handle({
         onMessage: ({ value }) => {
-          heard.push(String(value));
+          received.push(String(value));
           turns.add(turn);
-          for (const begun = performance.now(); performance.now() - begun < 2; );
+          for (const startedAt = performance.now(); performance.now() - startedAt < 2; );
         },
         onEnd: () => ended.resolve(),
         onClose() {},
@@ -169,20 +169,20 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
     stream.end(Buffer.concat(messages.map(frame)));
     await ended.promise;
     stream.close();
-    expect(heard).toEqual(sent);
+    expect(received).toEqual(sent);
     // There are 80 ms of work. Each turn has a budget of 5 ms, which it exceeds by at most one message.
     expect(turns.size).toBeGreaterThanOrEqual(10);
   });
 
   test('rejects oversized headers without affecting other calls', async () => {
     await start({ maxHeaderBytes: 4 * KiB });
-    const large = call('Ask', { 'x-large': 'x'.repeat(8 * KiB) });
+    const large = call('Unary', { 'x-large': 'x'.repeat(8 * KiB) });
     const failed = deferred<void>();
     large.on('error', () => {});
     large.on('close', () => failed.resolve());
     await failed.promise;
     expect(large.rstCode).not.toBe(0);
-    await expectAsk();
+    await expectStillServing();
   });
 
   test.each([
@@ -194,13 +194,13 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
     ['binary headers that are not base64', { 'x-data-bin': '%%%' }],
   ])('keeps serving after %s', async (_what, headers) => {
     await start({});
-    const odd = call('Ask', headers);
-    const over = once(odd, 'close');
-    odd.on('error', () => {});
-    odd.resume();
-    odd.end(frame(Buffer.alloc(0)));
+    const malformed = call('Unary', headers);
+    const over = once(malformed, 'close');
+    malformed.on('error', () => {});
+    malformed.resume();
+    malformed.end(frame(Buffer.alloc(0)));
     await over;
-    await expectAsk();
+    await expectStillServing();
   });
 
   test.each([
@@ -212,13 +212,13 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
     ['empty', Buffer.alloc(0)],
   ])('keeps serving after a request body that is %s', async (_what, body) => {
     await start({});
-    const odd = call('Ask');
-    const over = once(odd, 'close');
-    odd.on('error', () => {});
-    odd.resume();
-    odd.end(body);
+    const malformed = call('Unary');
+    const over = once(malformed, 'close');
+    malformed.on('error', () => {});
+    malformed.resume();
+    malformed.end(body);
     await over;
-    await expectAsk();
+    await expectStillServing();
   });
 
   test.each([
@@ -229,11 +229,11 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
   ])('responds with INVALID_ARGUMENT and INVALID_REQUEST to %s', async (_what, message) => {
     await start({});
     onChat = (stream) => stream.handle({ onMessage() {}, onClose() {} });
-    for (const method of ['Ask', 'List', 'Chat']) {
-      const odd = call(method);
-      const trailers = trailersOf(odd);
-      odd.resume();
-      odd.end(frame(message));
+    for (const method of ['Unary', 'List', 'Chat']) {
+      const malformed = call(method);
+      const trailers = trailersOf(malformed);
+      malformed.resume();
+      malformed.end(frame(message));
       const { status, code } = await trailers;
       expect([method, status, code]).toEqual([method, '3', 'INVALID_REQUEST']);
     }
@@ -241,10 +241,10 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
 
   test('reports the error in grpc-status-details-bin and barnabas-error-code', async () => {
     await start({});
-    const odd = call('Ask');
-    const trailers = trailersOf(odd);
-    odd.resume();
-    odd.end(frame(Buffer.from([0xff])));
+    const malformed = call('Unary');
+    const trailers = trailersOf(malformed);
+    malformed.resume();
+    malformed.end(frame(Buffer.from([0xff])));
     const { details } = await trailers;
     const bytes = Buffer.from(details ?? '', 'base64');
     // google.rpc.Status: code 3 first, then the text, then an Any of barnabas.v1.Error.
@@ -254,13 +254,13 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
 
   test('keeps serving after an error on one session or stream', async () => {
     await start({});
-    const odd = call('Chat');
-    odd.on('error', () => {});
-    odd.write(frame(Buffer.alloc(10)));
+    const malformed = call('Chat');
+    malformed.on('error', () => {});
+    malformed.write(frame(Buffer.alloc(10)));
     session.destroy(new Error('gone'));
     session = connect(`http://127.0.0.1:${server.port}`);
     session.on('error', () => {});
-    await expectAsk();
+    await expectStillServing();
   });
 
   async function trailersOf(stream: ReturnType<typeof call>) {
@@ -277,8 +277,8 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
     };
   }
 
-  async function expectAsk(): Promise<void> {
-    const stream = call('Ask');
+  async function expectStillServing(): Promise<void> {
+    const stream = call('Unary');
     const trailers = trailersOf(stream);
     stream.resume();
     stream.end(frame(v1.Record.encode(v1.Record.create({})).finish()));

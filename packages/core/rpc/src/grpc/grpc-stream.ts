@@ -97,7 +97,7 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
   protected onArrival(_isHeartbeat: boolean): void {}
 
   /** The other end has stopped sending heartbeats. `finish` follows. */
-  protected abstract giveUp(error: BarnabasError): void;
+  protected abstract onPeerSilent(error: BarnabasError): void;
   /** Sends the status or half-closes, after any pending writes. */
   protected abstract sendEnd(error: BarnabasError | undefined): void;
   /** Aborts the stream because its peer is not reading. `finish` follows. */
@@ -115,7 +115,7 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
         if (bytes !== undefined) this.send(bytes);
       },
       isListening: () => this.handled && !this.#paused && this.parts.readable?.readableEnded === false,
-      onSilent: (silentMs) => this.giveUp(heartbeatTimeout(silentMs)),
+      onSilent: (silentMs) => this.onPeerSilent(heartbeatTimeout(silentMs)),
     });
   }
 
@@ -142,14 +142,14 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
     try {
       bytes = this.parts.encode(message);
     } catch (error) {
-      this.breakOff(this.classify(error));
+      this.abortStream(this.classify(error));
       return true;
     }
     return this.send(bytes);
   }
 
   get #isWritable(): boolean {
-    return this.parts.writable !== undefined && !this.over && !this.muted && !this.#ended;
+    return this.parts.writable !== undefined && !this.over && !this.eventsSuppressed && !this.#ended;
   }
 
   protected send(bytes: Buffer): boolean {
@@ -195,7 +195,7 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
     try {
       message = this.parts.decode(bytes);
     } catch (error) {
-      this.breakOff(this.classify(error));
+      this.abortStream(this.classify(error));
       return;
     }
     const isDiscarded = this.parts.hasHeartbeats && isHeartbeat(message);

@@ -6,7 +6,7 @@ import { VirtualTime } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
 import { createConnector } from '../connector.js';
 import { rejectAll, service } from '../role.js';
-import { Ear } from '../test-kit/index.js';
+import { StreamRecorder } from '../test-kit/index.js';
 import type { RunningServer, ServiceDefinition } from '../types.js';
 import {
   hasHeartbeats,
@@ -171,9 +171,9 @@ describe('on the wire', () => {
     await once(frozen, 'listening');
     const connector = createConnector();
     const { port } = frozen.address() as { port: number };
-    const ear = new Ear(connector.channel(`127.0.0.1:${port}`).client(v1.LogServiceDefinition).fetch());
-    expect(await ear.closed).toMatchObject({ errorName: 'NETWORK_EXCEPTION', facts: { silentMs: 1_500 } });
-    expect([ear.messages, sent[0]]).toEqual([[], FRAME]);
+    const recorder = new StreamRecorder(connector.channel(`127.0.0.1:${port}`).client(v1.LogServiceDefinition).fetch());
+    expect(await recorder.closed).toMatchObject({ errorName: 'NETWORK_EXCEPTION', facts: { silentMs: 1_500 } });
+    expect([recorder.messages, sent[0]]).toEqual([[], FRAME]);
     connector.close();
     await new Promise((resolve) => frozen.close(resolve));
   });
@@ -195,7 +195,7 @@ describe('on the wire', () => {
     const connector = createConnector({ limits: { heartbeatIntervalMs: 500 } });
     const { port } = proxy.address() as { port: number };
     const attempt = () =>
-      new Ear(connector.channel(`127.0.0.1:${port}`).client(v1.LogServiceDefinition).fetch()).closed;
+      new StreamRecorder(connector.channel(`127.0.0.1:${port}`).client(v1.LogServiceDefinition).fetch()).closed;
     await attempt();
     await attempt();
     expect(await attempt()).toMatchObject({ errorName: 'NETWORK_EXCEPTION', facts: { silentMs: 500 } });

@@ -6,7 +6,7 @@ import { deferred, VirtualTime } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
 import { createConnector } from '../connector.js';
-import { Ear } from '../test-kit/index.js';
+import { StreamRecorder } from '../test-kit/index.js';
 import type { Channel, Connector } from '../types.js';
 import { HEARTBEAT_HEADER } from './heartbeats.js';
 import { Hedging } from './hedging.js';
@@ -89,7 +89,7 @@ describe('through a round-robin proxy with a frozen gateway', () => {
 
   const getMetadata = (timeoutMs = 30_000) =>
     channel.client(v1.MetadataServiceDefinition).getMetadata(v1.GetMetadataRequest.create(), { timeoutMs });
-  const openStream = () => new Ear(channel.client(v1.LogServiceDefinition).fetch()).closed;
+  const openStream = () => new StreamRecorder(channel.client(v1.LogServiceDefinition).fetch()).closed;
 
   /** The first call reaches the healthy gateway, and the second one times out at the frozen one. */
   beforeEach(async () => {

@@ -48,8 +48,8 @@ describe('a Kafka client on a gRPC port', () => {
     socket.write(
       Buffer.concat([Buffer.from(' * HTTP/2.0\r\n\r\nSM\r\n\r\n'), Buffer.from('000000040000000000', 'hex')]),
     );
-    const [answer] = (await once(socket, 'data')) as [Buffer];
-    expect(answer.readUInt8(3)).toBe(4);
+    const [response] = (await once(socket, 'data')) as [Buffer];
+    expect(response.readUInt8(3)).toBe(4);
     expect(warnings).toEqual([]);
     socket.destroy();
   });

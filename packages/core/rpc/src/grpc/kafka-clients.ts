@@ -57,11 +57,11 @@ export function rejectKafkaClients(server: Http2Server, logger: Logger, serveTls
   server.removeListener('connection', serveHttp2);
   server.on('connection', (socket: Socket) => {
     const ignore = (): void => {};
-    const giveUp = (): void => void socket.destroy();
+    const destroy = (): void => void socket.destroy();
     const check = (): void => {
       const first = socket.read() as Buffer | null;
       if (first === null) return;
-      socket.off('readable', check).off('end', giveUp).off('timeout', giveUp).off('error', ignore);
+      socket.off('readable', check).off('end', destroy).off('timeout', destroy).off('error', ignore);
       socket.setTimeout(0);
       silent.delete(socket);
       if (isKafkaRequest(first)) {
@@ -80,7 +80,7 @@ export function rejectKafkaClients(server: Http2Server, logger: Logger, serveTls
     };
     silent.add(socket);
     socket.once('close', () => silent.delete(socket));
-    socket.on('error', ignore).on('end', giveUp).on('timeout', giveUp).on('readable', check);
+    socket.on('error', ignore).on('end', destroy).on('timeout', destroy).on('readable', check);
     socket.setTimeout(FIRST_BYTES_MS);
   });
 

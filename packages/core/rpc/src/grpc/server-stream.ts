@@ -66,7 +66,7 @@ export class GrpcServerStream extends GrpcStream {
     if (this.#plan !== undefined) this.startHeartbeats(this.#plan.intervalMs, this.#plan.source);
     // After this turn, so that a call that is rejected at once gets only trailers: gRPC libraries retry only those.
     setImmediate(() => {
-      if (!this.over && !this.muted && !this.isEnded) this.#sendHeaders();
+      if (!this.over && !this.eventsSuppressed && !this.isEnded) this.#sendHeaders();
     });
   }
 
@@ -104,7 +104,7 @@ export class GrpcServerStream extends GrpcStream {
   }
 
   /** Resets the stream, because a status would wait behind the messages that the client has not read. */
-  protected giveUp(error: BarnabasError): void {
+  protected onPeerSilent(error: BarnabasError): void {
     this.#failure ??= error;
     this.cancel();
   }
@@ -112,29 +112,29 @@ export class GrpcServerStream extends GrpcStream {
   cancel(): void {
     if (this.over) return;
     this.#failure ??= abortedByServer();
-    this.mute();
+    this.suppressEvents();
     resetStream(this.call, 'cancelled');
   }
 
   protected override onReadEnd(): void {
-    if (this.over || this.muted) return;
+    if (this.over || this.eventsSuppressed) return;
     void isHalfClosed(this.call).then((halfClosed) => {
       if (halfClosed) this.receiveEnd();
     });
   }
 
-  protected breakOff(error: BarnabasError): void {
+  protected abortStream(error: BarnabasError): void {
     this.end(error);
   }
 
   protected abandon(error: BarnabasError): void {
     this.#failure ??= error;
-    this.mute();
+    this.suppressEvents();
     resetStream(this.call, 'too-slow');
   }
 
   protected sendEnd(error: BarnabasError | undefined): void {
-    this.mute();
+    this.suppressEvents();
     if (error === undefined) {
       this.call.end();
       return;

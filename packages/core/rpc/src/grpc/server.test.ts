@@ -8,13 +8,13 @@ import type { ServerTls } from './server.js';
 import { createConnector } from '../connector.js';
 import { HealthDefinition } from '../health.js';
 import { service } from '../role.js';
-import { Ear, record, TestDefinition, text } from '../test-kit/index.js';
+import { StreamRecorder, record, TestDefinition, text } from '../test-kit/index.js';
 import type { TestHandlers } from '../test-kit/index.js';
 import type { Connector, RunningServer } from '../types.js';
 import { serve } from './server.js';
 
 const handlers: TestHandlers = {
-  ask: async (request) => request,
+  unary: async (request) => request,
   list: (_request, stream) => stream.handle({ onMessage() {}, onClose() {} }),
   chat: (stream) => stream.handle({ onMessage() {}, onClose() {} }),
 };
@@ -48,8 +48,8 @@ describe('a server', () => {
     const health = connector.channel(`127.0.0.1:${server.port}`).client(HealthDefinition);
     const name = TestDefinition.fullName;
     expect(await health.check({ service: '' })).toEqual({ status: 2 });
-    const watch = new Ear(health.watch({ service: name }));
-    const unknown = new Ear(health.watch({ service: 'nobody' }));
+    const watch = new StreamRecorder(health.watch({ service: name }));
+    const unknown = new StreamRecorder(health.watch({ service: 'nobody' }));
     await watch.until(() => watch.messages.length === 1);
     server.setServing(name, true);
     server.setServing('', true);
@@ -72,42 +72,42 @@ describe('a server', () => {
     const client = new Client(`127.0.0.1:${server.port}`, credentials.createInsecure());
     const method = generated['List'];
     if (method === undefined) throw new Error('the library has lost Health.List');
-    const answer = await new Promise((resolve, reject) =>
+    const response = await new Promise((resolve, reject) =>
       client.makeUnaryRequest(method.path, method.requestSerialize, method.responseDeserialize, {}, (error, value) =>
         error === null ? resolve(value) : reject(error),
       ),
     );
     client.close();
-    expect(answer).toEqual({
+    expect(response).toEqual({
       statuses: { '': { status: 'SERVING' }, [TestDefinition.fullName]: { status: 'NOT_SERVING' } },
     });
   });
 
   test('lets a running call finish during graceful shutdown, and rejects later calls', async () => {
     let finish: () => void = () => {};
-    const begun = new Promise<void>((started) => {
-      handlersOfStop.ask = (request) =>
+    const startedAt = new Promise<void>((started) => {
+      shutdownHandlers.unary = (request) =>
         new Promise((resolve) => {
           finish = () => resolve(request);
           started();
         });
     });
-    server = await serve({ listen, services: [service(TestDefinition, handlersOfStop)] });
+    server = await serve({ listen, services: [service(TestDefinition, shutdownHandlers)] });
     const client = connector.channel(`127.0.0.1:${server.port}`).client(TestDefinition);
-    const call = client.ask(record('last'));
-    await begun;
+    const call = client.unary(record('last'));
+    await startedAt;
     const stopped = server.stop(10_000);
     finish();
     expect(text(await call)).toBe('last');
     await stopped;
-    await expect(client.ask(record('after'))).rejects.toMatchObject({ errorName: 'NETWORK_EXCEPTION' });
+    await expect(client.unary(record('after'))).rejects.toMatchObject({ errorName: 'NETWORK_EXCEPTION' });
   });
-  const handlersOfStop = { ...handlers };
+  const shutdownHandlers = { ...handlers };
 
   test('does not wait out the grace period for a client that disconnects during shutdown', async () => {
     server = await serve({ listen, services });
     const client = connector.channel(`127.0.0.1:${server.port}`).client(TestDefinition);
-    await client.ask(record('x'));
+    await client.unary(record('x'));
     const { tryShutdown } = Server.prototype;
     const shutdown = jest.spyOn(Server.prototype, 'tryShutdown').mockImplementation(function (this: Server, done) {
       const { http2Servers } = this as unknown as { http2Servers: Map<object, { sessions: Set<Http2Session> }> };
@@ -133,10 +133,10 @@ describe('a server', () => {
   test('closes connections beyond maxConnections', async () => {
     server = await serve({ listen, services, limits: { maxConnections: 1 } });
     const address = `127.0.0.1:${server.port}`;
-    await connector.channel(address).client(TestDefinition).ask(record('first'));
+    await connector.channel(address).client(TestDefinition).unary(record('first'));
     const second = createConnector();
     await expect(
-      second.channel(address).client(TestDefinition).ask(record('x'), { timeoutMs: 3_000 }),
+      second.channel(address).client(TestDefinition).unary(record('x'), { timeoutMs: 3_000 }),
     ).rejects.toMatchObject({
       retriable: true,
     });
@@ -174,16 +174,16 @@ describe('TLS', () => {
     const server = await serve({ listen, services, tls });
     const address = `127.0.0.1:${server.port}`;
     const trusting = createConnector({ tls: { ca, serverName: 'localhost' } });
-    expect(text(await trusting.channel(address).client(TestDefinition).ask(record('hi')))).toBe('hi');
-    const strange = createConnector({ tls: { serverName: 'localhost' } });
-    await expect(strange.channel(address).client(TestDefinition).ask(record('hi'))).rejects.toMatchObject({
+    expect(text(await trusting.channel(address).client(TestDefinition).unary(record('hi')))).toBe('hi');
+    const untrusting = createConnector({ tls: { serverName: 'localhost' } });
+    await expect(untrusting.channel(address).client(TestDefinition).unary(record('hi'))).rejects.toMatchObject({
       errorName: 'NETWORK_EXCEPTION',
     });
     const plain = createConnector();
-    await expect(plain.channel(address).client(TestDefinition).ask(record('hi'))).rejects.toMatchObject({
+    await expect(plain.channel(address).client(TestDefinition).unary(record('hi'))).rejects.toMatchObject({
       errorName: 'NETWORK_EXCEPTION',
     });
-    for (const connector of [trusting, strange, plain]) connector.close();
+    for (const connector of [trusting, untrusting, plain]) connector.close();
     await server.stop(0);
   });
 
@@ -191,9 +191,9 @@ describe('TLS', () => {
     const server = await serve({ listen, services, tls: { ...tls, requireClientCertificate: true } });
     const address = `127.0.0.1:${server.port}`;
     const known = createConnector({ tls: { ca, cert: tls.cert, key: tls.key, serverName: 'localhost' } });
-    expect(text(await known.channel(address).client(TestDefinition).ask(record('hi')))).toBe('hi');
+    expect(text(await known.channel(address).client(TestDefinition).unary(record('hi')))).toBe('hi');
     const anonymous = createConnector({ tls: { ca, serverName: 'localhost' } });
-    await expect(anonymous.channel(address).client(TestDefinition).ask(record('hi'))).rejects.toMatchObject({
+    await expect(anonymous.channel(address).client(TestDefinition).unary(record('hi'))).rejects.toMatchObject({
       errorName: 'NETWORK_EXCEPTION',
     });
     known.close();

@@ -8,7 +8,7 @@ const OVERHEAD_BYTES = 64;
  * Runs deliveries in a later microtask, so that no caller is called back inside its own call. It periodically yields to
  * the event loop, because two roles that respond to each other immediately would otherwise starve timers and sockets.
  */
-export class Courier {
+export class DeliveryQueue {
   #left = DELIVERIES_PER_TURN;
   #refill: NodeJS.Immediate | undefined;
 

@@ -22,7 +22,7 @@ import type { ServiceRegistration } from '../role.js';
 import type { StreamEnd } from '../stream-end.js';
 import { LOCAL_PEER } from '../types.js';
 import type { FaultListener, ServerInterceptor } from '../types.js';
-import { Courier, estimateBytes } from './delivery.js';
+import { DeliveryQueue, estimateBytes } from './delivery.js';
 import { localPair } from './local-stream.js';
 
 export interface LocalServeOptions {
@@ -39,7 +39,7 @@ export interface LocalServeOptions {
 
 export class LocalNetwork {
   readonly #endpoints = new Map<string, LocalEndpoint>();
-  readonly #courier = new Courier();
+  readonly #deliveryQueue = new DeliveryQueue();
 
   /** `timers` is used for call deadlines. */
   constructor(private readonly timers: Timers = systemTimers) {}
@@ -47,7 +47,7 @@ export class LocalNetwork {
   /** Serves the services at `host:port`, spelled exactly as callers will spell it. */
   register(address: string, services: readonly ServiceRegistration[], options: LocalServeOptions = {}): void {
     assert(!this.#endpoints.has(address), 'an address must be served by only one role', { address });
-    this.#endpoints.set(address, new LocalEndpoint(services, options, this.#courier, this.timers));
+    this.#endpoints.set(address, new LocalEndpoint(services, options, this.#deliveryQueue, this.timers));
   }
 
   /** Calls in progress fail with NETWORK_EXCEPTION. */
@@ -73,7 +73,7 @@ export class LocalEndpoint {
   constructor(
     services: readonly ServiceRegistration[],
     options: LocalServeOptions,
-    private readonly courier: Courier,
+    private readonly deliveryQueue: DeliveryQueue,
     private readonly timers: Timers,
   ) {
     this.#limits = callLimits(options.limits);
@@ -88,7 +88,7 @@ export class LocalEndpoint {
   }
 
   close(): void {
-    for (const sever of [...this.#running]) sever(roleStopped());
+    for (const disconnect of [...this.#running]) disconnect(roleStopped());
   }
 
   unary(call: OutgoingCall, request: unknown): Promise<unknown> {
@@ -98,9 +98,9 @@ export class LocalEndpoint {
       const release = this.#watch(call, (error) => {
         release();
         cancellation.abort(error);
-        this.courier.post(() => reject(error));
+        this.deliveryQueue.post(() => reject(error));
       });
-      this.courier.post(() => {
+      this.deliveryQueue.post(() => {
         route
           .unary(() => request, contextOf(call, cancellation, this.#callers, this.#givesMessages))
           .then((response) => {
@@ -123,8 +123,8 @@ export class LocalEndpoint {
     });
     const classify = { client: call.classify, server: route.classify };
     const limits = { ...this.#limits, maxMessageBytes: maxResponseBytes(call.name, this.#limits) };
-    const pair = localPair(this.courier, limits, classify, cancellation, () => release());
-    this.courier.post(() =>
+    const pair = localPair(this.deliveryQueue, limits, classify, cancellation, () => release());
+    this.deliveryQueue.post(() =>
       route.stream(pair.server, () => request, contextOf(call, cancellation, this.#callers, this.#givesMessages)),
     );
     return pair.client;

@@ -19,7 +19,7 @@ import type { Limits } from '../limits.js';
 import { StreamEnd } from '../stream-end.js';
 import type { Classify } from '../stream-end.js';
 import { estimateBytes } from './delivery.js';
-import type { Courier } from './delivery.js';
+import type { DeliveryQueue } from './delivery.js';
 
 interface Envelope {
   readonly message: unknown;
@@ -39,10 +39,10 @@ abstract class LocalEnd extends StreamEnd<unknown, unknown> {
   #isDrainPending = false;
   #ended = false;
   /** The inbox accepts no more messages. */
-  #shut = false;
+  #isInboxClosed = false;
 
   protected constructor(
-    protected readonly courier: Courier,
+    protected readonly deliveryQueue: DeliveryQueue,
     private readonly limits: Limits,
     classify: Classify,
   ) {
@@ -59,7 +59,7 @@ abstract class LocalEnd extends StreamEnd<unknown, unknown> {
     if (this.over || this.#ended) return true;
     const bytes = estimateBytes(message);
     if (bytes > this.limits.maxMessageBytes) {
-      this.breakOff(this.classify(tooLarge(bytes, this.limits.maxMessageBytes)));
+      this.abortStream(this.classify(tooLarge(bytes, this.limits.maxMessageBytes)));
       return true;
     }
     return this.peer.#accept({ message, bytes });
@@ -92,24 +92,24 @@ abstract class LocalEnd extends StreamEnd<unknown, unknown> {
   }
 
   /** Stops accepting and delivering messages. */
-  protected shut(): void {
-    this.mute();
-    this.#shut = true;
+  protected closeInbox(): void {
+    this.suppressEvents();
+    this.#isInboxClosed = true;
     this.#inbox = [];
     this.#inboxBytes = 0;
   }
 
   /** Closes this end immediately, discarding its inbox. */
   protected drop(error: BarnabasError): void {
-    this.shut();
-    this.courier.post(() => this.finish(error));
+    this.closeInbox();
+    this.deliveryQueue.post(() => this.finish(error));
   }
 
   /** Called once all messages before the close event have been delivered. */
   protected abstract onClosing(closing: Closing): void;
 
   #accept(letter: Envelope): boolean {
-    if (this.over || this.#shut) return true;
+    if (this.over || this.#isInboxClosed) return true;
     this.#inbox.push(letter);
     this.#inboxBytes += letter.bytes;
     this.#scheduleDrain();
@@ -128,9 +128,9 @@ abstract class LocalEnd extends StreamEnd<unknown, unknown> {
   }
 
   #scheduleDrain(): void {
-    if (this.#isDraining || this.#paused || this.#shut || !this.handled) return;
+    if (this.#isDraining || this.#paused || this.#isInboxClosed || !this.handled) return;
     this.#isDraining = true;
-    this.courier.post(() => this.#empty());
+    this.deliveryQueue.post(() => this.#empty());
   }
 
   #empty(): void {
@@ -140,12 +140,12 @@ abstract class LocalEnd extends StreamEnd<unknown, unknown> {
     this.#inbox = [];
     let delivered = 0;
     for (const letter of envelopes) {
-      if (this.#paused || this.#shut) break;
+      if (this.#paused || this.#isInboxClosed) break;
       delivered += 1;
       this.#inboxBytes -= letter.bytes;
       this.receive(letter.message);
     }
-    if (this.#shut) return;
+    if (this.#isInboxClosed) return;
     if (delivered < envelopes.length) this.#inbox = [...envelopes.slice(delivered), ...this.#inbox];
     this.#emitDrain();
     if (this.#paused) return;
@@ -170,26 +170,26 @@ class LocalClientEnd extends LocalEnd {
   peer!: LocalServerEnd;
 
   constructor(
-    courier: Courier,
+    deliveryQueue: DeliveryQueue,
     limits: Limits,
     classify: Classify,
     private readonly onClosed: () => void,
   ) {
-    super(courier, limits, classify);
+    super(deliveryQueue, limits, classify);
   }
 
   end(error?: BarnabasError): void {
     if (!this.markEnded()) return;
-    if (error !== undefined) this.breakOff(error);
+    if (error !== undefined) this.abortStream(error);
     else this.peer.halfClose();
   }
 
   cancel(): void {
     if (this.over) return;
-    this.breakOff(cancelledByCaller());
+    this.abortStream(cancelledByCaller());
   }
 
-  breakOff(error: BarnabasError): void {
+  abortStream(error: BarnabasError): void {
     if (this.over) return;
     this.drop(error);
     this.peer.onCallerLost(callerDisconnected());
@@ -224,17 +224,17 @@ class LocalServerEnd extends LocalEnd {
   peer!: LocalClientEnd;
 
   constructor(
-    courier: Courier,
+    deliveryQueue: DeliveryQueue,
     limits: Limits,
     classify: Classify,
     private readonly cancellation: Cancellation,
   ) {
-    super(courier, limits, classify);
+    super(deliveryQueue, limits, classify);
   }
 
   end(error?: BarnabasError): void {
     if (!this.markEnded()) return;
-    this.shut();
+    this.closeInbox();
     this.peer.close(error);
   }
 
@@ -243,7 +243,7 @@ class LocalServerEnd extends LocalEnd {
     this.abortBoth(abortedByServer());
   }
 
-  breakOff(error: BarnabasError): void {
+  abortStream(error: BarnabasError): void {
     this.end(error);
   }
 
@@ -259,7 +259,7 @@ class LocalServerEnd extends LocalEnd {
 
   /** Called when the client has received everything, including the status. */
   delivered(error: BarnabasError | undefined): void {
-    this.courier.post(() => this.finish(error));
+    this.deliveryQueue.post(() => this.finish(error));
   }
 
   protected onClosing(_closing: Closing): void {
@@ -280,14 +280,14 @@ export interface LocalPair {
 }
 
 export function localPair(
-  courier: Courier,
+  deliveryQueue: DeliveryQueue,
   limits: Limits,
   classify: { readonly client: Classify; readonly server: Classify },
   cancellation: Cancellation,
   onOver: () => void,
 ): LocalPair {
-  const client = new LocalClientEnd(courier, limits, classify.client, onOver);
-  const server = new LocalServerEnd(courier, limits, classify.server, cancellation);
+  const client = new LocalClientEnd(deliveryQueue, limits, classify.client, onOver);
+  const server = new LocalServerEnd(deliveryQueue, limits, classify.server, cancellation);
   client.peer = server;
   server.peer = client;
   return { client, server, abort: (error) => client.abort(error) };

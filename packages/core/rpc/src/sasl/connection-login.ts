@@ -30,7 +30,7 @@ export interface SaslMechanism {
   begin(user?: string, address?: string): SaslExchange;
 }
 
-const NOTHING = Buffer.alloc(0);
+const EMPTY = Buffer.alloc(0);
 
 /** `[authorization id] NUL user NUL password` (RFC 4616). `authenticate` takes the value of `authorization: Basic`. */
 export function plainLogin(
@@ -42,7 +42,7 @@ export function plainLogin(
     // A colon in the user name would be read as the separator in the Basic value.
     if (password === undefined || rest.length > 0 || isForOther || user.includes(':')) throw notAuthenticated();
     const identity = await authenticate(Buffer.from(`${user}:${password}`).toString('base64'));
-    return { message: NOTHING, isDone: true, identity };
+    return { message: EMPTY, isDone: true, identity };
   };
   return { name: 'PLAIN', begin: () => ({ answer }) };
 }
@@ -56,7 +56,7 @@ export function bearerLogin(authenticate: (token: string) => Promise<Identity>):
     if (token === undefined) throw notAuthenticated();
     const identity = await authenticate(token);
     if (user !== '' && identity.principal !== `User:${user}`) throw notAuthenticated();
-    return { message: NOTHING, isDone: true, identity };
+    return { message: EMPTY, isDone: true, identity };
   };
   return { name: 'OAUTHBEARER', begin: () => ({ answer }) };
 }

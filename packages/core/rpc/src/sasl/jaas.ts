@@ -21,9 +21,9 @@ export function parseJaas(text: string): readonly JaasLogin[] {
     const module = reader.word();
     if (!/^(?:required|requisite|sufficient|optional)$/i.test(reader.word())) throw malformed();
     const options = new Map<string, string>();
-    while (!reader.takes(';')) {
+    while (!reader.consume(';')) {
       const name = reader.word();
-      if (!reader.takes('=')) throw malformed();
+      if (!reader.consume('=')) throw malformed();
       options.set(name, reader.value());
     }
     logins.push({ module, options });
@@ -49,7 +49,7 @@ class JaasReader {
     return this.#at === this.text.length;
   }
 
-  takes(sign: string): boolean {
+  consume(sign: string): boolean {
     if (this.isAtEnd() || this.text[this.#at] !== sign) return false;
     this.#at += 1;
     return true;

@@ -7,23 +7,23 @@ import type { SecuritySettings } from '../client-security.js';
 
 let server: Server;
 let url: string;
-let answer: (response: ServerResponse) => void;
-const asked: { authorization: string | undefined; body: string }[] = [];
+let reply: (response: ServerResponse) => void;
+const requests: { authorization: string | undefined; body: string }[] = [];
 
 beforeAll(async () => {
   server = createServer((request: IncomingMessage, response) => {
     let body = '';
     request.setEncoding('utf8').on('data', (text: string) => (body += text));
     request.on('end', () => {
-      asked.push({ authorization: request.headers.authorization, body });
-      answer(response);
+      requests.push({ authorization: request.headers.authorization, body });
+      reply(response);
     });
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/token`;
 });
 afterAll(() => new Promise((resolve) => server.close(resolve)));
-beforeEach(() => asked.splice(0));
+beforeEach(() => requests.splice(0));
 
 const json =
   (fields: object, status = 200) =>
@@ -45,23 +45,23 @@ const client = {
 const basic = (text: string) => `Basic ${Buffer.from(text).toString('base64')}`;
 
 test('fetches a token with the client ID and secret, and caches it while it is valid', async () => {
-  answer = json({ access_token: 'abc.def', expires_in: 60 });
+  reply = json({ access_token: 'abc.def', expires_in: 60 });
   expect(await headers({ ...client, 'sasl.oauthbearer.scope': 'read write' })).toEqual({
     authorization: 'Bearer abc.def',
   });
-  expect(asked).toEqual([
+  expect(requests).toEqual([
     { authorization: basic('shop:1:a secret'), body: 'grant_type=client_credentials&scope=read+write' },
   ]);
   await headers({ ...client, 'sasl.oauthbearer.header.urlencode': 'true' });
-  expect(asked[1]).toEqual({ authorization: basic('shop%3A1:a%20secret'), body: 'grant_type=client_credentials' });
+  expect(requests[1]).toEqual({ authorization: basic('shop%3A1:a%20secret'), body: 'grant_type=client_credentials' });
 });
 
 test('reads the client ID and secret from sasl.jaas.config', async () => {
-  answer = json({ access_token: 'abc' });
+  reply = json({ access_token: 'abc' });
   const line =
     'org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required clientId="a" clientSecret="b";';
   expect(await headers({ 'sasl.jaas.config': line })).toEqual({ authorization: 'Bearer abc' });
-  expect(asked[0]?.authorization).toBe(basic('a:b'));
+  expect(requests[0]?.authorization).toBe(basic('a:b'));
 });
 
 test.each<[string, (response: ServerResponse) => void, string, string]>([
@@ -74,8 +74,8 @@ test.each<[string, (response: ServerResponse) => void, string, string]>([
   ['is unavailable', json({}, 503), 'NETWORK_EXCEPTION', 'HTTP 503'],
   ['returns no valid token', json({ access_token: 'a\r\nb: c' }), 'SASL_AUTHENTICATION_FAILED', 'has no token'],
   ['closes the connection', (response) => response.destroy(), 'NETWORK_EXCEPTION', 'Cannot get a token from http'],
-])('fails without revealing the secret if the token endpoint %s', async (_, said, errorName, message) => {
-  answer = said;
+])('fails without revealing the secret if the token endpoint %s', async (_, respond, errorName, message) => {
+  reply = respond;
   const failure = await headers(client).catch((error: unknown) => error);
   expect(failure).toMatchObject({ errorName, message: expect.stringContaining(message) });
   expect(String(failure)).not.toContain('a secret');
@@ -83,5 +83,5 @@ test.each<[string, (response: ServerResponse) => void, string, string]>([
 
 test('sends no token request without a client ID and secret', async () => {
   await expect(headers({})).rejects.toThrow('client.credentials.client.id');
-  expect(asked).toEqual([]);
+  expect(requests).toEqual([]);
 });

@@ -11,7 +11,7 @@ import { formatScramCredential, makeScramCredential, parseScramCredential } from
 import type { ScramCredential } from './scram-credential.js';
 
 const basic = (pair: string) => `Basic ${Buffer.from(pair).toString('base64')}`;
-const refused = { errorName: 'SASL_AUTHENTICATION_FAILED' };
+const AUTHENTICATION_FAILED = { errorName: 'SASL_AUTHENTICATION_FAILED' };
 const directory = mkdtempSync(path.join(tmpdir(), 'barnabas-sasl-'));
 afterAll(() => rmSync(directory, { recursive: true }));
 
@@ -19,13 +19,13 @@ describe('PLAIN', () => {
   test('accepts a configured password, and returns the same error for every kind of failure', async () => {
     const authenticator = new CredentialsAuthenticator([new PlainMechanism(new Map([['alice', 'se:cret']]))]);
     expect(await authenticator.authenticate(basic('alice:se:cret'))).toMatchObject({ principal: 'User:alice' });
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       [basic('alice:secret'), basic('bob:se:cret'), basic('alice'), 'Basic', 'Digest x', ''].map((header) =>
         Promise.resolve(authenticator.authenticate(header)).catch((error: unknown) => error),
       ),
     );
-    expect(new Set(answers.map((error) => (error as Error).message)).size).toBe(1);
-    expect(answers[0]).toMatchObject(refused);
+    expect(new Set(responses.map((error) => (error as Error).message)).size).toBe(1);
+    expect(responses[0]).toMatchObject(AUTHENTICATION_FAILED);
     expect(() => authenticator.authenticate(undefined)).toThrow('requires authentication');
   });
 
@@ -39,7 +39,7 @@ describe('PLAIN', () => {
     expect(authenticator.authenticate(basic('olga:pickle'))).toBe(identity);
     users.delete('olga');
     expect(identity.isValid()).toBe(false);
-    await expect(authenticator.authenticate(basic('olga:pickle'))).rejects.toMatchObject(refused);
+    await expect(authenticator.authenticate(basic('olga:pickle'))).rejects.toMatchObject(AUTHENTICATION_FAILED);
   });
 });
 

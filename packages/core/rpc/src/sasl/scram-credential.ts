@@ -81,11 +81,15 @@ export async function passwordMatches(credential: ScramCredential, password: str
 
 export function formatScramCredential(credential: ScramCredential): string {
   const { salt, storedKey, serverKey, iterations, normalized: other } = credential;
-  const [one, two, three] = [salt, storedKey, serverKey].map((bytes) => bytes.toString('base64'));
-  const text = `salt=${one},stored_key=${two},server_key=${three},iterations=${iterations}`;
+  const [saltText, storedKeyText, serverKeyText] = [salt, storedKey, serverKey].map((bytes) =>
+    bytes.toString('base64'),
+  );
+  const text = `salt=${saltText},stored_key=${storedKeyText},server_key=${serverKeyText},iterations=${iterations}`;
   if (other === undefined) return text;
-  const [four, five] = [other.storedKey, other.serverKey].map((bytes) => bytes.toString('base64'));
-  return `${text},nfkc_stored_key=${four},nfkc_server_key=${five}`;
+  const [otherStoredKeyText, otherServerKeyText] = [other.storedKey, other.serverKey].map((bytes) =>
+    bytes.toString('base64'),
+  );
+  return `${text},nfkc_stored_key=${otherStoredKeyText},nfkc_server_key=${otherServerKeyText}`;
 }
 
 const CREDENTIAL =

@@ -38,11 +38,11 @@ export interface ClientFirst {
  * here, it throws SASL_AUTHENTICATION_FAILED.
  */
 export function readClientFirst(message: string, knownUser?: string): ClientFirst {
-  const [, header, wanted, bare, name = '', nonce] = CLIENT_FIRST.exec(message) ?? [];
+  const [, header, authorizationId, bare, name = '', nonce] = CLIENT_FIRST.exec(message) ?? [];
   if (header === undefined || bare === undefined || nonce === undefined) throw notAuthenticated();
   const user = knownUser ?? nameFrom(name);
   // Authenticating as another user is not supported.
-  if (wanted !== undefined && nameFrom(wanted) !== user) throw notAuthenticated();
+  if (authorizationId !== undefined && nameFrom(authorizationId) !== user) throw notAuthenticated();
   return { user, header, bare, nonce };
 }
 

@@ -58,7 +58,7 @@ const PREFIX = 'scram.';
 /** The time of the first step, at the end of the nonce in the server-first-message. */
 const ISSUED_AT = /^r=[^,]*~(\d+),/;
 
-const USED = new UsedExchanges();
+const USED_EXCHANGES = new UsedExchanges();
 const PROCESS_DECOY_KEY = randomBytes(32);
 
 interface Step {
@@ -194,7 +194,9 @@ export class ScramService implements Mechanism {
   #second(mechanism: ScramMechanism, message: string, state: string): v1.AuthenticateResponse {
     const step = { ...readState(state), mechanism };
     const { text: response, credential } = this.#finish(step, message);
-    if (!USED.use(`${step.clientFirstBare},${step.serverFirst}`, step.issuedAtMs + STEP_TIMEOUT_MS, this.#now())) {
+    if (
+      !USED_EXCHANGES.use(`${step.clientFirstBare},${step.serverFirst}`, step.issuedAtMs + STEP_TIMEOUT_MS, this.#now())
+    ) {
       throw new BarnabasError(
         'SASL_AUTHENTICATION_FAILED',
         'This SCRAM exchange has already been completed. Start a new exchange with a new nonce.',
@@ -276,8 +278,8 @@ const tokenKey = ({ serverKey }: ScramCredential): Buffer =>
 const sign = (body: string, key: Buffer): string => createHmac('sha256', key).update(body).digest('base64url');
 
 function isSigned(body: string, signature: string, key: Buffer): boolean {
-  const [expected, given] = [Buffer.from(sign(body, key)), Buffer.from(signature)];
-  return expected.length === given.length && timingSafeEqual(expected, given);
+  const [expected, actual] = [Buffer.from(sign(body, key)), Buffer.from(signature)];
+  return expected.length === actual.length && timingSafeEqual(expected, actual);
 }
 
 const write = (value: object): string => Buffer.from(JSON.stringify(value)).toString('base64url');

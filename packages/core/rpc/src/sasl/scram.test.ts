@@ -3,7 +3,7 @@ import { SeededRandom } from '@barnabas/common';
 import { createConnector } from '../connector.js';
 import { serve } from '../grpc/server.js';
 import { service } from '../role.js';
-import { Ear, record, TestDefinition } from '../test-kit/index.js';
+import { StreamRecorder, record, TestDefinition } from '../test-kit/index.js';
 import { bearerLogin, plainLogin } from './connection-login.js';
 import { CredentialsAuthenticator } from './credentials-authenticator.js';
 import { hmac, makeScramCredential, saltedPassword } from './scram-credential.js';
@@ -13,7 +13,7 @@ import { readClientFirst, ScramClient, serverFinal, serverFirst } from './scram-
 import { ScramService } from './scram-service.js';
 import { scramLogin } from './token-login.js';
 
-const refused = { errorName: 'SASL_AUTHENTICATION_FAILED' };
+const AUTHENTICATION_FAILED = { errorName: 'SASL_AUTHENTICATION_FAILED' };
 
 test('client and server reproduce the SCRAM example exchange of RFC 7677', async () => {
   const client = new ScramClient('SCRAM-SHA-256', 'user', 'pencil', 'rOprNGfwEbeRWgbNEkqO');
@@ -21,13 +21,13 @@ test('client and server reproduce the SCRAM example exchange of RFC 7677', async
   const salt = Buffer.from('W22ZaJ0SNY7soEsUEjb6gQ==', 'base64');
   const credential = await makeScramCredential('SCRAM-SHA-256', 'pencil', { salt });
   const first = readClientFirst(client.first);
-  const answer = serverFirst(first, credential, '%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0');
-  expect(answer).toBe('r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096');
-  const final = await client.final(answer);
+  const response = serverFirst(first, credential, '%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0');
+  expect(response).toBe('r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096');
+  const final = await client.final(response);
   expect(final).toBe(
     'c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=',
   );
-  const last = serverFinal(credential, { clientFirstBare: first.bare, serverFirst: answer }, final);
+  const last = serverFinal(credential, { clientFirstBare: first.bare, serverFirst: response }, final);
   expect(last).toBe('v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=');
   client.check(last);
   expect(() => client.check('v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G5=')).toThrow('credentials');
@@ -35,9 +35,9 @@ test('client and server reproduce the SCRAM example exchange of RFC 7677', async
 
 test('a SCRAM client rejects a server message with a wrong nonce or iteration count', async () => {
   const client = new ScramClient('SCRAM-SHA-256', 'user', 'pencil', 'abc');
-  await expect(client.final('r=xyz,s=QSXCR+Q6sek8bf92,i=4096')).rejects.toMatchObject(refused);
-  await expect(client.final('r=abcd,s=QSXCR+Q6sek8bf92,i=1')).rejects.toMatchObject(refused);
-  await expect(client.final('r=abcd,s=QSXCR+Q6sek8bf92,i=99999999')).rejects.toMatchObject(refused);
+  await expect(client.final('r=xyz,s=QSXCR+Q6sek8bf92,i=4096')).rejects.toMatchObject(AUTHENTICATION_FAILED);
+  await expect(client.final('r=abcd,s=QSXCR+Q6sek8bf92,i=1')).rejects.toMatchObject(AUTHENTICATION_FAILED);
+  await expect(client.final('r=abcd,s=QSXCR+Q6sek8bf92,i=99999999')).rejects.toMatchObject(AUTHENTICATION_FAILED);
 });
 
 test("a connection's exchange cannot be replayed to obtain a token", async () => {
@@ -58,7 +58,9 @@ test("a connection's exchange cannot be replayed to obtain a token", async () =>
     request: object,
     context: object,
   ) => Promise<unknown>;
-  await expect(authenticate({ mechanism: 'SCRAM-SHA-256', message, state }, {})).rejects.toMatchObject(refused);
+  await expect(authenticate({ mechanism: 'SCRAM-SHA-256', message, state }, {})).rejects.toMatchObject(
+    AUTHENTICATION_FAILED,
+  );
 });
 
 test('authenticates a connection with SCRAM, and parses the delegation token extension', async () => {
@@ -91,12 +93,12 @@ test('accepts a password as raw bytes, like Kafka, or normalized, like PostgreSQ
   ] as const) {
     const client = new ScramClient('SCRAM-SHA-512', 'ann', password);
     const { bare, header } = readClientFirst(client.first);
-    const answer = serverFirst(
+    const response = serverFirst(
       { bare, header, user: 'ann', nonce: client.first.slice('n,,n=ann,r='.length) },
       credential,
     );
-    const final = await client.final(answer);
-    const finish = () => serverFinal(credential, { header, clientFirstBare: bare, serverFirst: answer }, final);
+    const final = await client.final(response);
+    const finish = () => serverFinal(credential, { header, clientFirstBare: bare, serverFirst: response }, final);
     if (isRight) client.check(finish());
     else expect(finish).toThrow('credentials');
   }
@@ -107,20 +109,20 @@ test('requires the final SCRAM message to repeat the GS2 header, and ignores ext
   const outcome = async (header: string, repeated: string, more = '') => {
     const client = new ScramClient('SCRAM-SHA-256', 'a=b', 'secret', 'abc');
     const first = readClientFirst(header + client.first.slice(3));
-    const answer = serverFirst(first, credential);
-    const [, nonce = ''] = /^r=([^,]+)/.exec(answer) ?? [];
+    const response = serverFirst(first, credential);
+    const [, nonce = ''] = /^r=([^,]+)/.exec(response) ?? [];
     const salted = await saltedPassword(credential, 'secret');
     const clientKey = hmac('SCRAM-SHA-256', salted, 'Client Key');
     const withoutProof = `c=${Buffer.from(repeated).toString('base64')},r=${nonce}${more}`;
-    const signature = hmac('SCRAM-SHA-256', credential.storedKey, `${first.bare},${answer},${withoutProof}`);
+    const signature = hmac('SCRAM-SHA-256', credential.storedKey, `${first.bare},${response},${withoutProof}`);
     const proof = Buffer.from(clientKey.map((byte, at) => byte ^ (signature[at] ?? 0))).toString('base64');
-    const exchange = { header: first.header, clientFirstBare: first.bare, serverFirst: answer };
+    const exchange = { header: first.header, clientFirstBare: first.bare, serverFirst: response };
     return serverFinal(credential, exchange, `${withoutProof},p=${proof}`);
   };
   for (const header of ['n,,', 'y,,', 'n,a=a=3Db,']) expect(await outcome(header, header, ',x=1')).toMatch(/^v=/);
-  await expect(outcome('y,,', 'n,,')).rejects.toMatchObject(refused);
+  await expect(outcome('y,,', 'n,,')).rejects.toMatchObject(AUTHENTICATION_FAILED);
   for (const header of ['n,a=bob,', 'p=tls-unique,,'])
-    await expect(outcome(header, header)).rejects.toMatchObject(refused);
+    await expect(outcome(header, header)).rejects.toMatchObject(AUTHENTICATION_FAILED);
   for (const name of ['a=b', 'a=2c', '=']) expect(() => readClientFirst(`n,,n=${name},r=abc`)).toThrow('credentials');
 });
 
@@ -139,7 +141,7 @@ test('every SASL mechanism rejects malformed messages', async () => {
     for (const { name, begin } of mechanisms) {
       // Skip inputs that happen to be well formed: a user and a nonce for SCRAM, two zero bytes for PLAIN.
       const isWhole = name === 'PLAIN' ? /^(.*)\0[^\0]*\0[^\0]*$/s.test(text) : /^n,(a=[^,]+)?,n=[^,]+,r=/.test(text);
-      if (!isWhole) await expect(begin().answer(Buffer.from(text))).rejects.toMatchObject(refused);
+      if (!isWhole) await expect(begin().answer(Buffer.from(text))).rejects.toMatchObject(AUTHENTICATION_FAILED);
     }
   }
   const asBob = Buffer.from('bob\0ann\0secret');
@@ -147,13 +149,13 @@ test('every SASL mechanism rejects malformed messages', async () => {
     plainLogin(() => identity)
       .begin()
       .answer(asBob),
-  ).rejects.toMatchObject(refused);
+  ).rejects.toMatchObject(AUTHENTICATION_FAILED);
   const bearer = (header: string) =>
     bearerLogin(async () => identity)
       .begin()
       .answer(Buffer.from(`${header}\x01auth=Bearer t\x01\x01`));
   expect((await bearer('n,a=ann,')).identity).toBe(identity);
-  await expect(bearer('n,a=bob,')).rejects.toMatchObject(refused);
+  await expect(bearer('n,a=bob,')).rejects.toMatchObject(AUTHENTICATION_FAILED);
 });
 
 describe('SCRAM authentication over gRPC', () => {
@@ -169,7 +171,7 @@ describe('SCRAM authentication over gRPC', () => {
       services: [
         scram.registration,
         service(TestDefinition, {
-          ask: async (request, { caller }) => {
+          unary: async (request, { caller }) => {
             principals.push(caller.principal);
             return request;
           },
@@ -196,11 +198,11 @@ describe('SCRAM authentication over gRPC', () => {
     const { channel, client, principals, close } = await start({ username: 'a=b,c', password: 'pencil' });
     try {
       // A stream cannot wait for authentication, so it fails and must be reopened.
-      expect(await new Ear(client.chat()).closed).toMatchObject({ errorName: 'NETWORK_EXCEPTION' });
-      await client.ask(record('1'));
-      await client.ask(record('2'));
+      expect(await new StreamRecorder(client.chat()).closed).toMatchObject({ errorName: 'NETWORK_EXCEPTION' });
+      await client.unary(record('1'));
+      await client.unary(record('2'));
       expect(principals).toEqual(['User:a=b,c', 'User:a=b,c']);
-      const chat = new Ear(client.chat());
+      const chat = new StreamRecorder(client.chat());
       chat.stream.write(record('3'));
       await chat.until(() => chat.messages.length === 1);
       const { users: described } = await channel
@@ -208,7 +210,7 @@ describe('SCRAM authentication over gRPC', () => {
         .describeUsers({ names: [] });
       expect(described).toEqual([{ name: 'a=b,c', credentials: [{ mechanism: 'SCRAM-SHA-512', iterations: 4096 }] }]);
       users.set('a=b,c', [await makeScramCredential('SCRAM-SHA-512', 'another')]);
-      await expect(client.ask(record('4'))).rejects.toMatchObject(refused);
+      await expect(client.unary(record('4'))).rejects.toMatchObject(AUTHENTICATION_FAILED);
     } finally {
       await close();
     }
@@ -218,7 +220,7 @@ describe('SCRAM authentication over gRPC', () => {
     users.set('ann', [await makeScramCredential('SCRAM-SHA-512', 'm2')]);
     const { client, principals, close } = await start({ username: 'ann', password: 'm²' });
     try {
-      await client.ask(record('1'));
+      await client.unary(record('1'));
       expect(principals).toEqual(['User:ann']);
     } finally {
       await close();
@@ -231,7 +233,7 @@ describe('SCRAM authentication over gRPC', () => {
   ])('returns the same authentication error for %s', async (_, login) => {
     const { client, principals, close } = await start(login);
     try {
-      await expect(client.ask(record(''))).rejects.toMatchObject(refused);
+      await expect(client.unary(record(''))).rejects.toMatchObject(AUTHENTICATION_FAILED);
       expect(principals).toEqual([]);
     } finally {
       await close();
@@ -256,19 +258,19 @@ describe('SCRAM authentication over gRPC', () => {
     };
     // A user with the same credential: only the name differs.
     users.set('twin', users.get('a=b,c') ?? []);
-    await expect(altered('a=3Db=2Cc', 'twin')).rejects.toMatchObject(refused);
-    await expect(altered(/~\d+/, `~${now + 1}`)).rejects.toMatchObject(refused);
-    await expect(altered(/"serverFirst":"[^"]*"/, '"serverFirst":1')).rejects.toMatchObject(refused);
+    await expect(altered('a=3Db=2Cc', 'twin')).rejects.toMatchObject(AUTHENTICATION_FAILED);
+    await expect(altered(/~\d+/, `~${now + 1}`)).rejects.toMatchObject(AUTHENTICATION_FAILED);
+    await expect(altered(/"serverFirst":"[^"]*"/, '"serverFirst":1')).rejects.toMatchObject(AUTHENTICATION_FAILED);
     users.delete('twin');
     const { token, lifetimeMs } = await call(other, { mechanism, message, state: first.state });
     const identity = await other?.authenticate(token);
     expect(identity).toMatchObject({ principal: 'User:a=b,c' });
-    await expect(other?.authenticate(`${token.slice(0, -2)}xx`)).rejects.toMatchObject(refused);
+    await expect(other?.authenticate(`${token.slice(0, -2)}xx`)).rejects.toMatchObject(AUTHENTICATION_FAILED);
     now += lifetimeMs;
     expect(identity?.isValid()).toBe(false);
-    await expect(other?.authenticate(token)).rejects.toMatchObject(refused);
+    await expect(other?.authenticate(token)).rejects.toMatchObject(AUTHENTICATION_FAILED);
     await expect(call(one, { mechanism, message, state: first.state })).rejects.toThrow('has expired');
-    await expect(altered(/~\d+/, `~${now}`)).rejects.toMatchObject(refused);
+    await expect(altered(/~\d+/, `~${now}`)).rejects.toMatchObject(AUTHENTICATION_FAILED);
     await expect(call(one, { mechanism: 'SCRAM-SHA-256', message: exchange.first, state: '' })).rejects.toMatchObject({
       errorName: 'UNSUPPORTED_SASL_MECHANISM',
     });

@@ -11,7 +11,7 @@ import { normalized } from './scram-credential.js';
 import type { ScramMechanism } from './scram-credential.js';
 
 const AUTHENTICATE = `${v1.AuthenticationServiceDefinition.fullName}/Authenticate`;
-const NOTHING = {};
+const EMPTY = {};
 
 interface Token {
   readonly headers: Readonly<Record<string, string>>;
@@ -31,7 +31,7 @@ export class TokenLogin implements ClientInterceptor {
   constructor(private readonly logIn: LogIn) {}
 
   headers(method: string): Readonly<Record<string, string>> {
-    return method === AUTHENTICATE ? NOTHING : (this.#token?.headers ?? NOTHING);
+    return method === AUTHENTICATE ? EMPTY : (this.#token?.headers ?? EMPTY);
   }
 
   ready(method: string, channel: Channel): Promise<void> | undefined {

@@ -18,7 +18,13 @@ export const TestDefinition = {
   name: 'TestService',
   fullName: 'barnabas.test.TestService',
   methods: {
-    ask: { name: 'Ask', requestType: v1.Record, requestStream: false, responseType: v1.Record, responseStream: false },
+    unary: {
+      name: 'Unary',
+      requestType: v1.Record,
+      requestStream: false,
+      responseType: v1.Record,
+      responseStream: false,
+    },
     list: { name: 'List', requestType: v1.Record, requestStream: false, responseType: v1.Record, responseStream: true },
     chat: { name: 'Chat', requestType: v1.Record, requestStream: true, responseType: v1.Record, responseStream: true },
   },
@@ -30,11 +36,11 @@ export type TestClient = ServiceClient<typeof TestDefinition>;
 export const record = (value: string | Buffer): v1.Record => v1.Record.create({ value: Buffer.from(value) });
 export const text = (message: v1.Record): string => Buffer.from(message.value ?? []).toString();
 
-const refuse = () => {
+const unexpectedCall = () => {
   throw new Error('this test does not expect the call');
 };
 
-export interface Side {
+export interface ServerOptions {
   readonly handlers: Partial<TestHandlers>;
   readonly interceptors?: readonly ServerInterceptor[];
   readonly limits?: Partial<ServerLimits>;
@@ -42,7 +48,7 @@ export interface Side {
   readonly onFault?: FaultListener;
 }
 
-export interface Pair {
+export interface TestConnection {
   readonly client: TestClient;
   readonly connector: Connector;
   readonly address: string;
@@ -51,18 +57,22 @@ export interface Pair {
   close(): Promise<void>;
 }
 
-export type Connect = (side: Side, connectorOptions?: ConnectorOptions) => Promise<Pair>;
+export type Connect = (serverOptions: ServerOptions, connectorOptions?: ConnectorOptions) => Promise<TestConnection>;
 
-const registration = (side: Side) =>
-  service(TestDefinition, { ask: refuse, list: refuse, chat: refuse, ...side.handlers }, side.onFault);
+const registration = (serverOptions: ServerOptions) =>
+  service(
+    TestDefinition,
+    { unary: unexpectedCall, list: unexpectedCall, chat: unexpectedCall, ...serverOptions.handlers },
+    serverOptions.onFault,
+  );
 
-export const overGrpc: Connect = async (side, connectorOptions) => {
+export const overGrpc: Connect = async (serverOptions, connectorOptions) => {
   const server = await serve({
     listen: { host: '127.0.0.1', port: 0 },
-    services: [registration(side)],
-    interceptors: side.interceptors,
-    limits: side.limits,
-    logger: side.logger,
+    services: [registration(serverOptions)],
+    interceptors: serverOptions.interceptors,
+    limits: serverOptions.limits,
+    logger: serverOptions.logger,
   });
   const address = `127.0.0.1:${server.port}`;
   const connector = createConnector(connectorOptions);
@@ -78,10 +88,10 @@ export const overGrpc: Connect = async (side, connectorOptions) => {
   };
 };
 
-export const overLocal: Connect = async (side, connectorOptions) => {
+export const overLocal: Connect = async (serverOptions, connectorOptions) => {
   const local = new LocalNetwork();
   const address = 'role.invalid:1';
-  local.register(address, [registration(side)], side);
+  local.register(address, [registration(serverOptions)], serverOptions);
   const connector = createConnector({ ...connectorOptions, local });
   return {
     client: connector.channel(address).client(TestDefinition),
@@ -96,7 +106,7 @@ export const overLocal: Connect = async (side, connectorOptions) => {
 };
 
 /** Collects the events that one end of a stream receives. */
-export class Ear<In, Out> {
+export class StreamRecorder<In, Out> {
   readonly messages: In[] = [];
   readonly events: string[] = [];
   readonly #closed = deferred<BarnabasError | undefined>();

@@ -61,7 +61,7 @@ const secure = (options: ConnectionOptions = {}): TLSSocket =>
   kept(connectTls({ port, host: '127.0.0.1', servername: 'localhost', ca: authority.certificate, ...options }));
 
 /** Returns the next data received, or 'closed' if the connection ends first. */
-function heard(socket: Socket): Promise<string> {
+function nextData(socket: Socket): Promise<string> {
   return new Promise((resolve) => {
     socket.once('data', (data: Buffer) => resolve(data.toString()));
     socket.on('error', () => undefined).once('close', () => resolve('closed'));
@@ -74,24 +74,24 @@ test('identifies a client by its certificate over TLS 1.2 and 1.3, and as anonym
   await listen({ clientAuth: 'requested' });
   for (const version of ['TLSv1.2', 'TLSv1.3'] satisfies TlsVersion[]) {
     const socket = secure({ ...asAnn, minVersion: version, maxVersion: version });
-    expect([await heard(socket), socket.getProtocol()]).toEqual(['CN=ann true', version]);
+    expect([await nextData(socket), socket.getProtocol()]).toEqual(['CN=ann true', version]);
     // A resumed session has the same identity.
     const session = socket.getSession();
-    expect(await heard(secure({ ...asAnn, session, maxVersion: version }))).toBe('CN=ann true');
+    expect(await nextData(secure({ ...asAnn, session, maxVersion: version }))).toBe('CN=ann true');
   }
-  expect(await heard(secure())).toBe('nobody');
-  const stranger = makeCertificate({ commonName: 'ann', days: 1 }, makeAuthority({ commonName: 'Another', days: 1 }));
-  expect(await heard(secure({ cert: stranger.certificate, key: stranger.key }))).toBe('CN=ann false');
+  expect(await nextData(secure())).toBe('nobody');
+  const untrusted = makeCertificate({ commonName: 'ann', days: 1 }, makeAuthority({ commonName: 'Another', days: 1 }));
+  expect(await nextData(secure({ cert: untrusted.certificate, key: untrusted.key }))).toBe('CN=ann false');
 });
 
 test('rejects a client without a required certificate or without TLS, and logs it once', async () => {
   await listen({ clientAuth: 'required' });
-  expect(await heard(secure(asAnn))).toBe('CN=ann true');
-  expect(await heard(secure())).toBe('closed');
+  expect(await nextData(secure(asAnn))).toBe('CN=ann true');
+  expect(await nextData(secure())).toBe('closed');
   expect(warnings).toEqual([expect.stringContaining('certificate')]);
   const socket = plain();
   socket.write(Buffer.from([0, 0, 0, 20, 0, 18, 0, 3]));
-  expect(await heard(socket)).toBe('closed');
+  expect(await nextData(socket)).toBe('closed');
   expect(warnings).toHaveLength(1);
 });
 
@@ -109,15 +109,15 @@ test('uses a renewed certificate for new connections, and keeps existing ones op
   };
   await listen({ certificates });
   const before = secure();
-  await heard(before);
+  await nextData(before);
   const next = makeCertificate({ commonName: 'renewed', hosts: ['localhost'], days: 30 }, authority);
   ({ current } = storeOf(next));
   for (const listener of listeners) listener();
   const after = secure();
-  await heard(after);
+  await nextData(after);
   expect([before, after].map((socket) => socket.getPeerCertificate().subject.CN)).toEqual(['gateway', 'renewed']);
   before.write('still there');
-  expect(await heard(before)).toBe('still there');
+  expect(await nextData(before)).toBe('still there');
   server.close();
   expect(listeners).toEqual([]);
 });
@@ -126,12 +126,12 @@ test('accepts both plaintext and TLS on one port during a migration', async () =
   await listen({ acceptsPlaintext: true, clientAuth: 'required' });
   const socket = plain();
   socket.write('hello');
-  expect(await heard(socket)).toMatch(/^nobody/);
-  expect(await heard(secure(asAnn))).toBe('CN=ann true');
+  expect(await nextData(socket)).toMatch(/^nobody/);
+  expect(await nextData(secure(asAnn))).toBe('CN=ann true');
   const silent = plain();
   await once(silent, 'connect');
   server.close();
-  expect(await heard(silent)).toBe('closed');
+  expect(await nextData(silent)).toBe('closed');
 });
 
 test('counts connections toward the connection limit of their address', async () => {
@@ -139,9 +139,9 @@ test('counts connections toward the connection limit of their address', async ()
   const gate = { opened: () => (open === 1 ? undefined : open++), closed: () => void open-- };
   await listen(undefined, { gate });
   const first = plain();
-  expect(await heard(first)).toBe('nobody');
-  expect(await heard(plain())).toBe('closed');
+  expect(await nextData(first)).toBe('nobody');
+  expect(await nextData(plain())).toBe('closed');
   first.destroy();
   await until(() => open <= 0);
-  expect(await heard(plain())).toBe('nobody');
+  expect(await nextData(plain())).toBe('nobody');
 });

@@ -100,12 +100,12 @@ export class ConnectionServer {
       secure.emit('connection', socket);
       return;
     }
-    const giveUp = (): void => void socket.destroy();
-    socket.setTimeout(HANDSHAKE_MS, giveUp);
-    socket.once('end', giveUp).once('readable', () => {
+    const destroy = (): void => void socket.destroy();
+    socket.setTimeout(HANDSHAKE_MS, destroy);
+    socket.once('end', destroy).once('readable', () => {
       const first = socket.read() as Buffer | null;
       if (first === null) return;
-      socket.setTimeout(0).off('timeout', giveUp).off('end', giveUp);
+      socket.setTimeout(0).off('timeout', destroy).off('end', destroy);
       socket.unshift(first);
       if (first[0] === TLS_HANDSHAKE) {
         secure.emit('connection', socket);

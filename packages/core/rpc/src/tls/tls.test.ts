@@ -12,7 +12,7 @@ import type { Caller } from '../caller.js';
 import { createConnector } from '../connector.js';
 import { serve } from '../grpc/server.js';
 import { service } from '../role.js';
-import { Ear, record, TestDefinition, text } from '../test-kit/index.js';
+import { StreamRecorder, record, TestDefinition, text } from '../test-kit/index.js';
 import type { TestClient } from '../test-kit/index.js';
 import type { Connector, RunningServer } from '../types.js';
 import { CertificateStore } from './certificate-store.js';
@@ -47,7 +47,7 @@ async function listen(tls: ListenerTls, identity?: ListenerIdentity): Promise<vo
     listen: { host: '127.0.0.1', port: 0 },
     services: [
       service(TestDefinition, {
-        ask: async (request, { caller }) => {
+        unary: async (request, { caller }) => {
           callers.push(caller);
           return request;
         },
@@ -66,7 +66,7 @@ function client(tls: ChannelTls | undefined, host = '127.0.0.1'): TestClient {
   return connector.channel(`${host}:${server?.port}`).client(TestDefinition);
 }
 
-async function refusal(promise: Promise<unknown>): Promise<BarnabasError> {
+async function expectRejected(promise: Promise<unknown>): Promise<BarnabasError> {
   const error: unknown = await promise.then(
     () => undefined,
     (reason: unknown) => reason,
@@ -86,20 +86,20 @@ afterEach(async () => {
 test('connects to a server with a certificate from a trusted CA, by address and by host name', async () => {
   await listen({ certificates: store(own(serverKey)) });
   const certificates = store({ truststoreCertificates: authority.certificate });
-  expect(text(await client({ certificates }).ask(record('by address')))).toBe('by address');
-  expect(text(await client({ certificates }, 'localhost').ask(record('by name')))).toBe('by name');
+  expect(text(await client({ certificates }).unary(record('by address')))).toBe('by address');
+  expect(text(await client({ certificates }, 'localhost').unary(record('by name')))).toBe('by name');
   expect(callers[0]).toMatchObject({ principal: 'User:ANONYMOUS', address: '127.0.0.1' });
 });
 
 test('fails to connect with an untrusted CA, a wrong host name, or plaintext', async () => {
   await listen({ certificates: store(own(serverKey)) });
   const certificates = store({ truststoreCertificates: other.certificate });
-  expect((await refusal(client({ certificates }).ask(record('')))).errorName).toBe('NETWORK_EXCEPTION');
+  expect((await expectRejected(client({ certificates }).unary(record('')))).errorName).toBe('NETWORK_EXCEPTION');
   const trusted = store({ truststoreCertificates: authority.certificate });
   const wrongName = { certificates: trusted, serverName: 'broker-2' };
-  expect((await refusal(client(wrongName).ask(record('')))).message).toContain('broker-2');
-  expect(text(await client({ ...wrongName, checkHostName: false }).ask(record('unchecked')))).toBe('unchecked');
-  await refusal(client(undefined).ask(record('')));
+  expect((await expectRejected(client(wrongName).unary(record('')))).message).toContain('broker-2');
+  expect(text(await client({ ...wrongName, checkHostName: false }).unary(record('unchecked')))).toBe('unchecked');
+  await expectRejected(client(undefined).unary(record('')));
   expect(callers).toHaveLength(1);
 });
 
@@ -107,28 +107,28 @@ test('derives the principal from the client certificate’s subject and the mapp
   const mapper = new PrincipalMapper('RULE:^CN=([^,]+).*$/$1/U,DEFAULT');
   const identity = { name: 'SECURE', principalOf: (subject: string) => mapper.principalOf(subject) };
   await listen({ certificates: store(own(serverKey)), clientAuth: 'required' }, identity);
-  await client({ certificates: store(own(clientKey)) }).ask(record(''));
+  await client({ certificates: store(own(clientKey)) }).unary(record(''));
   expect(callers[0]).toMatchObject({ principal: 'User:SURVEYOR', listener: 'SECURE', gateway: undefined });
   const without = store({ truststoreCertificates: authority.certificate });
-  await refusal(client({ certificates: without }).ask(record('')));
+  await expectRejected(client({ certificates: without }).unary(record('')));
   expect(callers).toHaveLength(1);
 });
 
 test('with optional client authentication, accepts no certificate but rejects an untrusted one', async () => {
   const identity = { name: 'SECURE', principalOf: (subject: string) => `User:${subject}` };
   await listen({ certificates: store(own(serverKey)), clientAuth: 'requested' }, identity);
-  await client({ certificates: store({ truststoreCertificates: authority.certificate }) }).ask(record(''));
+  await client({ certificates: store({ truststoreCertificates: authority.certificate }) }).unary(record(''));
   expect(callers[0]?.principal).toBe('User:ANONYMOUS');
-  const stranger = makeCertificate({ commonName: 'stranger', days: 1 }, other);
-  const error = await refusal(client({ certificates: store(own(stranger)) }).ask(record('')));
+  const untrusted = makeCertificate({ commonName: 'stranger', days: 1 }, other);
+  const error = await expectRejected(client({ certificates: store(own(untrusted)) }).unary(record('')));
   expect(error.errorName).toBe('SASL_AUTHENTICATION_FAILED');
 });
 
 test('negotiates only the enabled TLS versions', async () => {
   await listen({ certificates: store(own(serverKey)), versions: ['TLSv1.3'] });
   const certificates = store({ truststoreCertificates: authority.certificate });
-  await refusal(client({ certificates, versions: ['TLSv1.2'] }).ask(record('')));
-  expect(text(await client({ certificates, versions: ['TLSv1.3'] }).ask(record('new')))).toBe('new');
+  await expectRejected(client({ certificates, versions: ['TLSv1.2'] }).unary(record('')));
+  expect(text(await client({ certificates, versions: ['TLSv1.3'] }).unary(record('new')))).toBe('new');
 });
 
 test.each<[CipherSuite, string]>([
@@ -142,23 +142,23 @@ test.each<[CipherSuite, string]>([
   expect([socket.getCipher().standardName, socket.getProtocol()]).toEqual([suite, version]);
   socket.destroy();
   const certificates = store({ truststoreCertificates: authority.certificate });
-  expect(text(await client({ certificates, cipherSuites: [suite] }).ask(record('same')))).toBe('same');
-  await refusal(client({ certificates, cipherSuites: ['TLS_AES_128_GCM_SHA256'] }).ask(record('')));
+  expect(text(await client({ certificates, cipherSuites: [suite] }).unary(record('same')))).toBe('same');
+  await expectRejected(client({ certificates, cipherSuites: ['TLS_AES_128_GCM_SHA256'] }).unary(record('')));
 });
 
 test('a listener for both TLS and plaintext identifies each caller, and stops with both connected', async () => {
   const identity = { name: 'MOVING', principalOf: (subject: string) => `User:${subject}` };
   await listen({ certificates: store(own(serverKey)), clientAuth: 'required', acceptsPlaintext: true }, identity);
   const plain = createConnector();
-  const chat = new Ear(plain.channel(`127.0.0.1:${server?.port}`).client(TestDefinition).chat());
+  const chat = new StreamRecorder(plain.channel(`127.0.0.1:${server?.port}`).client(TestDefinition).chat());
   try {
     chat.stream.write(record('in plaintext'));
     await chat.until(() => chat.messages.length === 1);
-    expect(text(await client(undefined).ask(record('plain')))).toBe('plain');
-    expect(text(await client({ certificates: store(own(clientKey)) }).ask(record('secure')))).toBe('secure');
+    expect(text(await client(undefined).unary(record('plain')))).toBe('plain');
+    expect(text(await client({ certificates: store(own(clientKey)) }).unary(record('secure')))).toBe('secure');
     expect(callers.map(({ principal }) => principal)).toEqual(['User:ANONYMOUS', 'User:CN=surveyor']);
     const without = store({ truststoreCertificates: authority.certificate });
-    await refusal(client({ certificates: without }).ask(record('')));
+    await expectRejected(client({ certificates: without }).unary(record('')));
     await server?.stop(100);
   } finally {
     plain.close();
@@ -184,16 +184,18 @@ describe('certificate renewal', () => {
     const time = new VirtualTime();
     const renewed = store({ keystoreLocation: file }, { timers: time, refreshMs: 100 });
     await listen({ certificates: renewed });
-    const ear = new Ear(client({ certificates: store({ truststoreCertificates: authority.certificate }) }).chat());
-    ear.stream.write(record('before'));
-    await ear.until(() => ear.messages.length === 1);
+    const recorder = new StreamRecorder(
+      client({ certificates: store({ truststoreCertificates: authority.certificate }) }).chat(),
+    );
+    recorder.stream.write(record('before'));
+    await recorder.until(() => recorder.messages.length === 1);
 
     const next = makeCertificate({ commonName: 'renewed', hosts: ['localhost'], days: 60 }, authority);
     write(next);
     time.advance(100);
     expect((await certificateShown()).subject.CN).toBe('renewed');
-    ear.stream.write(record('after'));
-    await ear.until(() => ear.messages.length === 2);
+    recorder.stream.write(record('after'));
+    await recorder.until(() => recorder.messages.length === 2);
 
     for (const useless of ['half a file', serverKey.key + next.certificate]) {
       writeFileSync(file, useless);

@@ -3,10 +3,10 @@
  */
 import { ruleKey, ruleMatches, v1 } from '@barnabas/protocol';
 import type { AccessRuleFilter } from '@barnabas/protocol';
-import { DONE, told } from '../listener/answering.js';
-import type { Answer } from '../listener/answering.js';
-import { numbered, refusedAll } from '../listener/apis.js';
-import type { AdministrationPorts } from '../listener/apis.js';
+import { NO_ERROR, errorFields } from '../listener/request-handler.js';
+import type { RequestHandler } from '../listener/request-handler.js';
+import { numbered, errorResult } from '../listener/apis.js';
+import type { AdminPorts } from '../listener/apis.js';
 import type { KEYS } from '../messages/table.js';
 import type { Requests } from '../messages/types.js';
 
@@ -53,11 +53,11 @@ function matches(filter: Pattern, rule: v1.AccessRule): boolean {
 
 const permissionOf = ({ allow }: v1.AccessRule): string => (allow ? 'ALLOW' : 'DENY');
 
-async function rulesOf({ channel }: AdministrationPorts): Promise<readonly v1.AccessRule[]> {
+async function rulesOf({ channel }: AdminPorts): Promise<readonly v1.AccessRule[]> {
   return (await channel.client(v1.AuthorizationServiceDefinition).describeAcls({})).rules;
 }
 
-const shown = (rule: v1.AccessRule) => ({
+const toKafka = (rule: v1.AccessRule) => ({
   resourceType: RESOURCES.indexOf(rule.resourceType),
   resourceName: rule.resourceName,
   patternType: PATTERNS.indexOf(rule.patternType),
@@ -67,17 +67,17 @@ const shown = (rule: v1.AccessRule) => ({
   permissionType: PERMISSIONS.indexOf(permissionOf(rule)),
 });
 
-export const describeAcls: Answer<typeof KEYS.describeAcls> = async (ports, request) => {
+export const describeAcls: RequestHandler<typeof KEYS.describeAcls> = async (ports, request) => {
   const filter = patternOf(request);
   const found = await rulesOf(ports).catch(numbered);
-  if ('code' in found) return told(found);
-  const rules = found.filter((rule) => matches(filter, rule)).map(shown);
-  return { ...DONE, resources: rules.map((rule) => ({ ...rule, acls: [rule] })) };
+  if ('code' in found) return errorFields(found);
+  const rules = found.filter((rule) => matches(filter, rule)).map(toKafka);
+  return { ...NO_ERROR, resources: rules.map((rule) => ({ ...rule, acls: [rule] })) };
 };
 
 /** Creates or deletes one ACL. */
 async function change(
-  { channel }: AdministrationPorts,
+  { channel }: AdminPorts,
   rule: Omit<v1.AccessRule, 'allow'>,
   value: string | undefined,
 ): Promise<v1.Error | undefined> {
@@ -90,11 +90,11 @@ async function change(
     const admin = channel.client(v1.AdminServiceDefinition);
     return (await admin.incrementalAlterConfigs({ resources, validateOnly: false })).results[0]?.error;
   } catch (error) {
-    return refusedAll(error).error;
+    return errorResult(error).error;
   }
 }
 
-export const createAcls: Answer<typeof KEYS.createAcls> = async (ports, { creations }) => {
+export const createAcls: RequestHandler<typeof KEYS.createAcls> = async (ports, { creations }) => {
   const results = creations.map(async ({ resourcePatternType, principal, host, ...rule }) => {
     const named = {
       resourceType: RESOURCES[rule.resourceType] ?? UNKNOWN,
@@ -102,18 +102,21 @@ export const createAcls: Answer<typeof KEYS.createAcls> = async (ports, { creati
       patternType: PATTERNS[resourcePatternType] ?? UNKNOWN,
       operation: OPERATIONS[rule.operation] ?? UNKNOWN,
     };
-    return told(await change(ports, { ...named, principal, host }, PERMISSIONS[rule.permissionType] ?? UNKNOWN));
+    return errorFields(await change(ports, { ...named, principal, host }, PERMISSIONS[rule.permissionType] ?? UNKNOWN));
   });
   return { results: await Promise.all(results) };
 };
 
-export const deleteAcls: Answer<typeof KEYS.deleteAcls> = async (ports, { filters }) => {
+export const deleteAcls: RequestHandler<typeof KEYS.deleteAcls> = async (ports, { filters }) => {
   const found = await rulesOf(ports).catch(numbered);
   const filterResults = filters.map(async (filter) => {
-    if ('code' in found) return told(found);
+    if ('code' in found) return errorFields(found);
     const rules = found.filter((rule) => matches(patternOf(filter), rule));
-    const deleted = rules.map(async (rule) => ({ ...shown(rule), ...told(await change(ports, rule, undefined)) }));
-    return { ...DONE, matchingAcls: await Promise.all(deleted) };
+    const deleted = rules.map(async (rule) => ({
+      ...toKafka(rule),
+      ...errorFields(await change(ports, rule, undefined)),
+    }));
+    return { ...NO_ERROR, matchingAcls: await Promise.all(deleted) };
   });
   return { filterResults: await Promise.all(filterResults) };
 };

@@ -3,10 +3,10 @@
  * configuration of one live broker, and applies changes to all of them.
  */
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
-import { told } from '../listener/answering.js';
-import type { Answer } from '../listener/answering.js';
-import { numbered, refusedAll } from '../listener/apis.js';
-import type { AdministrationPorts } from '../listener/apis.js';
+import { errorFields } from '../listener/request-handler.js';
+import type { RequestHandler } from '../listener/request-handler.js';
+import { numbered, errorResult } from '../listener/apis.js';
+import type { AdminPorts } from '../listener/apis.js';
 import type { KEYS } from '../messages/table.js';
 import { alterShareSettings, isShareKey, shareSettingsOf } from './share-configs.js';
 
@@ -64,7 +64,7 @@ export interface Setting {
   readonly synonyms: readonly { readonly name: string; readonly value: string | null; readonly source: number }[];
 }
 
-export const describeConfigs: Answer<typeof KEYS.describeConfigs> = async (
+export const describeConfigs: RequestHandler<typeof KEYS.describeConfigs> = async (
   ports,
   { resources, includeSynonyms, includeDocumentation },
 ) => {
@@ -77,7 +77,7 @@ export const describeConfigs: Answer<typeof KEYS.describeConfigs> = async (
       synonyms: includeSynonyms ? setting.synonyms : [],
       documentation: includeDocumentation ? setting.documentation : null,
     }));
-    return { resourceType, resourceName, ...told(error), configs };
+    return { resourceType, resourceName, ...errorFields(error), configs };
   });
   return { results: await Promise.all(results) };
 };
@@ -101,7 +101,7 @@ export function configOf({ key: name, value, readOnly, source: configSource, sen
 }
 
 /** Sets the listed keys, and resets all others. */
-export const alterConfigs: Answer<typeof KEYS.alterConfigs> = async (ports, { resources, validateOnly }) => {
+export const alterConfigs: RequestHandler<typeof KEYS.alterConfigs> = async (ports, { resources, validateOnly }) => {
   const changes = resources.map(async ({ resourceType: type, resourceName: name, configs }): Promise<Change> => {
     const { settings } = await settingsOf(ports, { type, name }, undefined);
     const named = new Set(configs.map((config) => config.name));
@@ -115,7 +115,7 @@ export const alterConfigs: Answer<typeof KEYS.alterConfigs> = async (ports, { re
   return { responses: await alter(ports, await Promise.all(changes), validateOnly) };
 };
 
-export const incrementalAlterConfigs: Answer<typeof KEYS.incrementalAlterConfigs> = async (
+export const incrementalAlterConfigs: RequestHandler<typeof KEYS.incrementalAlterConfigs> = async (
   ports,
   { resources, validateOnly },
 ) => {
@@ -129,16 +129,16 @@ export const incrementalAlterConfigs: Answer<typeof KEYS.incrementalAlterConfigs
 };
 
 /** ListConfigResources: before this version, the request lists only client metrics resources. */
-const WITH_TYPES = 1;
+const FIRST_VERSION_WITH_TYPES = 1;
 const CLIENT_METRICS = 16;
 
 /** Lists the configurable resources, by type. */
-export const listConfigResources: Answer<typeof KEYS.listConfigResources> = async (
+export const listConfigResources: RequestHandler<typeof KEYS.listConfigResources> = async (
   { channel, version, cluster },
   { resourceTypes },
 ) => {
-  const asked = version < WITH_TYPES ? [CLIENT_METRICS] : resourceTypes;
-  const types = asked.length === 0 ? [...TYPES.keys()] : asked.filter((type) => TYPES.has(type));
+  const requested = version < FIRST_VERSION_WITH_TYPES ? [CLIENT_METRICS] : resourceTypes;
+  const types = requested.length === 0 ? [...TYPES.keys()] : requested.filter((type) => TYPES.has(type));
   const named = async (type: number): Promise<readonly string[]> => {
     switch (TYPES.get(type)) {
       case ConfigResourceType.TOPIC: {
@@ -169,14 +169,14 @@ export const listConfigResources: Answer<typeof KEYS.listConfigResources> = asyn
   }
 };
 
-async function alter(ports: AdministrationPorts, changes: readonly Change[], validateOnly: boolean) {
+async function alter(ports: AdminPorts, changes: readonly Change[], validateOnly: boolean) {
   const { channel, cluster } = ports;
-  const answers = changes.map(async ({ type, name, ops }) => {
+  const responses = changes.map(async ({ type, name, ops }) => {
     const change = async (): Promise<v1.Error | undefined> => {
       const resource = { type: typeOf(type), name: type === BROKER && !cluster.hasBrokers ? '' : name };
-      const ofShares = type === GROUP ? ops.filter(({ key }) => isShareKey(key)) : [];
-      if (ofShares.length > 0) await alterShareSettings(channel, name, { ops: ofShares, validateOnly });
-      const others = ops.filter((op) => !ofShares.includes(op) && !clearsDiskThrottle(op));
+      const shareEntries = type === GROUP ? ops.filter(({ key }) => isShareKey(key)) : [];
+      if (shareEntries.length > 0) await alterShareSettings(channel, name, { ops: shareEntries, validateOnly });
+      const others = ops.filter((op) => !shareEntries.includes(op) && !clearsDiskThrottle(op));
       if (others.length === 0) return undefined;
       const send = async (sent: readonly v1.AlterConfigOp[]): Promise<v1.Error | undefined> => {
         const request = { resources: [{ resource, ops: [...sent] }], validateOnly };
@@ -187,10 +187,10 @@ async function alter(ports: AdministrationPorts, changes: readonly Change[], val
       const dynamic = await withoutStaticKeys(ports, others);
       return dynamic.length === others.length ? error : send(dynamic);
     };
-    const error = await change().catch((thrown: unknown) => refusedAll(thrown).error);
-    return { resourceType: type, resourceName: name, ...told(error) };
+    const error = await change().catch((thrown: unknown) => errorResult(thrown).error);
+    return { resourceType: type, resourceName: name, ...errorFields(error) };
   });
-  return Promise.all(answers);
+  return Promise.all(responses);
 }
 
 /**
@@ -198,7 +198,7 @@ async function alter(ports: AdministrationPorts, changes: readonly Change[], val
  * one changes nothing, and setting one throws.
  */
 async function withoutStaticKeys(
-  ports: AdministrationPorts,
+  ports: AdminPorts,
   ops: readonly v1.AlterConfigOp[],
 ): Promise<readonly v1.AlterConfigOp[]> {
   const broker = { type: BROKER, name: await anyBroker(ports.channel) };
@@ -206,9 +206,11 @@ async function withoutStaticKeys(
   const isStatic = ({ key }: v1.AlterConfigOp) => settings.some((one) => one.key === key && one.readOnly);
   const { key } = ops.find((op) => isStatic(op) && op.type !== AlterConfigOpType.DELETE) ?? {};
   if (key === undefined) return ops.filter((op) => !isStatic(op));
-  const finer = IN_HOURS.get(key.replace(/minutes$/, 'hours'));
+  const millisecondKey = MILLISECOND_KEYS.get(key.replace(/minutes$/, 'hours'));
   const remedy =
-    finer === undefined ? "Set it in the broker's configuration and restart the broker." : `Set ${finer} instead.`;
+    millisecondKey === undefined
+      ? "Set it in the broker's configuration and restart the broker."
+      : `Set ${millisecondKey} instead.`;
   throw new BarnabasError('INVALID_CONFIG', `Cannot update ${key} dynamically. ${remedy}`, { key });
 }
 
@@ -230,7 +232,7 @@ function typeOf(type: number): v1.ConfigResourceType {
 
 /** The configuration of a topic, broker or group. */
 export async function settingsOf(
-  { channel, cluster }: AdministrationPorts,
+  { channel, cluster }: AdminPorts,
   { type, name }: Resource,
   keys: readonly string[] | undefined,
 ): Promise<{
@@ -238,29 +240,29 @@ export async function settingsOf(
   readonly settings: readonly Setting[];
 }> {
   try {
-    const isOne =
+    const representsAllBrokers =
       !cluster.hasBrokers && type === BROKER && [cluster.own, ...cluster.nodes].some(({ id }) => name === String(id));
-    const resource = { type: typeOf(type), name: isOne ? await anyBroker(channel) : name };
+    const resource = { type: typeOf(type), name: representsAllBrokers ? await anyBroker(channel) : name };
     const isWanted = ({ key }: Pick<Setting, 'key'>): boolean => !keys?.length || keys.includes(key);
     const request = {
       resources: [resource],
-      keys: keys?.flatMap((key) => [key, IN_HOURS.get(key) ?? []].flat()) ?? [],
+      keys: keys?.flatMap((key) => [key, MILLISECOND_KEYS.get(key) ?? []].flat()) ?? [],
     };
     const { results } = await channel.client(v1.AdminServiceDefinition).describeConfigs(request);
     const { error, entries = [] } = results[0] ?? {};
     if (error !== undefined) return { error, settings: [] };
     const sourceOf = (from: v1.ConfigSource): number => {
       // A cluster-wide default appears as a setting of the single broker that clients see.
-      const isForAll = isOne && from === ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG;
+      const isForAll = representsAllBrokers && from === ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG;
       return SOURCES.get(isForAll ? ConfigSource.DYNAMIC_BROKER_CONFIG : from) ?? 0;
     };
     const settings = entries.filter(isWanted).map((entry): Setting => {
-      const shown = ({ key, value, source }: v1.ConfigSynonym) => {
-        const text = entry.sensitive ? null : shownValue({ key, value, type: entry.type }, entries);
+      const toKafka = ({ key, value, source }: v1.ConfigSynonym) => {
+        const text = entry.sensitive ? null : toKafkaValue({ key, value, type: entry.type }, entries);
         return { name: key, value: text, source: sourceOf(source) };
       };
-      const places = (entry.synonyms?.places ?? [entry]).map(shown);
-      const { value, source } = shown(entry);
+      const places = (entry.synonyms?.places ?? [entry]).map(toKafka);
+      const { value, source } = toKafka(entry);
       return {
         ...entry,
         value,
@@ -272,17 +274,17 @@ export async function settingsOf(
     if (type === BROKER && name === '')
       return { settings: settings.filter(({ source }) => source === FOR_ALL_BROKERS) };
     if (type !== GROUP) return { settings };
-    const ofShares = (await shareSettingsOf(channel, name)).map(({ key, value, isSet }): Setting => {
+    const shareEntries = (await shareSettingsOf(channel, name)).map(({ key, value, isSet }): Setting => {
       const source = isSet ? DYNAMIC_GROUP : DEFAULT;
-      const about = {
+      const details = {
         type: /^\d+$/.test(value) ? 'INT' : 'STRING',
         readOnly: false,
         sensitive: false,
         documentation: '',
       };
-      return { key, value, source, ...about, synonyms: [{ name: key, value, source }] };
+      return { key, value, source, ...details, synonyms: [{ name: key, value, source }] };
     });
-    return { settings: [...settings, ...ofShares.filter(isWanted)] };
+    return { settings: [...settings, ...shareEntries.filter(isWanted)] };
   } catch (error) {
     return { error: numbered(error), settings: [] };
   }
@@ -292,30 +294,30 @@ export async function settingsOf(
  * Keys that always have a value in Kafka, and that monitoring tools read. In Barnabas the defaults are on the
  * millisecond keys.
  */
-const IN_HOURS: ReadonlyMap<string, string> = new Map([
+const MILLISECOND_KEYS: ReadonlyMap<string, string> = new Map([
   ['log.retention.hours', 'log.retention.ms'],
   ['log.roll.hours', 'log.roll.ms'],
   ['log.roll.jitter.hours', 'log.roll.jitter.ms'],
 ]);
 const HOUR_MS = 3_600_000;
 /** Kafka's maximum LONG, which Barnabas represents by its own maximum integer. */
-const WITHOUT_END = '9223372036854775807';
+const LONG_MAX_VALUE = '9223372036854775807';
 
 /** Over gRPC an unset key has an empty string, which Kafka clients would try to parse as the key's type. */
-function shownValue(
+function toKafkaValue(
   { key, value, type }: Pick<v1.ConfigEntry, 'key' | 'value' | 'type'>,
   entries: readonly v1.ConfigEntry[],
 ): string | null {
-  if (type === 'LONG' && value === String(Number.MAX_SAFE_INTEGER)) return WITHOUT_END;
+  if (type === 'LONG' && value === String(Number.MAX_SAFE_INTEGER)) return LONG_MAX_VALUE;
   if (value !== '' || type === undefined || type === 'STRING' || type === 'LIST') return value;
-  const finer = IN_HOURS.get(key);
-  const ms = finer === undefined ? undefined : entries.find((entry) => entry.key === finer)?.value;
+  const millisecondKey = MILLISECOND_KEYS.get(key);
+  const ms = millisecondKey === undefined ? undefined : entries.find((entry) => entry.key === millisecondKey)?.value;
   if (ms === undefined) return null;
   // -1 is no limit in either unit.
   return Number(ms) < 0 ? ms : String(Math.min(2 ** 31 - 1, Math.ceil(Number(ms) / HOUR_MS)));
 }
 
-async function anyBroker(channel: AdministrationPorts['channel']): Promise<string> {
+async function anyBroker(channel: AdminPorts['channel']): Promise<string> {
   const metadata = channel.client(v1.MetadataServiceDefinition);
   const { brokers } = await metadata.getMetadata(v1.GetMetadataRequest.create({ brokersOnly: true }));
   const serving = brokers.find(({ fenced }) => !fenced);

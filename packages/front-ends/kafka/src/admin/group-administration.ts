@@ -4,11 +4,11 @@
  */
 import { CONSUMER_OFFSETS_TOPIC, KafkaWriter, v1, writeAssignment, writeSubscription } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
-import { allowedOnGroup } from './allowed-operations.js';
-import { inOrder, partitionsByTopic, told } from '../listener/answering.js';
-import type { Answer } from '../listener/answering.js';
-import { gathered, numbered, refusedAll } from '../listener/apis.js';
-import type { AdministrationPorts } from '../listener/apis.js';
+import { authorizedGroupOperations } from './authorized-operations.js';
+import { inOrder, partitionsByTopic, errorFields } from '../listener/request-handler.js';
+import type { RequestHandler } from '../listener/request-handler.js';
+import { groupByTopic, numbered, errorResult } from '../listener/apis.js';
+import type { AdminPorts } from '../listener/apis.js';
 import { isClassicMember } from '../groups/group-members.js';
 import type { KEYS } from '../messages/table.js';
 
@@ -23,33 +23,33 @@ const STATES: ReadonlyMap<v1.GroupState, string> = new Map([
 const CONSUMERS = 'consumer';
 const [CLASSIC, CONSUMER, SHARE, STREAMS] = ['Classic', 'Consumer', 'Share', 'Streams'];
 /** The protocol type of streams groups, whose members are assigned tasks (streams-administration.ts). */
-const OF_STREAMS = 'streams';
+const STREAMS_PROTOCOL_TYPE = 'streams';
 
 /** The state names of the newer group protocol. */
-const NEWER_STATES: ReadonlyMap<v1.GroupState, string> = new Map([
+const CONSUMER_GROUP_STATES: ReadonlyMap<v1.GroupState, string> = new Map([
   ...STATES,
   [GroupState.RECONCILING, 'Reconciling'],
   [GroupState.ASSIGNING, 'Assigning'],
 ]);
 
 /** ListGroups: from this version on, clients support group types. */
-const WITH_TYPES = 5;
+const FIRST_VERSION_WITH_TYPES = 5;
 
 /** Clients query every broker and merge the responses, so only its coordinator lists a group. */
-export const listGroups: Answer<typeof KEYS.listGroups> = async ({ channel, version, cluster }, request) => {
+export const listGroups: RequestHandler<typeof KEYS.listGroups> = async ({ channel, version, cluster }, request) => {
   const found = await channel
     .client(v1.GroupServiceDefinition)
     .listGroups({ states: [] })
     .catch((error: unknown) => ({ groups: [], errors: [numbered(error)] }));
   const listed = found.groups.map(({ groupId, protocolType, state, notReady }) => {
-    const newer = protocolType === '' ? CONSUMER : protocolType === OF_STREAMS ? STREAMS : undefined;
-    const groupType = version >= WITH_TYPES ? (newer ?? CLASSIC) : CLASSIC;
-    const known = (groupType === CLASSIC ? STATES : NEWER_STATES).get(state) ?? '';
+    const newer = protocolType === '' ? CONSUMER : protocolType === STREAMS_PROTOCOL_TYPE ? STREAMS : undefined;
+    const groupType = version >= FIRST_VERSION_WITH_TYPES ? (newer ?? CLASSIC) : CLASSIC;
+    const known = (groupType === CLASSIC ? STATES : CONSUMER_GROUP_STATES).get(state) ?? '';
     const groupState = notReady === true ? 'NotReady' : known;
     return { groupId, protocolType: protocolType || CONSUMERS, groupType, groupState };
   });
   // Older clients do not know about share groups.
-  if (version >= WITH_TYPES) listed.push(...(await listedShares(channel)));
+  if (version >= FIRST_VERSION_WITH_TYPES) listed.push(...(await listedShares(channel)));
   const isWanted = (filter: readonly string[], name: string): boolean =>
     filter.length === 0 || filter.some((one) => one.toLowerCase() === name.toLowerCase());
   const { statesFilter, typesFilter } = request;
@@ -59,7 +59,7 @@ export const listGroups: Answer<typeof KEYS.listGroups> = async ({ channel, vers
       ({ groupId, groupState, groupType }) =>
         isWanted(statesFilter, groupState) &&
         isWanted(typesFilter, groupType) &&
-        cluster.tellsOf(CONSUMER_OFFSETS_TOPIC, groupId),
+        cluster.isListedHere(CONSUMER_OFFSETS_TOPIC, groupId),
     ),
   };
 };
@@ -79,11 +79,11 @@ async function describedGroups(channel: Channel, groupIds: string[]): Promise<re
     .client(v1.GroupServiceDefinition)
     .describeGroups({ groupIds })
     .catch((error: unknown) => ({
-      groups: groupIds.map((groupId) => v1.DescribedGroup.create({ groupId, ...refusedAll(error) })),
+      groups: groupIds.map((groupId) => v1.DescribedGroup.create({ groupId, ...errorResult(error) })),
     }));
   // Clients describe these groups with a separate request.
   return groups.map((group) => {
-    if (group.protocolType !== OF_STREAMS) return group;
+    if (group.protocolType !== STREAMS_PROTOCOL_TYPE) return group;
     const { groupId } = group;
     const error = { code: v1.ErrorCode.GROUP_ID_NOT_FOUND, message: `Group ${groupId} is a streams group` };
     return v1.DescribedGroup.create({ groupId, error: v1.Error.create(error) });
@@ -91,29 +91,29 @@ async function describedGroups(channel: Channel, groupIds: string[]): Promise<re
 }
 
 /** DescribeGroups: from this version on, a missing group is an error. Older clients see it as a dead group. */
-const WITH_MISSING = 6;
+const FIRST_VERSION_WITH_NOT_FOUND = 6;
 
-export const describeGroups: Answer<typeof KEYS.describeGroups> = async (ports, asked) => {
+export const describeGroups: RequestHandler<typeof KEYS.describeGroups> = async (ports, request) => {
   const { channel, version } = ports;
-  const found = await describedGroups(channel, [...asked.groups]);
+  const found = await describedGroups(channel, [...request.groups]);
   return {
     groups: found.map(({ groupId, state, members, assignor, error, ...group }) => {
-      const isGone = error?.code === v1.ErrorCode.GROUP_ID_NOT_FOUND;
-      const protocolType = isGone ? '' : group.protocolType || CONSUMERS;
+      const isMissing = error?.code === v1.ErrorCode.GROUP_ID_NOT_FOUND;
+      const protocolType = isMissing ? '' : group.protocolType || CONSUMERS;
       return {
-        ...(isGone && version < WITH_MISSING ? {} : told(error)),
+        ...(isMissing && version < FIRST_VERSION_WITH_NOT_FOUND ? {} : errorFields(error)),
         groupId,
-        groupState: error === undefined ? STATES.get(state) : isGone ? 'Dead' : '',
+        groupState: error === undefined ? STATES.get(state) : isMissing ? 'Dead' : '',
         protocolType,
         protocolData: assignor,
-        authorizedOperations: operationsOf(ports, asked, groupId),
+        authorizedOperations: operationsOf(ports, request, groupId),
         members: members.map((member) => ({
           memberId: member.memberId,
           groupInstanceId: member.instanceId || null,
           clientId: member.clientId,
           clientHost: `/${member.clientHost}`,
           // The metadata and assignments of other protocol types are opaque.
-          ...(protocolType === CONSUMERS ? consumersForm(member) : {}),
+          ...(protocolType === CONSUMERS ? encodeConsumerProtocol(member) : {}),
         })),
       };
     }),
@@ -121,7 +121,7 @@ export const describeGroups: Answer<typeof KEYS.describeGroups> = async (ports, 
 };
 
 /** Encodes the subscription and assignment in the classic consumer protocol's format. */
-function consumersForm({ subscription, assignment }: v1.DescribedMember) {
+function encodeConsumerProtocol({ subscription, assignment }: v1.DescribedMember) {
   const [memberMetadata, memberAssignment] = [new KafkaWriter(), new KafkaWriter()];
   writeSubscription(memberMetadata, subscription?.topics ?? []);
   writeAssignment(memberAssignment, partitionsByTopic(assignment));
@@ -130,30 +130,30 @@ function consumersForm({ subscription, assignment }: v1.DescribedMember) {
 
 /** The authorized operations, if the client requested them. */
 export const operationsOf = (
-  ports: Pick<AdministrationPorts, 'permits'>,
-  asked: { readonly includeAuthorizedOperations: boolean },
+  ports: Pick<AdminPorts, 'permits'>,
+  request: { readonly includeAuthorizedOperations: boolean },
   groupId: string,
-): number | undefined => (asked.includeAuthorizedOperations ? allowedOnGroup(ports, groupId) : undefined);
+): number | undefined => (request.includeAuthorizedOperations ? authorizedGroupOperations(ports, groupId) : undefined);
 
 const [CLASSIC_MEMBER, CONSUMER_MEMBER] = [0, 1];
 
 /** Describes groups of type `Consumer`. Clients fall back to DescribeGroups for other types. */
-export const describeConsumerGroups: Answer<typeof KEYS.consumerGroupDescribe> = async (ports, asked) => {
-  const found = await describedGroups(ports.channel, [...asked.groupIds]);
+export const describeConsumerGroups: RequestHandler<typeof KEYS.consumerGroupDescribe> = async (ports, request) => {
+  const found = await describedGroups(ports.channel, [...request.groupIds]);
   return {
     groups: found.map(({ groupId, protocolType, state, epoch, targetEpoch, assignor, members, error }) => {
-      if (error !== undefined) return { groupId, ...told(error) };
+      if (error !== undefined) return { groupId, ...errorFields(error) };
       if (protocolType !== '') {
         const message = `Group ${groupId} uses the classic protocol, in which the members assign the partitions`;
-        return { groupId, ...told({ code: v1.ErrorCode.GROUP_ID_NOT_FOUND, message }) };
+        return { groupId, ...errorFields({ code: v1.ErrorCode.GROUP_ID_NOT_FOUND, message }) };
       }
       return {
         groupId,
-        groupState: NEWER_STATES.get(state),
+        groupState: CONSUMER_GROUP_STATES.get(state),
         groupEpoch: epoch,
         assignmentEpoch: targetEpoch,
         assignorName: assignor,
-        authorizedOperations: operationsOf(ports, asked, groupId),
+        authorizedOperations: operationsOf(ports, request, groupId),
         members: members.map(({ memberId, clientId, clientHost, subscription, ...member }) => ({
           memberId,
           instanceId: member.instanceId || null,
@@ -163,8 +163,8 @@ export const describeConsumerGroups: Answer<typeof KEYS.consumerGroupDescribe> =
           clientHost: `/${clientHost}`,
           subscribedTopicNames: subscription?.topics,
           subscribedTopicRegex: subscription?.pattern || null,
-          assignment: { topicPartitions: placesOf(member.assignment) },
-          targetAssignment: { topicPartitions: placesOf(member.target) },
+          assignment: { topicPartitions: toPartitions(member.assignment) },
+          targetAssignment: { topicPartitions: toPartitions(member.target) },
           memberType: isClassicMember(memberId) ? CLASSIC_MEMBER : CONSUMER_MEMBER,
         })),
       };
@@ -172,19 +172,19 @@ export const describeConsumerGroups: Answer<typeof KEYS.consumerGroupDescribe> =
   };
 };
 
-const placesOf = (places: readonly v1.GroupPartition[]) =>
-  gathered(places).map(({ topic: topicName, partitions }) => {
+const toPartitions = (places: readonly v1.GroupPartition[]) =>
+  groupByTopic(places).map(({ topic: topicName, partitions }) => {
     const topicId = partitions[0]?.topicId;
     return { topicId, topicName, partitions: partitions.map(({ partition }) => partition) };
   });
 
-export const deleteGroups: Answer<typeof KEYS.deleteGroups> = async ({ channel }, { groupsNames }) => {
+export const deleteGroups: RequestHandler<typeof KEYS.deleteGroups> = async ({ channel }, { groupsNames }) => {
   const groupIds = [...groupsNames];
-  const refused = (error: unknown) => groupIds.map((groupId) => ({ groupId, ...refusedAll(error) }));
+  const errorResultFor = (error: unknown) => groupIds.map((groupId) => ({ groupId, ...errorResult(error) }));
   const { results } = await channel
     .client(v1.GroupServiceDefinition)
     .deleteGroups({ groupIds })
-    .catch((error: unknown) => ({ results: refused(error) }));
+    .catch((error: unknown) => ({ results: errorResultFor(error) }));
   // Also try share groups, because the request does not specify the group type.
   const left = results.filter(({ error }) => error?.code === v1.ErrorCode.GROUP_ID_NOT_FOUND);
   const shares = channel.client(v1.ShareServiceDefinition);
@@ -192,23 +192,23 @@ export const deleteGroups: Answer<typeof KEYS.deleteGroups> = async ({ channel }
     left.length === 0
       ? { groups: [] }
       : await shares.deleteShareGroups({ groupIds: left.map(({ groupId }) => groupId) }).catch(() => ({ groups: [] }));
-  const ofShares = new Map(groups.map(({ groupId, error }) => [groupId, error]));
+  const shareErrors = new Map(groups.map(({ groupId, error }) => [groupId, error]));
   return {
     results: results.map(({ groupId, error }) => {
-      return { groupId, ...told(ofShares.has(groupId) ? ofShares.get(groupId) : error) };
+      return { groupId, ...errorFields(shareErrors.has(groupId) ? shareErrors.get(groupId) : error) };
     }),
   };
 };
 
 /** OffsetDelete. */
-export const deleteOffsets: Answer<typeof KEYS.offsetDelete> = async ({ channel }, { groupId, topics }) => {
+export const deleteOffsets: RequestHandler<typeof KEYS.offsetDelete> = async ({ channel }, { groupId, topics }) => {
   const partitions = topics.flatMap(({ name: topic, partitions: all }) =>
     all.map(({ partitionIndex: partition }) => v1.GroupPartition.create({ topic, partition })),
   );
   const { results, error } = await channel
     .client(v1.GroupServiceDefinition)
     .deleteOffsets({ groupId, partitions })
-    .catch((thrown: unknown) => ({ results: [], ...refusedAll(thrown) }));
+    .catch((thrown: unknown) => ({ results: [], ...errorResult(thrown) }));
   if (error !== undefined) return { errorCode: error.code };
   const next = inOrder(results);
   return {

@@ -3,18 +3,18 @@
  * DescribeTopicPartitions. Manual replica placement is available when clients see the cluster's actual brokers.
  */
 import { v1 } from '@barnabas/protocol';
-import { allowedOnTopic } from './allowed-operations.js';
-import { inOrder, told } from '../listener/answering.js';
-import type { Answer } from '../listener/answering.js';
-import { gathered, numbered, refusedAll } from '../listener/apis.js';
+import { authorizedTopicOperations } from './authorized-operations.js';
+import { inOrder, errorFields } from '../listener/request-handler.js';
+import type { RequestHandler } from '../listener/request-handler.js';
+import { groupByTopic, numbered, errorResult } from '../listener/apis.js';
 import type { KEYS } from '../messages/table.js';
-import { topicsFound } from '../cluster/metadata-requests.js';
-import { BY_HAND } from './topic-requests.js';
+import { fetchTopicMetadata } from '../cluster/metadata-requests.js';
+import { MANUAL_ASSIGNMENT_UNSUPPORTED } from './topic-requests.js';
 
 const { ElectionType, ErrorCode } = v1;
 const UNCLEAN = 1;
 
-export const electLeaders: Answer<typeof KEYS.electLeaders> = async (
+export const electLeaders: RequestHandler<typeof KEYS.electLeaders> = async (
   { channel },
   { electionType, topicPartitions, timeoutMs },
 ) => {
@@ -27,20 +27,20 @@ export const electLeaders: Answer<typeof KEYS.electLeaders> = async (
     .catch(numbered);
   if ('code' in found) return { errorCode: found.code };
   return {
-    replicaElectionResults: gathered(found.results).map(({ topic, partitions }) => ({
+    replicaElectionResults: groupByTopic(found.results).map(({ topic, partitions }) => ({
       topic,
-      partitionResult: partitions.map(({ partition: partitionId, error }) => ({ partitionId, ...told(error) })),
+      partitionResult: partitions.map(({ partition: partitionId, error }) => ({ partitionId, ...errorFields(error) })),
     })),
   };
 };
 
-export const alterPartitionReassignments: Answer<typeof KEYS.alterPartitionReassignments> = async (
+export const alterPartitionReassignments: RequestHandler<typeof KEYS.alterPartitionReassignments> = async (
   { channel, cluster },
   { topics, timeoutMs, allowReplicationFactorChange },
 ) => {
-  if (!cluster.hasBrokers) return { ...told(BY_HAND), allowReplicationFactorChange };
-  const partitions = topics.flatMap(({ name: topic, partitions: asked }) =>
-    asked
+  if (!cluster.hasBrokers) return { ...errorFields(MANUAL_ASSIGNMENT_UNSUPPORTED), allowReplicationFactorChange };
+  const partitions = topics.flatMap(({ name: topic, partitions: requested }) =>
+    requested
       .filter(({ replicas }) => replicas?.length !== 0)
       .map(({ partitionIndex: partition, replicas }) => ({ topic, partition, replicas: [...(replicas ?? [])] })),
   );
@@ -51,12 +51,12 @@ export const alterPartitionReassignments: Answer<typeof KEYS.alterPartitionReass
       timeoutMs,
       forbidReplicationFactorChange: !allowReplicationFactorChange,
     })
-    .catch((error: unknown) => ({ results: partitions.map(() => refusedAll(error)) }));
+    .catch((error: unknown) => ({ results: partitions.map(() => errorResult(error)) }));
   const next = inOrder(results);
-  const responses = topics.map(({ name, partitions: asked }) => ({
+  const responses = topics.map(({ name, partitions: requested }) => ({
     name,
-    partitions: asked.map(({ partitionIndex, replicas }) => {
-      return { partitionIndex, ...told(replicas?.length === 0 ? NO_REPLICAS : next()?.error) };
+    partitions: requested.map(({ partitionIndex, replicas }) => {
+      return { partitionIndex, ...errorFields(replicas?.length === 0 ? NO_REPLICAS : next()?.error) };
     }),
   }));
   return { allowReplicationFactorChange, responses };
@@ -68,20 +68,20 @@ const NO_REPLICAS = {
   message: 'The assignment must contain at least one replica',
 };
 
-export const listPartitionReassignments: Answer<typeof KEYS.listPartitionReassignments> = async (
+export const listPartitionReassignments: RequestHandler<typeof KEYS.listPartitionReassignments> = async (
   { channel },
   { topics },
 ) => {
   if (topics?.length === 0) return { topics: [] };
-  const asked =
+  const requested =
     topics?.map(({ name: topic, partitionIndexes }) => ({ topic, partitions: [...partitionIndexes] })) ?? [];
   const found = await channel
     .client(v1.AdminServiceDefinition)
-    .listPartitionReassignments({ topics: asked })
+    .listPartitionReassignments({ topics: requested })
     .catch(numbered);
-  if ('code' in found) return told(found);
+  if ('code' in found) return errorFields(found);
   return {
-    topics: gathered(found.reassignments).map(({ topic: name, partitions }) => ({
+    topics: groupByTopic(found.reassignments).map(({ topic: name, partitions }) => ({
       name,
       partitions: partitions.map(({ partition: partitionIndex, ...replicas }) => ({ partitionIndex, ...replicas })),
     })),
@@ -89,24 +89,27 @@ export const listPartitionReassignments: Answer<typeof KEYS.listPartitionReassig
 };
 
 /** Applies to this broker only, because a client sends each broker its own request. */
-export const alterReplicaLogDirs: Answer<typeof KEYS.alterReplicaLogDirs> = async ({ channel, cluster }, { dirs }) => {
+export const alterReplicaLogDirs: RequestHandler<typeof KEYS.alterReplicaLogDirs> = async (
+  { channel, cluster },
+  { dirs },
+) => {
   const brokerId = cluster.own.id;
   const replicas = dirs.flatMap(({ path: logDir, topics }) =>
     topics.flatMap(({ name: topic, partitions }) =>
       partitions.map((partition) => ({ topic, partition, brokerId, logDir })),
     ),
   );
-  const refused = (error: v1.Error | undefined) => ({ results: replicas.map(() => ({ error })) });
+  const errorResultFor = (error: v1.Error | undefined) => ({ results: replicas.map(() => ({ error })) });
   const { results } = cluster.hasBrokers
     ? await channel
         .client(v1.AdminServiceDefinition)
         .alterReplicaLogDirs({ replicas })
-        .catch((error: unknown) => refused(refusedAll(error).error))
-    : refused({ ...v1.Error.create(), ...BY_HAND });
+        .catch((error: unknown) => errorResultFor(errorResult(error).error))
+    : errorResultFor({ ...v1.Error.create(), ...MANUAL_ASSIGNMENT_UNSUPPORTED });
   const next = inOrder(results);
-  const answers = replicas.map(({ topic, partition }) => ({ topic, partition, errorCode: next()?.error?.code ?? 0 }));
+  const responses = replicas.map(({ topic, partition }) => ({ topic, partition, errorCode: next()?.error?.code ?? 0 }));
   return {
-    results: gathered(answers).map(({ topic: topicName, partitions }) => ({
+    results: groupByTopic(responses).map(({ topic: topicName, partitions }) => ({
       topicName,
       partitions: partitions.map(({ partition: partitionIndex, errorCode }) => ({ partitionIndex, errorCode })),
     })),
@@ -117,13 +120,13 @@ export const alterReplicaLogDirs: Answer<typeof KEYS.alterReplicaLogDirs> = asyn
 const MAX_PARTITIONS = 2_000;
 
 /** Returns topics sorted by name, starting at the cursor. The response ends at the partition limit. */
-export const describeTopicPartitions: Answer<typeof KEYS.describeTopicPartitions> = async (
+export const describeTopicPartitions: RequestHandler<typeof KEYS.describeTopicPartitions> = async (
   ports,
   { topics, responsePartitionLimit, cursor },
 ) => {
   const { channel, cluster } = ports;
-  const asked = topics.length === 0 ? null : topics.map(({ name }) => ({ name, topicId: '' }));
-  const found = await topicsFound(channel, asked, false);
+  const requested = topics.length === 0 ? null : topics.map(({ name }) => ({ name, topicId: '' }));
+  const found = await fetchTopicMetadata(channel, requested, false);
   const serving = new Set(found.brokers.filter(({ fenced }) => !fenced).map(({ id }) => id));
   let left = Math.min(MAX_PARTITIONS, responsePartitionLimit > 0 ? responsePartitionLimit : MAX_PARTITIONS);
   const described = [];
@@ -138,7 +141,7 @@ export const describeTopicPartitions: Answer<typeof KEYS.describeTopicPartitions
       name,
       topicId,
       isInternal,
-      topicAuthorizedOperations: error === undefined ? allowedOnTopic(ports, name) : undefined,
+      topicAuthorizedOperations: error === undefined ? authorizedTopicOperations(ports, name) : undefined,
       partitions: partitions.map(({ partition: partitionIndex, leader, leaderEpoch, replicas, isr, ...rest }) => ({
         errorCode: leader < 0 ? ErrorCode.LEADER_NOT_AVAILABLE : 0,
         partitionIndex,

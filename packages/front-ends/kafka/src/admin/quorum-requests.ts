@@ -1,7 +1,7 @@
 /** Kafka's admin requests for the controller quorum and the cluster's feature levels. */
 import { CLUSTER_NAME, v1 } from '@barnabas/protocol';
-import { DONE, told } from '../listener/answering.js';
-import type { Answer } from '../listener/answering.js';
+import { NO_ERROR, errorFields } from '../listener/request-handler.js';
+import type { RequestHandler } from '../listener/request-handler.js';
 import type { Channel, ServiceClient } from '@barnabas/rpc';
 import { numbered } from '../listener/apis.js';
 import type { Feature } from '../listener/apis.js';
@@ -10,29 +10,29 @@ import type { KEYS } from '../messages/table.js';
 const LISTENER = 'CONTROLLER';
 
 /** Ignores the requested partitions, because there is only one metadata log. */
-export const describeQuorum: Answer<typeof KEYS.describeQuorum> = async ({ channel, nowMs }, { topics }) => {
+export const describeQuorum: RequestHandler<typeof KEYS.describeQuorum> = async ({ channel, nowMs }, { topics }) => {
   const quorum = await channel.client(v1.AdminServiceDefinition).describeQuorum({}).catch(numbered);
-  if ('code' in quorum) return told(quorum);
+  if ('code' in quorum) return errorFields(quorum);
   const { leaderId, leaderEpoch, highWatermark, voters, observers } = quorum;
   const now = nowMs();
-  const shown = ({ id, directoryId, logEndOffset, lag, lastContactMs }: v1.QuorumReplica) => {
-    const heardMs = lastContactMs < 0 ? -1 : now - lastContactMs;
+  const toKafka = ({ id, directoryId, logEndOffset, lag, lastContactMs }: v1.QuorumReplica) => {
+    const lastContactAtMs = lastContactMs < 0 ? -1 : now - lastContactMs;
     return {
       replicaId: id,
       replicaDirectoryId: directoryId,
       logEndOffset,
-      lastFetchTimestamp: id === leaderId ? -1 : heardMs,
+      lastFetchTimestamp: id === leaderId ? -1 : lastContactAtMs,
       // The time at which a lagging replica was last caught up is unknown.
-      lastCaughtUpTimestamp: lag === 0 ? heardMs : -1,
+      lastCaughtUpTimestamp: lag === 0 ? lastContactAtMs : -1,
     };
   };
-  const replicas = { currentVoters: voters.map(shown), observers: observers.map(shown) };
+  const replicas = { currentVoters: voters.map(toKafka), observers: observers.map(toKafka) };
   return {
-    ...DONE,
+    ...NO_ERROR,
     topics: topics.map(({ topicName, partitions }) => ({
       topicName,
       partitions: partitions.map(({ partitionIndex }) => {
-        return { partitionIndex, ...DONE, leaderId, leaderEpoch, highWatermark, ...replicas };
+        return { partitionIndex, ...NO_ERROR, leaderId, leaderEpoch, highWatermark, ...replicas };
       }),
     })),
     nodes: [...voters, ...observers].map(({ id, host, port }) => {
@@ -41,36 +41,39 @@ export const describeQuorum: Answer<typeof KEYS.describeQuorum> = async ({ chann
   };
 };
 
-export const addVoter: Answer<typeof KEYS.addRaftVoter> = async ({ channel }, request) => {
+export const addVoter: RequestHandler<typeof KEYS.addRaftVoter> = async ({ channel }, request) => {
   const { clusterId, voterId: id, voterDirectoryId: directoryId, timeoutMs, listeners } = request;
   const [{ host, port } = { host: '', port: 0 }] = listeners;
   const admin = channel.client(v1.AdminServiceDefinition);
-  return changed(admin, clusterId, () => admin.addVoter({ id, directoryId, host, port, timeoutMs }));
+  return changeVoters(admin, clusterId, () => admin.addVoter({ id, directoryId, host, port, timeoutMs }));
 };
 
-export const removeVoter: Answer<typeof KEYS.removeRaftVoter> = async ({ channel }, request) => {
+export const removeVoter: RequestHandler<typeof KEYS.removeRaftVoter> = async ({ channel }, request) => {
   const { clusterId, voterId: id, voterDirectoryId: directoryId } = request;
   const admin = channel.client(v1.AdminServiceDefinition);
-  return changed(admin, clusterId, () => admin.removeVoter({ id, directoryId, timeoutMs: 0 }));
+  return changeVoters(admin, clusterId, () => admin.removeVoter({ id, directoryId, timeoutMs: 0 }));
 };
 
 /** A controller is known only while it is a voter or follows the quorum, so there is no registration to remove. */
-export const unregisterController: Answer<typeof KEYS.unregisterController> = async (ports, { controllerId }) => {
+export const unregisterController: RequestHandler<typeof KEYS.unregisterController> = async (
+  ports,
+  { controllerId },
+) => {
   if (!ports.permits({ operation: 'ALTER', resourceType: 'CLUSTER', resourceName: CLUSTER_NAME })) {
-    return told({
+    return errorFields({
       code: v1.ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
       message: 'This operation requires the ALTER permission on the cluster',
     });
   }
   const quorum = await ports.channel.client(v1.AdminServiceDefinition).describeQuorum({}).catch(numbered);
-  if ('code' in quorum) return told(quorum);
-  if (!quorum.voters.some(({ id }) => id === controllerId)) return DONE;
+  if ('code' in quorum) return errorFields(quorum);
+  if (!quorum.voters.some(({ id }) => id === controllerId)) return NO_ERROR;
   const message = `Controller ${controllerId} is a voter. Remove it from the quorum first.`;
-  return told({ code: v1.ErrorCode.INVALID_REQUEST, message });
+  return errorFields({ code: v1.ErrorCode.INVALID_REQUEST, message });
 };
 
 /** `clusterId` is the expected cluster id. Null matches any cluster. */
-async function changed(
+async function changeVoters(
   admin: ServiceClient<v1.AdminServiceDefinition>,
   clusterId: string | null,
   change: () => Promise<unknown>,
@@ -78,15 +81,15 @@ async function changed(
   try {
     const own = clusterId === null ? null : (await admin.describeQuorum({})).clusterId;
     if (clusterId !== own) {
-      return told({
+      return errorFields({
         code: INCONSISTENT_CLUSTER_ID,
         message: `Cluster ID ${clusterId} in the request does not match this cluster's ID ${own}`,
       });
     }
     await change();
-    return DONE;
+    return NO_ERROR;
   } catch (error) {
-    return told(numbered(error));
+    return errorFields(numbered(error));
   }
 }
 
@@ -94,25 +97,25 @@ async function changed(
 const INCONSISTENT_CLUSTER_ID = 104;
 
 /** UpdateFeatures: from this version on, a downgrade has a type. */
-const WITH_TYPES = 1;
+const FIRST_VERSION_WITH_TYPES = 1;
 const UPGRADE = 1;
 
-export const updateFeatures: Answer<typeof KEYS.updateFeatures> = async ({ channel, version }, request) => {
+export const updateFeatures: RequestHandler<typeof KEYS.updateFeatures> = async ({ channel, version }, request) => {
   const { featureUpdates, validateOnly, timeoutMs } = request;
   const updates = featureUpdates.map(({ feature: name, maxVersionLevel, ...update }) => {
-    const allowDowngrade = version >= WITH_TYPES ? update.upgradeType > UPGRADE : update.allowDowngrade;
+    const allowDowngrade = version >= FIRST_VERSION_WITH_TYPES ? update.upgradeType > UPGRADE : update.allowDowngrade;
     return { name, level: Math.max(0, maxVersionLevel), allowDowngrade };
   });
   const admin = channel.client(v1.AdminServiceDefinition);
   try {
     await admin.updateFeatures({ updates, validateOnly, timeoutMs });
-    return { ...DONE, results: featureUpdates.map(({ feature }) => ({ feature, ...DONE })) };
+    return { ...NO_ERROR, results: featureUpdates.map(({ feature }) => ({ feature, ...NO_ERROR })) };
   } catch (error) {
     const { code, message } = numbered(error);
     // Kafka rejects an unsupported level or a forbidden downgrade with INVALID_UPDATE_VERSION. Its clients describe
     // FEATURE_UPDATE_FAILED as an unexpected server error.
     const isRejected = code === v1.ErrorCode.FEATURE_UPDATE_FAILED;
-    return told({ code: isRejected ? v1.ErrorCode.INVALID_UPDATE_VERSION : code, message });
+    return errorFields({ code: isRejected ? v1.ErrorCode.INVALID_UPDATE_VERSION : code, message });
   }
 };
 
@@ -126,6 +129,6 @@ export async function featuresOf(channel: Channel): Promise<readonly Feature[]> 
     .describeFeatures({})
     .catch(() => ({ features: [] }));
   const others = features.filter(({ name }) => name !== TRANSACTIONS.name);
-  const told = others.map(({ name, level, minSupported: min, maxSupported: max }) => ({ name, level, min, max }));
-  return [...told, TRANSACTIONS];
+  const listed = others.map(({ name, level, minSupported: min, maxSupported: max }) => ({ name, level, min, max }));
+  return [...listed, TRANSACTIONS];
 }

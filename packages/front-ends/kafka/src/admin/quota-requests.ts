@@ -1,15 +1,15 @@
 /** Kafka's admin requests to describe and alter the quotas of users, client ids and IP addresses. */
 import { v1 } from '@barnabas/protocol';
-import { DONE, told } from '../listener/answering.js';
-import type { Answer } from '../listener/answering.js';
-import { numbered, refusedAll } from '../listener/apis.js';
+import { NO_ERROR, errorFields } from '../listener/request-handler.js';
+import type { RequestHandler } from '../listener/request-handler.js';
+import { numbered, errorResult } from '../listener/apis.js';
 import type { KEYS } from '../messages/table.js';
 import type { Requests } from '../messages/types.js';
 
 /** A filter's match types: an exact name, the default entity, or any of these. */
 const [EXACT, DEFAULT] = [0, 1];
 
-export const describeClientQuotas: Answer<typeof KEYS.describeClientQuotas> = async (
+export const describeClientQuotas: RequestHandler<typeof KEYS.describeClientQuotas> = async (
   { channel },
   { components, strict },
 ) => {
@@ -21,18 +21,18 @@ export const describeClientQuotas: Answer<typeof KEYS.describeClientQuotas> = as
   try {
     const { quotas } = await channel.client(v1.AdminServiceDefinition).describeClientQuotas({ filters, strict });
     return {
-      ...DONE,
+      ...NO_ERROR,
       entries: quotas.map(({ entity, values }) => ({
         entity: entity.map(({ entityType, name }) => ({ entityType, entityName: name ?? null })),
         values: Object.entries(values).map(([key, value]) => ({ key, value })),
       })),
     };
   } catch (error) {
-    return { ...told(numbered(error)), entries: null };
+    return { ...errorFields(numbered(error)), entries: null };
   }
 };
 
-export const alterClientQuotas: Answer<typeof KEYS.alterClientQuotas> = async (
+export const alterClientQuotas: RequestHandler<typeof KEYS.alterClientQuotas> = async (
   { channel },
   { entries, validateOnly },
 ) => {
@@ -46,8 +46,8 @@ export const alterClientQuotas: Answer<typeof KEYS.alterClientQuotas> = async (
   const { results } = await channel
     .client(v1.AdminServiceDefinition)
     .incrementalAlterConfigs({ resources, validateOnly })
-    .catch((error: unknown) => ({ results: resources.map(() => refusedAll(error)) }));
-  return { entries: entries.map(({ entity }, index) => ({ entity, ...told(results[index]?.error) })) };
+    .catch((error: unknown) => ({ results: resources.map(() => errorResult(error)) }));
+  return { entries: entries.map(({ entity }, index) => ({ entity, ...errorFields(results[index]?.error) })) };
 };
 
 type Entity = Requests[typeof KEYS.alterClientQuotas]['entries'][number]['entity'];

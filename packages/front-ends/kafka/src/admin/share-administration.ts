@@ -1,9 +1,9 @@
 /** Kafka's admin requests to describe share groups and to set their start offsets. */
 import { v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
-import { partitionsByTopic, told } from '../listener/answering.js';
-import type { Answer } from '../listener/answering.js';
-import { numbered, refusedAll } from '../listener/apis.js';
+import { partitionsByTopic, errorFields } from '../listener/request-handler.js';
+import type { RequestHandler } from '../listener/request-handler.js';
+import { numbered, errorResult } from '../listener/apis.js';
 import { operationsOf } from './group-administration.js';
 import type { KEYS } from '../messages/table.js';
 
@@ -11,29 +11,29 @@ const ASSIGNOR = 'simple';
 /** A start offset that refers to no record. The group forgets the partition. */
 const FORGET = -1;
 
-export const describeShareGroups: Answer<typeof KEYS.shareGroupDescribe> = async (ports, asked) => {
+export const describeShareGroups: RequestHandler<typeof KEYS.shareGroupDescribe> = async (ports, request) => {
   const { channel } = ports;
-  const groups = await described(channel, [...asked.groupIds]);
+  const groups = await described(channel, [...request.groupIds]);
   const topics = await topicsNamed(
     channel,
     groups.flatMap(({ members }) => members.flatMap((member) => member.topics)),
   );
   // Lists all partitions of each topic. The coordinator distributes records, so there are no assignments or epochs.
-  const placesOf = (names: readonly string[]) =>
+  const toPartitions = (names: readonly string[]) =>
     names.map((topicName) => {
       const { topicId, partitions = [] } = topics.get(topicName) ?? {};
       return { topicId, topicName, partitions: partitions.map(({ partition }) => partition) };
     });
   return {
     groups: groups.map(({ groupId, members, error }) => {
-      if (error !== undefined) return { groupId, ...told(error) };
+      if (error !== undefined) return { groupId, ...errorFields(error) };
       return {
         groupId,
         groupState: members.length === 0 ? 'Empty' : 'Stable',
         assignorName: ASSIGNOR,
-        authorizedOperations: operationsOf(ports, asked, groupId),
+        authorizedOperations: operationsOf(ports, request, groupId),
         members: members.map(({ memberId, clientId, topics: subscribedTopicNames }) => {
-          const assignment = { topicPartitions: placesOf(subscribedTopicNames) };
+          const assignment = { topicPartitions: toPartitions(subscribedTopicNames) };
           return { memberId, clientId, subscribedTopicNames, assignment };
         }),
       };
@@ -41,7 +41,10 @@ export const describeShareGroups: Answer<typeof KEYS.shareGroupDescribe> = async
   };
 };
 
-export const describeShareOffsets: Answer<typeof KEYS.describeShareGroupOffsets> = async ({ channel }, request) => {
+export const describeShareOffsets: RequestHandler<typeof KEYS.describeShareGroupOffsets> = async (
+  { channel },
+  request,
+) => {
   const groups = await described(
     channel,
     request.groups.map(({ groupId }) => groupId),
@@ -53,7 +56,7 @@ export const describeShareOffsets: Answer<typeof KEYS.describeShareGroupOffsets>
   return {
     groups: request.groups.map(({ groupId, topics }, index) => {
       const { partitions: known = [], error } = groups[index] ?? {};
-      if (error !== undefined) return { groupId, ...told(error) };
+      if (error !== undefined) return { groupId, ...errorFields(error) };
       const wanted = topics?.map(({ topicName, partitions }) => ({ topic: topicName, partitions }));
       return {
         groupId,
@@ -71,12 +74,12 @@ export const describeShareOffsets: Answer<typeof KEYS.describeShareGroupOffsets>
   };
 };
 
-export const alterShareOffsets: Answer<typeof KEYS.alterShareGroupOffsets> = async ({ channel }, request) => {
+export const alterShareOffsets: RequestHandler<typeof KEYS.alterShareGroupOffsets> = async ({ channel }, request) => {
   const { groupId, topics } = request;
   const offsets = topics.flatMap(({ topicName: topic, partitions }) =>
     partitions.map(({ partitionIndex: partition, startOffset }) => ({ topic, partition, startOffset })),
   );
-  const outcome = told(await alter(channel, groupId, offsets));
+  const outcome = errorFields(await alter(channel, groupId, offsets));
   const ids = await topicsNamed(
     channel,
     topics.map(({ topicName }) => topicName),
@@ -91,7 +94,7 @@ export const alterShareOffsets: Answer<typeof KEYS.alterShareGroupOffsets> = asy
   };
 };
 
-export const deleteShareOffsets: Answer<typeof KEYS.deleteShareGroupOffsets> = async ({ channel }, request) => {
+export const deleteShareOffsets: RequestHandler<typeof KEYS.deleteShareGroupOffsets> = async ({ channel }, request) => {
   const { groupId } = request;
   const names = request.topics.map(({ topicName }) => topicName);
   const topics = await topicsNamed(channel, names);
@@ -99,7 +102,7 @@ export const deleteShareOffsets: Answer<typeof KEYS.deleteShareGroupOffsets> = a
   const found = group?.partitions.filter(({ topic }) => names.includes(topic)) ?? [];
   const forgotten = found.map(({ topic, partition }) => ({ topic, partition, startOffset: FORGET }));
   const error = group?.error ?? (forgotten.length === 0 ? undefined : await alter(channel, groupId, forgotten));
-  if (error !== undefined) return told(error);
+  if (error !== undefined) return errorFields(error);
   return { responses: names.map((topicName) => ({ topicName, topicId: topics.get(topicName)?.topicId })) };
 };
 
@@ -109,13 +112,13 @@ async function alter(
   offsets: v1.AlterShareGroupOffsetsRequest['offsets'],
 ): Promise<v1.Error | undefined> {
   const client = channel.client(v1.ShareServiceDefinition);
-  return (await client.alterShareGroupOffsets({ groupId, offsets }).catch(refusedAll)).error;
+  return (await client.alterShareGroupOffsets({ groupId, offsets }).catch(errorResult)).error;
 }
 
 async function described(channel: Channel, groupIds: string[]): Promise<readonly v1.DescribedShareGroup[]> {
   const client = channel.client(v1.ShareServiceDefinition);
   const { groups } = await client.describeShareGroups({ groupIds }).catch((error: unknown) => ({
-    groups: groupIds.map((groupId) => v1.DescribedShareGroup.create({ groupId, ...refusedAll(error) })),
+    groups: groupIds.map((groupId) => v1.DescribedShareGroup.create({ groupId, ...errorResult(error) })),
   }));
   return groups;
 }

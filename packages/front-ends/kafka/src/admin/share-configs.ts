@@ -60,16 +60,16 @@ export async function alterShareSettings(
     const known = KEYS.get(key);
     if (known === undefined) continue;
     const isSet = type === v1.AlterConfigOpType.SET;
-    const nothing = v1.ShareGroupSettings.create();
+    const defaults = v1.ShareGroupSettings.create();
     if (known.field !== 'autoOffsetReset') {
-      config = { ...config, [known.field]: isSet ? valueOf(key, known, value) : nothing[known.field] };
+      config = { ...config, [known.field]: isSet ? valueOf(key, known, value) : defaults[known.field] };
     } else if (isSet && !isShareReset(value)) {
       throw new BarnabasError(
         'INVALID_CONFIG',
         `${key} must be earliest, latest or by_duration:PnDTnHnMnS, not ${value}`,
       );
     } else {
-      const { autoOffsetReset, autoOffsetResetDurationMs } = isSet ? shareResetToProto(value as ShareReset) : nothing;
+      const { autoOffsetReset, autoOffsetResetDurationMs } = isSet ? shareResetToProto(value as ShareReset) : defaults;
       config = { ...config, autoOffsetReset, autoOffsetResetDurationMs };
     }
   }

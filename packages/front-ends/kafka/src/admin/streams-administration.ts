@@ -1,8 +1,8 @@
 /** Kafka's admin requests to describe streams groups (kafka-streams-groups.sh). */
 import { v1 } from '@barnabas/protocol';
-import { told } from '../listener/answering.js';
-import type { Answer } from '../listener/answering.js';
-import { refusedAll } from '../listener/apis.js';
+import { errorFields } from '../listener/request-handler.js';
+import type { RequestHandler } from '../listener/request-handler.js';
+import { errorResult } from '../listener/apis.js';
 import { operationsOf } from './group-administration.js';
 import type { KEYS } from '../messages/table.js';
 import { tasksOf } from '../groups/streams-members.js';
@@ -20,25 +20,25 @@ const ASSIGNOR = 'sticky';
 const [NOT_REQUESTED, NOT_STORED] = [0, 1];
 const NO_TASKS = v1.StreamsTasks.create();
 
-export const describeStreamsGroups: Answer<typeof KEYS.streamsGroupDescribe> = async (ports, asked) => {
-  const groupIds = [...asked.groupIds];
+export const describeStreamsGroups: RequestHandler<typeof KEYS.streamsGroupDescribe> = async (ports, request) => {
+  const groupIds = [...request.groupIds];
   const { groups } = await ports.channel
     .client(v1.GroupServiceDefinition)
     .describeStreamsGroups({ groupIds })
     .catch((error: unknown) => ({
-      groups: groupIds.map((groupId) => v1.DescribedStreamsGroup.create({ groupId, ...refusedAll(error) })),
+      groups: groupIds.map((groupId) => v1.DescribedStreamsGroup.create({ groupId, ...errorResult(error) })),
     }));
   return {
     groups: groups.map(({ groupId, state, epoch, targetEpoch, topology, members, error }) => {
-      if (error !== undefined) return { groupId, ...told(error) };
+      if (error !== undefined) return { groupId, ...errorFields(error) };
       return {
         groupId,
         groupState: state,
         groupEpoch: epoch,
         assignmentEpoch: targetEpoch,
         assignorName: ASSIGNOR,
-        authorizedOperations: operationsOf(ports, asked, groupId),
-        topologyDescriptionStatus: asked.includeTopologyDescription ? NOT_STORED : NOT_REQUESTED,
+        authorizedOperations: operationsOf(ports, request, groupId),
+        topologyDescriptionStatus: request.includeTopologyDescription ? NOT_STORED : NOT_REQUESTED,
         topology: topology && {
           epoch: topology.epoch,
           subtopologies: topology.subtopologies.map((subtopology) => ({
@@ -64,8 +64,8 @@ export const describeStreamsGroups: Answer<typeof KEYS.streamsGroupDescribe> = a
 };
 
 /** Responds like a Kafka broker without a description plugin (KIP-1331). Heartbeats never request a description. */
-export const updateTopologyDescription: Answer<typeof KEYS.streamsGroupTopologyDescriptionUpdate> = async () =>
-  told({
+export const updateTopologyDescription: RequestHandler<typeof KEYS.streamsGroupTopologyDescriptionUpdate> = async () =>
+  errorFields({
     code: v1.ErrorCode.UNSUPPORTED_VERSION,
     message: 'Brokers do not store topology descriptions. Do not send them.',
   });

@@ -4,9 +4,9 @@
  */
 import { randomUUID } from 'node:crypto';
 import { crc32c, readOtlpMetrics, v1 } from '@barnabas/protocol';
-import type { Answer } from '../listener/answering.js';
+import type { RequestHandler } from '../listener/request-handler.js';
 import { numbered } from '../listener/apis.js';
-import type { AdministrationPorts } from '../listener/apis.js';
+import type { AdminPorts } from '../listener/apis.js';
 import type { KEYS } from '../messages/table.js';
 
 /** The prefix of metric names in Kafka, which Barnabas omits. */
@@ -19,9 +19,12 @@ const NO_COMPRESSION = 0;
 /** Errors that exist only for Kafka clients. */
 const [UNKNOWN_SUBSCRIPTION_ID, TELEMETRY_TOO_LARGE, UNSUPPORTED_COMPRESSION_TYPE] = [117, 118, 76];
 
-export const getTelemetrySubscriptions: Answer<typeof KEYS.getTelemetrySubscriptions> = async (ports, request) => {
-  const made = () => Buffer.from(randomUUID().replaceAll('-', ''), 'hex').toString('base64url');
-  const clientInstanceId = request.clientInstanceId || made();
+export const getTelemetrySubscriptions: RequestHandler<typeof KEYS.getTelemetrySubscriptions> = async (
+  ports,
+  request,
+) => {
+  const newInstanceId = () => Buffer.from(randomUUID().replaceAll('-', ''), 'hex').toString('base64url');
+  const clientInstanceId = request.clientInstanceId || newInstanceId();
   const found = await push(ports, { clientInstanceId, metrics: [], terminating: false });
   return {
     errorCode: found.code,
@@ -33,7 +36,7 @@ export const getTelemetrySubscriptions: Answer<typeof KEYS.getTelemetrySubscript
   };
 };
 
-export const pushTelemetry: Answer<typeof KEYS.pushTelemetry> = async (ports, request) => {
+export const pushTelemetry: RequestHandler<typeof KEYS.pushTelemetry> = async (ports, request) => {
   const { clientInstanceId, subscriptionId, terminating, compressionType, metrics: bytes } = request;
   if (compressionType !== NO_COMPRESSION) return { errorCode: UNSUPPORTED_COMPRESSION_TYPE };
   if (bytes.length > MAX_BYTES) return { errorCode: TELEMETRY_TOO_LARGE };
@@ -44,30 +47,30 @@ export const pushTelemetry: Answer<typeof KEYS.pushTelemetry> = async (ports, re
       .slice(0, MAX_METRICS);
     const found = await push(ports, { clientInstanceId, metrics, terminating });
     // After this error, the client fetches the current subscription.
-    const isOther = found.code === 0 && !terminating && subscriptionOf(found) !== subscriptionId;
-    return { errorCode: isOther ? UNKNOWN_SUBSCRIPTION_ID : found.code };
+    const isStale = found.code === 0 && !terminating && subscriptionOf(found) !== subscriptionId;
+    return { errorCode: isStale ? UNKNOWN_SUBSCRIPTION_ID : found.code };
   } catch (error) {
     return { errorCode: numbered(error).code };
   }
 };
 
-interface Wanted extends v1.PushTelemetryResponse {
+interface SubscriptionResult extends v1.PushTelemetryResponse {
   readonly code: number;
 }
 
-const ASK_AGAIN_MS = 60_000;
+const RETRY_INTERVAL_MS = 60_000;
 
 async function push(
-  { channel, software }: AdministrationPorts,
+  { channel, software }: AdminPorts,
   pushed: Pick<v1.PushTelemetryRequest, 'clientInstanceId' | 'metrics' | 'terminating'>,
-): Promise<Wanted> {
+): Promise<SubscriptionResult> {
   const request = { ...pushed, clientSoftwareName: software.name, clientSoftwareVersion: software.version };
   return channel
     .client(v1.TelemetryServiceDefinition)
     .pushTelemetry(request)
     .then(
       (wanted) => ({ ...wanted, code: 0 }),
-      (error: unknown) => ({ pushIntervalMs: ASK_AGAIN_MS, requestedMetrics: [], code: numbered(error).code }),
+      (error: unknown) => ({ pushIntervalMs: RETRY_INTERVAL_MS, requestedMetrics: [], code: numbered(error).code }),
     );
 }
 

@@ -4,12 +4,12 @@
  */
 import { delegationTokenId } from '@barnabas/api';
 import { v1 } from '@barnabas/protocol';
-import type { Answer } from '../listener/answering.js';
+import type { RequestHandler } from '../listener/request-handler.js';
 import { numbered } from '../listener/apis.js';
-import type { AdministrationPorts } from '../listener/apis.js';
+import type { AdminPorts } from '../listener/apis.js';
 import type { KEYS } from '../messages/table.js';
 
-const tokensOf = ({ channel }: AdministrationPorts) => channel.client(v1.DelegationTokenServiceDefinition);
+const tokensOf = ({ channel }: AdminPorts) => channel.client(v1.DelegationTokenServiceDefinition);
 
 interface Principal {
   readonly principalType: string;
@@ -24,39 +24,45 @@ function principalOf(text: string): Principal {
 }
 
 /** The token fields that the create and describe responses share. */
-function shown({ owner, requester, tokenId }: v1.DelegationToken) {
+function toKafka({ owner, requester, tokenId }: v1.DelegationToken) {
   const { principalType, principalName } = principalOf(requester);
   const requested = { tokenRequesterPrincipalType: principalType, tokenRequesterPrincipalName: principalName };
   return { ...principalOf(owner), ...requested, tokenId };
 }
 
-export const createToken: Answer<typeof KEYS.createDelegationToken> = async (ports, request) => {
+export const createToken: RequestHandler<typeof KEYS.createDelegationToken> = async (ports, request) => {
   const { ownerPrincipalType, ownerPrincipalName, renewers, maxLifetimeMs } = request;
   const owner = ownerPrincipalName === null ? '' : `${ownerPrincipalType ?? 'User'}:${ownerPrincipalName}`;
-  const asked = { owner, renewers: renewers.map(textOf), maxLifetimeMs: Math.max(0, maxLifetimeMs) };
-  const made = await tokensOf(ports).createDelegationToken(asked).catch(numbered);
-  if ('code' in made) return { errorCode: made.code };
-  const { token = v1.DelegationToken.create(), hmac } = made;
+  const grpcRequest = { owner, renewers: renewers.map(textOf), maxLifetimeMs: Math.max(0, maxLifetimeMs) };
+  const created = await tokensOf(ports).createDelegationToken(grpcRequest).catch(numbered);
+  if ('code' in created) return { errorCode: created.code };
+  const { token = v1.DelegationToken.create(), hmac } = created;
   const { issueTimestampMs, expiryTimestampMs, maxTimestampMs } = token;
-  return { ...shown(token), issueTimestampMs, expiryTimestampMs, maxTimestampMs, hmac: Buffer.from(hmac, 'base64') };
+  return { ...toKafka(token), issueTimestampMs, expiryTimestampMs, maxTimestampMs, hmac: Buffer.from(hmac, 'base64') };
 };
 
 /** A token is identified by its HMAC. A period of -1 selects the cluster's default. */
-export const renewToken: Answer<typeof KEYS.renewDelegationToken> = async (ports, { hmac, renewPeriodMs }) => {
-  const asked = { tokenId: delegationTokenId(hmac.toString('base64')), renewPeriodMs: Math.max(0, renewPeriodMs) };
-  return ending(await tokensOf(ports).renewDelegationToken(asked).catch(numbered));
+export const renewToken: RequestHandler<typeof KEYS.renewDelegationToken> = async (ports, { hmac, renewPeriodMs }) => {
+  const grpcRequest = {
+    tokenId: delegationTokenId(hmac.toString('base64')),
+    renewPeriodMs: Math.max(0, renewPeriodMs),
+  };
+  return toExpiryResponse(await tokensOf(ports).renewDelegationToken(grpcRequest).catch(numbered));
 };
 
-export const expireToken: Answer<typeof KEYS.expireDelegationToken> = async (ports, { hmac, expiryTimePeriodMs }) => {
+export const expireToken: RequestHandler<typeof KEYS.expireDelegationToken> = async (
+  ports,
+  { hmac, expiryTimePeriodMs },
+) => {
   const tokenId = delegationTokenId(hmac.toString('base64'));
-  const asked = { tokenId, expiryPeriodMs: Math.max(0, expiryTimePeriodMs), anyOwner: false };
-  return ending(await tokensOf(ports).expireDelegationToken(asked).catch(numbered));
+  const grpcRequest = { tokenId, expiryPeriodMs: Math.max(0, expiryTimePeriodMs), anyOwner: false };
+  return toExpiryResponse(await tokensOf(ports).expireDelegationToken(grpcRequest).catch(numbered));
 };
 
-const ending = (changed: { readonly code: number } | { readonly expiryTimestampMs: number }) =>
+const toExpiryResponse = (changed: { readonly code: number } | { readonly expiryTimestampMs: number }) =>
   'code' in changed ? { errorCode: changed.code, expiryTimestampMs: -1 } : changed;
 
-export const describeTokens: Answer<typeof KEYS.describeDelegationToken> = async (ports, { owners }) => {
+export const describeTokens: RequestHandler<typeof KEYS.describeDelegationToken> = async (ports, { owners }) => {
   const tokens = tokensOf(ports);
   // The tokens of all owners, or only the caller's if it is not authorized to see the others.
   const found = await tokens
@@ -68,7 +74,7 @@ export const describeTokens: Answer<typeof KEYS.describeDelegationToken> = async
   const all = found.tokens.filter(({ owner }) => wanted?.has(owner) ?? true);
   return {
     tokens: all.map((token) => ({
-      ...shown(token),
+      ...toKafka(token),
       issueTimestamp: token.issueTimestampMs,
       expiryTimestamp: token.expiryTimestampMs,
       maxTimestamp: token.maxTimestampMs,

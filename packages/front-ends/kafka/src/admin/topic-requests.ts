@@ -3,10 +3,10 @@
  * their own topics at startup.
  */
 import { v1 } from '@barnabas/protocol';
-import { DONE, inOrder, told } from '../listener/answering.js';
-import type { Answer } from '../listener/answering.js';
-import { numbered, refusedAll } from '../listener/apis.js';
-import type { AdministrationPorts } from '../listener/apis.js';
+import { NO_ERROR, inOrder, errorFields } from '../listener/request-handler.js';
+import type { RequestHandler } from '../listener/request-handler.js';
+import { numbered, errorResult } from '../listener/apis.js';
+import type { AdminPorts } from '../listener/apis.js';
 import { configOf, settingsOf, TOPIC } from './config-requests.js';
 import type { KEYS } from '../messages/table.js';
 import type { Requests } from '../messages/types.js';
@@ -14,33 +14,33 @@ import type { Requests } from '../messages/types.js';
 const { ErrorCode } = v1;
 
 /** When one node represents all brokers, their real ids differ from the one that clients see. */
-export const BY_HAND = {
+export const MANUAL_ASSIGNMENT_UNSUPPORTED = {
   code: ErrorCode.INVALID_REPLICA_ASSIGNMENT,
   message:
     'Manual replica assignment is not supported on this listener. Use "barnabas topics" and "barnabas reassign" to place replicas.',
 };
 
 /** From these versions on clients know THROTTLING_QUOTA_EXCEEDED, and wait for the throttle time. */
-const KNOWS_QUOTA = { createTopics: 6, deleteTopics: 5, createPartitions: 3 } as const;
+const FIRST_VERSION_WITH_QUOTA_ERROR = { createTopics: 6, deleteTopics: 5, createPartitions: 3 } as const;
 
 /** Older clients get an error that they treat as retriable instead. */
-function within(version: number, knowsQuota: number, error: v1.Error | undefined): v1.Error | undefined {
-  if (error?.code !== ErrorCode.THROTTLING_QUOTA_EXCEEDED || version >= knowsQuota) return error;
+function quotaErrorFor(version: number, minVersion: number, error: v1.Error | undefined): v1.Error | undefined {
+  if (error?.code !== ErrorCode.THROTTLING_QUOTA_EXCEEDED || version >= minVersion) return error;
   return { ...error, code: ErrorCode.REQUEST_TIMED_OUT };
 }
 
 /** From this version on, the response describes the created topics. */
-const WITH_TOPICS = 5;
+const FIRST_VERSION_WITH_TOPIC_DETAILS = 5;
 
 /** A count for which the cluster's default applies. */
 const DEFAULT = -1;
 
 /** Detects errors that the controller cannot, because its request cannot express them. */
-function faultOf(
+function validationErrorOf(
   { assignments, configs }: Requests[typeof KEYS.createTopics]['topics'][number],
   hasBrokers: boolean,
 ): { readonly code: number; readonly message: string } | undefined {
-  if (assignments.length > 0 && !hasBrokers) return BY_HAND;
+  if (assignments.length > 0 && !hasBrokers) return MANUAL_ASSIGNMENT_UNSUPPORTED;
   const numbers = new Set(assignments.map(({ partitionIndex }) => partitionIndex));
   const missing = assignments.findIndex((_, number) => !numbers.has(number));
   if (missing >= 0) {
@@ -51,10 +51,13 @@ function faultOf(
   return empty && { code: ErrorCode.INVALID_CONFIG, message: `${empty.name} is null. Give it a value or omit it.` };
 }
 
-export const createTopics: Answer<typeof KEYS.createTopics> = async (ports, { topics, timeoutMs, validateOnly }) => {
+export const createTopics: RequestHandler<typeof KEYS.createTopics> = async (
+  ports,
+  { topics, timeoutMs, validateOnly },
+) => {
   const { channel, version, cluster } = ports;
-  const made = topics.filter((topic) => faultOf(topic, cluster.hasBrokers) === undefined);
-  const wanted = made.map(({ name, numPartitions, replicationFactor, configs, assignments }) =>
+  const valid = topics.filter((topic) => validationErrorOf(topic, cluster.hasBrokers) === undefined);
+  const wanted = valid.map(({ name, numPartitions, replicationFactor, configs, assignments }) =>
     v1.NewTopic.create({
       name,
       assignments: assignments
@@ -68,22 +71,25 @@ export const createTopics: Answer<typeof KEYS.createTopics> = async (ports, { to
   const { results, throttleTimeMs } = await channel
     .client(v1.AdminServiceDefinition)
     .createTopics({ topics: wanted, timeoutMs, validateOnly })
-    .catch((error: unknown) => ({ results: wanted.map(() => refusedAll(error)), throttleTimeMs: 0 }));
+    .catch((error: unknown) => ({ results: wanted.map(() => errorResult(error)), throttleTimeMs: 0 }));
   return {
     throttleTimeMs,
     topics: await Promise.all(
       topics.map(async (topic) => {
         const { name, configs } = topic;
-        const result = results[made.indexOf(topic)];
-        const error = faultOf(topic, cluster.hasBrokers) ?? within(version, KNOWS_QUOTA.createTopics, result?.error);
-        if (error !== undefined || result === undefined || !('topicId' in result)) return { name, ...told(error) };
+        const result = results[valid.indexOf(topic)];
+        const error =
+          validationErrorOf(topic, cluster.hasBrokers) ??
+          quotaErrorFor(version, FIRST_VERSION_WITH_QUOTA_ERROR.createTopics, result?.error);
+        if (error !== undefined || result === undefined || !('topicId' in result))
+          return { name, ...errorFields(error) };
         const { topicId, partitions: numPartitions, replicationFactor } = result;
-        const about = { name, topicId, ...DONE, numPartitions, replicationFactor };
-        if (version < WITH_TOPICS) return about;
+        const about = { name, topicId, ...NO_ERROR, numPartitions, replicationFactor };
+        if (version < FIRST_VERSION_WITH_TOPIC_DETAILS) return about;
         if (!validateOnly) return { ...about, ...(await configsOf(ports, name)) };
         // The topic does not exist, so its other keys cannot be reported.
-        const asked = configs.map((config) => ({ ...config, configSource: DYNAMIC_TOPIC }));
-        return { ...about, configs: asked };
+        const requested = configs.map((config) => ({ ...config, configSource: DYNAMIC_TOPIC }));
+        return { ...about, configs: requested };
       }),
     ),
   };
@@ -91,20 +97,20 @@ export const createTopics: Answer<typeof KEYS.createTopics> = async (ports, { to
 
 const DYNAMIC_TOPIC = 1;
 
-async function configsOf(ports: AdministrationPorts, name: string) {
+async function configsOf(ports: AdminPorts, name: string) {
   const { error, settings } = await settingsOf(ports, { type: TOPIC, name }, undefined);
   if (error !== undefined) return { topicConfigErrorCode: error.code, configs: null };
   return { configs: settings.map(configOf) };
 }
 
 /** Up to version 5, topics are identified by name. Later versions may identify them by id only. */
-export const deleteTopics: Answer<typeof KEYS.deleteTopics> = async (
+export const deleteTopics: RequestHandler<typeof KEYS.deleteTopics> = async (
   { channel, version },
   { topicNames, topics, timeoutMs },
 ) => {
-  const asked = [...topicNames.map((name) => ({ name, topicId: '' })), ...topics];
-  const names = asked.some(({ name }) => name === null) ? await namesById(channel).catch(numbered) : new Map();
-  const found = asked.map(({ name, topicId }) => {
+  const requested = [...topicNames.map((name) => ({ name, topicId: '' })), ...topics];
+  const names = requested.some(({ name }) => name === null) ? await namesById(channel).catch(numbered) : new Map();
+  const found = requested.map(({ name, topicId }) => {
     if (name !== null) return { name, topicId };
     return { name: 'code' in names ? null : (names.get(topicId) ?? null), topicId };
   });
@@ -116,7 +122,7 @@ export const deleteTopics: Answer<typeof KEYS.deleteTopics> = async (
           .client(v1.AdminServiceDefinition)
           .deleteTopics({ names: known, timeoutMs })
           .catch((error: unknown) => ({
-            results: known.map((name) => ({ name, topicId: '', ...refusedAll(error) })),
+            results: known.map((name) => ({ name, topicId: '', ...errorResult(error) })),
             throttleTimeMs: 0,
           }));
   const byName = new Map(deleted.results.map((result) => [result.name, result]));
@@ -124,25 +130,25 @@ export const deleteTopics: Answer<typeof KEYS.deleteTopics> = async (
   return {
     throttleTimeMs: deleted.throttleTimeMs,
     responses: found.map(({ name, topicId }) => {
-      if (name === null) return { name, topicId, ...told(missing) };
+      if (name === null) return { name, topicId, ...errorFields(missing) };
       const result = byName.get(name);
-      const error = within(version, KNOWS_QUOTA.deleteTopics, result?.error);
-      return { name, topicId: topicId || result?.topicId, ...told(error) };
+      const error = quotaErrorFor(version, FIRST_VERSION_WITH_QUOTA_ERROR.deleteTopics, result?.error);
+      return { name, topicId: topicId || result?.topicId, ...errorFields(error) };
     }),
   };
 };
 
-async function namesById(channel: AdministrationPorts['channel']): Promise<ReadonlyMap<string, string>> {
+async function namesById(channel: AdminPorts['channel']): Promise<ReadonlyMap<string, string>> {
   const { topics } = await channel.client(v1.MetadataServiceDefinition).getMetadata(v1.GetMetadataRequest.create({}));
   return new Map(topics.map(({ name, topicId }) => [topicId, name]));
 }
 
-export const createPartitions: Answer<typeof KEYS.createPartitions> = async (
+export const createPartitions: RequestHandler<typeof KEYS.createPartitions> = async (
   { channel, version, cluster },
   { topics, timeoutMs, validateOnly },
 ) => {
-  const grown = topics.filter(({ assignments }) => cluster.hasBrokers || (assignments?.length ?? 0) === 0);
-  const wanted = grown.map(({ name, count: totalCount, assignments }) => ({
+  const valid = topics.filter(({ assignments }) => cluster.hasBrokers || (assignments?.length ?? 0) === 0);
+  const wanted = valid.map(({ name, count: totalCount, assignments }) => ({
     name,
     totalCount,
     assignments: assignments?.map(({ brokerIds }) => ({ replicas: [...brokerIds] })) ?? [],
@@ -150,25 +156,28 @@ export const createPartitions: Answer<typeof KEYS.createPartitions> = async (
   const { results, throttleTimeMs } = await channel
     .client(v1.AdminServiceDefinition)
     .createPartitions({ topics: wanted, timeoutMs, validateOnly })
-    .catch((error: unknown) => ({ results: wanted.map(() => refusedAll(error)), throttleTimeMs: 0 }));
+    .catch((error: unknown) => ({ results: wanted.map(() => errorResult(error)), throttleTimeMs: 0 }));
   return {
     throttleTimeMs,
     results: topics.map((topic) => {
-      const at = grown.indexOf(topic);
-      const error = at < 0 ? BY_HAND : within(version, KNOWS_QUOTA.createPartitions, results[at]?.error);
-      return { name: topic.name, ...told(error) };
+      const at = valid.indexOf(topic);
+      const error =
+        at < 0
+          ? MANUAL_ASSIGNMENT_UNSUPPORTED
+          : quotaErrorFor(version, FIRST_VERSION_WITH_QUOTA_ERROR.createPartitions, results[at]?.error);
+      return { name: topic.name, ...errorFields(error) };
     }),
   };
 };
 
-export const deleteRecords: Answer<typeof KEYS.deleteRecords> = async ({ channel }, { topics }) => {
+export const deleteRecords: RequestHandler<typeof KEYS.deleteRecords> = async ({ channel }, { topics }) => {
   const entries = topics.flatMap(({ name, partitions }) =>
     partitions.map(({ partitionIndex: partition, offset }) => ({ topic: name, partition, beforeOffset: offset })),
   );
   const { results } = await channel
     .client(v1.LogServiceDefinition)
     .deleteRecords({ entries })
-    .catch((error: unknown) => ({ results: entries.map(() => ({ logStartOffset: -1, ...refusedAll(error) })) }));
+    .catch((error: unknown) => ({ results: entries.map(() => ({ logStartOffset: -1, ...errorResult(error) })) }));
   const next = inOrder(results);
   return {
     topics: topics.map(({ name, partitions }) => ({

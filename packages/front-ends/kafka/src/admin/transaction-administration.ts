@@ -1,8 +1,8 @@
 /** Kafka's admin requests to list transactions and producers. */
 import { TopicPattern, TRANSACTION_STATE_TOPIC, v1 } from '@barnabas/protocol';
-import { inOrder, partitionsByTopic, told } from '../listener/answering.js';
-import type { Answer } from '../listener/answering.js';
-import { numbered, refusedAll } from '../listener/apis.js';
+import { inOrder, partitionsByTopic, errorFields } from '../listener/request-handler.js';
+import type { RequestHandler } from '../listener/request-handler.js';
+import { numbered, errorResult } from '../listener/apis.js';
 import type { KEYS } from '../messages/table.js';
 
 const { TransactionState } = v1;
@@ -15,7 +15,7 @@ const STATES: ReadonlyMap<v1.TransactionState, string> = new Map([
   [TransactionState.COMPLETE_ABORT, 'CompleteAbort'],
 ]);
 
-export const listTransactions: Answer<typeof KEYS.listTransactions> = async ({ channel, cluster }, request) => {
+export const listTransactions: RequestHandler<typeof KEYS.listTransactions> = async ({ channel, cluster }, request) => {
   const { stateFilters, producerIdFilters, durationFilter, transactionalIdPattern } = request;
   const states = [...STATES].filter(([, name]) => stateFilters.includes(name)).map(([state]) => state);
   const unknownStateFilters = stateFilters.filter((name) => ![...STATES.values()].includes(name));
@@ -32,7 +32,7 @@ export const listTransactions: Answer<typeof KEYS.listTransactions> = async ({ c
       unknownStateFilters,
       transactionStates: transactions
         .filter(({ transactionalId }) => pattern?.matches(transactionalId) ?? true)
-        .filter((one) => cluster.tellsOf(TRANSACTION_STATE_TOPIC, one.transactionalId))
+        .filter((one) => cluster.isListedHere(TRANSACTION_STATE_TOPIC, one.transactionalId))
         .map(({ transactionalId, producerId, state }) => {
           return { transactionalId, producerId, transactionState: STATES.get(state) };
         }),
@@ -42,20 +42,20 @@ export const listTransactions: Answer<typeof KEYS.listTransactions> = async ({ c
   }
 };
 
-export const describeTransactions: Answer<typeof KEYS.describeTransactions> = async (
+export const describeTransactions: RequestHandler<typeof KEYS.describeTransactions> = async (
   { channel },
-  { transactionalIds: asked },
+  { transactionalIds: requested },
 ) => {
-  const transactionalIds = [...asked];
+  const transactionalIds = [...requested];
   if (transactionalIds.length === 0) return {};
-  const refused = (error: unknown) =>
+  const errorResultFor = (error: unknown) =>
     transactionalIds.map((transactionalId) =>
-      v1.DescribedTransaction.create({ transactionalId, ...refusedAll(error) }),
+      v1.DescribedTransaction.create({ transactionalId, ...errorResult(error) }),
     );
   const { transactions } = await channel
     .client(v1.TransactionServiceDefinition)
     .describeTransactions({ transactionalIds })
-    .catch((error: unknown) => ({ transactions: refused(error) }));
+    .catch((error: unknown) => ({ transactions: errorResultFor(error) }));
   return {
     transactionStates: transactions.map(({ error, transactionalId, state, partitions, ...one }) => ({
       errorCode: error?.code,
@@ -70,17 +70,17 @@ export const describeTransactions: Answer<typeof KEYS.describeTransactions> = as
   };
 };
 
-export const describeProducers: Answer<typeof KEYS.describeProducers> = async ({ channel }, { topics }) => {
+export const describeProducers: RequestHandler<typeof KEYS.describeProducers> = async ({ channel }, { topics }) => {
   const partitions = topics.flatMap(({ name: topic, partitionIndexes }) =>
     partitionIndexes.map((partition) => ({ topic, partition })),
   );
   if (partitions.length === 0) return {};
-  const refused = (error: unknown) =>
-    partitions.map((place) => v1.PartitionProducers.create({ ...place, ...refusedAll(error) }));
+  const errorResultFor = (error: unknown) =>
+    partitions.map((place) => v1.PartitionProducers.create({ ...place, ...errorResult(error) }));
   const found = await channel
     .client(v1.TransactionServiceDefinition)
     .describeProducers({ partitions })
-    .catch((error: unknown) => ({ partitions: refused(error) }));
+    .catch((error: unknown) => ({ partitions: errorResultFor(error) }));
   const next = inOrder(found.partitions);
   return {
     topics: topics.map(({ name, partitionIndexes }) => ({
@@ -90,21 +90,24 @@ export const describeProducers: Answer<typeof KEYS.describeProducers> = async ({
         const activeProducers = producers.map(({ lastTimestampMs, transactionStartOffset, ...producer }) => {
           return { ...producer, lastTimestamp: lastTimestampMs, currentTxnStartOffset: transactionStartOffset };
         });
-        return { partitionIndex, ...told(error), activeProducers };
+        return { partitionIndex, ...errorFields(error), activeProducers };
       }),
     })),
   };
 };
 
 /** kafka-transactions uses this to abort a hanging transaction in a partition. Only coordinators may commit. */
-export const abortHanging: Answer<typeof KEYS.writeTxnMarkers> = async ({ channel }, { markers }) => {
+export const abortHangingTransaction: RequestHandler<typeof KEYS.writeTxnMarkers> = async (
+  { channel },
+  { markers },
+) => {
   const client = channel.client(v1.TransactionServiceDefinition);
   const abort = async (topic: string, partition: number, producerId: number): Promise<number> => {
     const request = { transactionalId: '', partition: { topic, partition }, producerId };
-    const { error } = await client.abortTransaction(request).catch(refusedAll);
+    const { error } = await client.abortTransaction(request).catch(errorResult);
     return error?.code ?? 0;
   };
-  const answers = markers.map(async ({ producerId, transactionResult: isCommit, topics }) => {
+  const responses = markers.map(async ({ producerId, transactionResult: isCommit, topics }) => {
     const ended = topics.map(async ({ name, partitionIndexes }) => {
       const partitions = partitionIndexes.map(async (partitionIndex) => {
         const errorCode = isCommit ? v1.ErrorCode.INVALID_REQUEST : await abort(name, partitionIndex, producerId);
@@ -114,5 +117,5 @@ export const abortHanging: Answer<typeof KEYS.writeTxnMarkers> = async ({ channe
     });
     return { producerId, topics: await Promise.all(ended) };
   });
-  return { markers: await Promise.all(answers) };
+  return { markers: await Promise.all(responses) };
 };

@@ -1,9 +1,9 @@
 /** Kafka's admin requests to describe and alter users' SCRAM credentials. */
 import { createHash, createHmac } from 'node:crypto';
 import { v1 } from '@barnabas/protocol';
-import { DONE, told } from '../listener/answering.js';
-import type { Answer } from '../listener/answering.js';
-import { numbered, refusedAll } from '../listener/apis.js';
+import { NO_ERROR, errorFields } from '../listener/request-handler.js';
+import type { RequestHandler } from '../listener/request-handler.js';
+import { numbered, errorResult } from '../listener/apis.js';
 import type { KEYS } from '../messages/table.js';
 
 /** Indexed by Kafka's mechanism codes. */
@@ -13,26 +13,26 @@ const RESOURCE_NOT_FOUND = { code: 91, message: 'The user has no such SCRAM cred
 const UNSUPPORTED_SASL_MECHANISM = { code: 33, message: 'Unknown SCRAM mechanism' } as const;
 const { SET, DELETE } = v1.AlterConfigOpType;
 
-export const describeUserScramCredentials: Answer<typeof KEYS.describeUserScramCredentials> = async (
+export const describeUserScramCredentials: RequestHandler<typeof KEYS.describeUserScramCredentials> = async (
   { channel },
   { users },
 ) => {
   const names = users?.map(({ name }) => name) ?? [];
   const found = await channel.client(v1.AuthenticationServiceDefinition).describeUsers({ names }).catch(numbered);
-  if ('code' in found) return told(found);
+  if ('code' in found) return errorFields(found);
   const byName = new Map(
     found.users.filter((user) => user.credentials.length > 0).map((user) => [user.name, user.credentials]),
   );
-  const asked = names.length === 0 ? [...byName.keys()] : names;
+  const requested = names.length === 0 ? [...byName.keys()] : names;
   return {
-    ...DONE,
-    results: asked.map((user) => {
+    ...NO_ERROR,
+    results: requested.map((user) => {
       const credentials = byName.get(user);
-      if (credentials === undefined) return { user, ...told(RESOURCE_NOT_FOUND) };
+      if (credentials === undefined) return { user, ...errorFields(RESOURCE_NOT_FOUND) };
       const credentialInfos = credentials.map(({ mechanism, iterations }) => {
         return { mechanism: Math.max(0, MECHANISMS.indexOf(mechanism)), iterations };
       });
-      return { user, ...DONE, credentialInfos };
+      return { user, ...NO_ERROR, credentialInfos };
     }),
   };
 };
@@ -45,7 +45,7 @@ interface Change {
   readonly value: string | undefined;
 }
 
-export const alterUserScramCredentials: Answer<typeof KEYS.alterUserScramCredentials> = async (
+export const alterUserScramCredentials: RequestHandler<typeof KEYS.alterUserScramCredentials> = async (
   { channel },
   { deletions, upsertions },
 ) => {
@@ -58,9 +58,9 @@ export const alterUserScramCredentials: Answer<typeof KEYS.alterUserScramCredent
   });
   const changes = [...removed, ...set];
   const names = [...new Set(changes.map(({ name }) => name))];
-  const wrong = new Set(changes.filter(({ key }) => key === undefined).map(({ name }) => name));
+  const invalidUsers = new Set(changes.filter(({ key }) => key === undefined).map(({ name }) => name));
   const resources = names
-    .filter((name) => !wrong.has(name))
+    .filter((name) => !invalidUsers.has(name))
     .map((name) => ({
       resource: { type: v1.ConfigResourceType.USER, name },
       ops: changes
@@ -73,11 +73,11 @@ export const alterUserScramCredentials: Answer<typeof KEYS.alterUserScramCredent
       : await channel
           .client(v1.AdminServiceDefinition)
           .incrementalAlterConfigs({ resources, validateOnly: false })
-          .catch((error: unknown) => ({ results: resources.map(() => refusedAll(error)) }));
+          .catch((error: unknown) => ({ results: resources.map(() => errorResult(error)) }));
   const errors = new Map(resources.map(({ resource }, index) => [resource.name, results[index]?.error]));
   return {
     results: names.map((user) => {
-      return { user, ...told(wrong.has(user) ? UNSUPPORTED_SASL_MECHANISM : errors.get(user)) };
+      return { user, ...errorFields(invalidUsers.has(user) ? UNSUPPORTED_SASL_MECHANISM : errors.get(user)) };
     }),
   };
 };

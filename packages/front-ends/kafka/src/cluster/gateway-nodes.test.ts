@@ -1,14 +1,14 @@
 import type { Address } from '@barnabas/common/config';
 import { knownGateways } from './gateway-nodes.js';
-import { chosenFor } from './rendezvous.js';
+import { rendezvousNode } from './rendezvous.js';
 import { SeenCluster } from './seen-cluster.js';
 
 const at = (number: number): Address => ({ host: `gateway-${number}`, port: 9092 });
-const NOTHING_KNOWN = { topicName: () => undefined, leaderOf: () => undefined, partitionsOf: () => 0 };
+const EMPTY_METADATA = { topicName: () => undefined, leaderOf: () => undefined, partitionsOf: () => 0 };
 const NAMES = Array.from({ length: 3_000 }, (_, number) => `clicks/${number}`);
 
 const seenAt = (own: Address, alive: () => readonly Address[]) =>
-  new SeenCluster(own, { ...NOTHING_KNOWN, gateways: knownGateways(own, alive) });
+  new SeenCluster(own, { ...EMPTY_METADATA, gateways: knownGateways(own, alive) });
 const nodesOf = (...addresses: readonly [Address, ...Address[]]) => seenAt(addresses[0], () => addresses).nodes;
 
 test('a gateway is broker 1 until it discovers another, and then keeps an ID derived from its address', () => {
@@ -32,7 +32,7 @@ test('gateway IDs and partition placement stay the same across releases', () => 
   ]);
   expect(
     NAMES.slice(0, 12)
-      .map((name) => chosenFor(name, nodes)?.host.at(-1))
+      .map((name) => rendezvousNode(name, nodes)?.host.at(-1))
       .join(''),
   ).toBe('231133132123');
 });
@@ -45,10 +45,10 @@ test('addresses with colliding hashes get different IDs', () => {
 test('each gateway gets an even share of partitions, and keeps them when another gateway leaves', () => {
   const nodes = nodesOf(at(1), at(2), at(3));
   for (const node of nodes) {
-    const own = NAMES.filter((name) => chosenFor(name, nodes) === node);
+    const own = NAMES.filter((name) => rendezvousNode(name, nodes) === node);
     expect(Math.abs(own.length - 1_000)).toBeLessThan(100);
     const fewer = [node, ...nodes.filter((other) => other !== node).slice(1)];
-    expect(own.filter((name) => chosenFor(name, fewer) !== node)).toEqual([]);
+    expect(own.filter((name) => rendezvousNode(name, fewer) !== node)).toEqual([]);
   }
 });
 
@@ -56,9 +56,9 @@ test('exactly one gateway lists each group and each broker’s log directories',
   const alive = [at(1), at(2), at(3)];
   const clusters = alive.map((own) => seenAt(own, () => alive));
   for (let number = 0; number < 20; number++) {
-    const telling = clusters.filter((cluster) => cluster.tellsOf('groups', `g${number}`));
-    expect(telling.map(({ own }) => own)).toEqual([clusters[0]?.coordinatorOf('groups', `g${number}`)]);
-    expect(clusters.filter((cluster) => cluster.tellsOfDisks(number))).toHaveLength(1);
+    const listing = clusters.filter((cluster) => cluster.isListedHere('groups', `g${number}`));
+    expect(listing.map(({ own }) => own)).toEqual([clusters[0]?.coordinatorOf('groups', `g${number}`)]);
+    expect(clusters.filter((cluster) => cluster.reportsLogDirsOf(number))).toHaveLength(1);
   }
 });
 
@@ -66,5 +66,7 @@ test('a draining gateway advertises only the others, but still lists its own gro
   const [all, others] = [[at(1), at(2)], [at(2)]];
   const [before, leaving] = [seenAt(at(1), () => all), seenAt(at(1), () => others)];
   expect(leaving.nodes).toMatchObject([{ id: leaving.controllerId, ...at(2) }]);
-  expect(NAMES.filter((name) => leaving.tellsOf('groups', name) !== before.tellsOf('groups', name))).toEqual([]);
+  expect(NAMES.filter((name) => leaving.isListedHere('groups', name) !== before.isListedHere('groups', name))).toEqual(
+    [],
+  );
 });

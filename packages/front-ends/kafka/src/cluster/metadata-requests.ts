@@ -1,27 +1,27 @@
 /** Metadata and FindCoordinator: topics with their leaders, and the coordinators of groups and transactions. */
 import { BarnabasError, CONSUMER_OFFSETS_TOPIC, errorFromProto, TRANSACTION_STATE_TOPIC, v1 } from '@barnabas/protocol';
-import { allowedOnCluster, allowedOnTopic } from '../admin/allowed-operations.js';
-import { DONE, told } from '../listener/answering.js';
-import type { Answer } from '../listener/answering.js';
+import { authorizedClusterOperations, authorizedTopicOperations } from '../admin/authorized-operations.js';
+import { NO_ERROR, errorFields } from '../listener/request-handler.js';
+import type { RequestHandler } from '../listener/request-handler.js';
 import { numbered } from '../listener/apis.js';
-import type { AdministrationPorts } from '../listener/apis.js';
+import type { AdminPorts } from '../listener/apis.js';
 import type { KEYS } from '../messages/table.js';
 import type { Requests } from '../messages/types.js';
 import type { KafkaNode, SeenCluster } from './seen-cluster.js';
 
 const { ErrorCode } = v1;
 /** Metadata: before this version, an empty topic list means all topics. */
-const WITH_NONE = 1;
+const FIRST_VERSION_WITH_NULL_TOPICS = 1;
 /** From this version on, a topic may be returned without its name. */
-const WITHOUT_NAMES = 12;
+const FIRST_VERSION_WITH_NULL_NAMES = 12;
 /** Clients that receive no leader epoch do not request its end offset. */
 const UNKNOWN_EPOCH = -1;
 
-export const metadata: Answer<typeof KEYS.metadata> = async (ports, asked) => {
+export const metadata: RequestHandler<typeof KEYS.metadata> = async (ports, request) => {
   const { channel, version, cluster } = ports;
-  const topics = version < WITH_NONE && asked.topics?.length === 0 ? null : asked.topics;
-  const found = await topicsFound(channel, topics, asked.allowAutoTopicCreation).catch(numbered);
-  if ('code' in found) return refused(found, cluster, topics);
+  const topics = version < FIRST_VERSION_WITH_NULL_TOPICS && request.topics?.length === 0 ? null : request.topics;
+  const found = await fetchTopicMetadata(channel, topics, request.allowAutoTopicCreation).catch(numbered);
+  if ('code' in found) return errorResponse(found, cluster, topics);
   const serving = new Set(found.brokers.filter(({ fenced }) => !fenced).map(({ id }) => id));
   const known = found.topics.map(({ error, name, topicId, internal: isInternal, partitions }) => ({
     errorCode: error?.code ?? 0,
@@ -29,7 +29,9 @@ export const metadata: Answer<typeof KEYS.metadata> = async (ports, asked) => {
     topicId,
     isInternal,
     topicAuthorizedOperations:
-      asked.includeTopicAuthorizedOperations && error === undefined ? allowedOnTopic(ports, name) : undefined,
+      request.includeTopicAuthorizedOperations && error === undefined
+        ? authorizedTopicOperations(ports, name)
+        : undefined,
     partitions: partitions.map((partition) => partitionOf(name, partition, cluster, serving)),
   }));
   const ids = new Set(found.topics.map(({ topicId }) => topicId));
@@ -39,13 +41,15 @@ export const metadata: Answer<typeof KEYS.metadata> = async (ports, asked) => {
     brokers: brokersOf(cluster),
     clusterId: found.clusterId,
     controllerId: cluster.controllerId,
-    clusterAuthorizedOperations: asked.includeClusterAuthorizedOperations ? allowedOnCluster(ports) : undefined,
-    topics: version < WITHOUT_NAMES ? known : [...known, ...missing],
+    clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
+      ? authorizedClusterOperations(ports)
+      : undefined,
+    topics: version < FIRST_VERSION_WITH_NULL_NAMES ? known : [...known, ...missing],
   };
 };
 
 /** Older clients can receive errors only per topic. */
-function refused(
+function errorResponse(
   { code: errorCode }: { readonly code: number },
   cluster: SeenCluster,
   topics: Requests[typeof KEYS.metadata]['topics'],
@@ -74,8 +78,8 @@ function partitionOf(
 }
 
 /** `topics`: null for all. */
-export async function topicsFound(
-  channel: AdministrationPorts['channel'],
+export async function fetchTopicMetadata(
+  channel: AdminPorts['channel'],
   topics: Requests[typeof KEYS.metadata]['topics'],
   allowAutoTopicCreation: boolean,
 ): Promise<v1.GetMetadataResponse> {
@@ -91,24 +95,24 @@ export async function topicsFound(
 }
 
 /** FindCoordinator: from this version on, a request can contain several keys. */
-const WITH_SEVERAL = 4;
+const FIRST_BATCHED_VERSION = 4;
 const [GROUPS, TRANSACTIONS, SHARE_STATE] = [0, 1, 2];
 
-export const findCoordinator: Answer<typeof KEYS.findCoordinator> = async (ports, asked) => {
-  const keys = ports.version < WITH_SEVERAL ? [asked.key] : asked.coordinatorKeys;
+export const findCoordinator: RequestHandler<typeof KEYS.findCoordinator> = async (ports, request) => {
+  const keys = ports.version < FIRST_BATCHED_VERSION ? [request.key] : request.coordinatorKeys;
   const found = keys.map(async (key) => {
     try {
-      const { id: nodeId, host, port } = await coordinatorOf(ports, asked.keyType, key);
-      return { key, nodeId, host, port, ...DONE };
+      const { id: nodeId, host, port } = await coordinatorOf(ports, request.keyType, key);
+      return { key, nodeId, host, port, ...NO_ERROR };
     } catch (error) {
-      return { key, nodeId: -1, host: '', port: -1, ...told(numbered(error)) };
+      return { key, nodeId: -1, host: '', port: -1, ...errorFields(numbered(error)) };
     }
   });
   const coordinators = await Promise.all(found);
-  return ports.version < WITH_SEVERAL ? { ...coordinators[0] } : { coordinators };
+  return ports.version < FIRST_BATCHED_VERSION ? { ...coordinators[0] } : { coordinators };
 };
 
-async function coordinatorOf({ channel, cluster }: AdministrationPorts, type: number, key: string): Promise<KafkaNode> {
+async function coordinatorOf({ channel, cluster }: AdminPorts, type: number, key: string): Promise<KafkaNode> {
   // Every node forwards these requests (share-state-requests.ts).
   if (type === SHARE_STATE) return cluster.own;
   if (type !== GROUPS && type !== TRANSACTIONS) {
@@ -116,13 +120,15 @@ async function coordinatorOf({ channel, cluster }: AdministrationPorts, type: nu
   }
   // Gateways forward requests to the coordinators.
   if (!cluster.hasBrokers) {
-    return placed(cluster.coordinatorOf(type === GROUPS ? CONSUMER_OFFSETS_TOPIC : TRANSACTION_STATE_TOPIC, key));
+    return requireCoordinator(
+      cluster.coordinatorOf(type === GROUPS ? CONSUMER_OFFSETS_TOPIC : TRANSACTION_STATE_TOPIC, key),
+    );
   }
   if (type === GROUPS) {
     const { coordinators } = await channel.client(v1.GroupServiceDefinition).findCoordinator({ groupIds: [key] });
     const [{ error, brokerId } = { error: undefined, brokerId: -1 }] = coordinators;
     if (error !== undefined) throw errorFromProto(error);
-    return placed(cluster.nodeOf(brokerId));
+    return requireCoordinator(cluster.nodeOf(brokerId));
   }
   // The first request creates the topic.
   const [transaction] = (
@@ -131,10 +137,10 @@ async function coordinatorOf({ channel, cluster }: AdministrationPorts, type: nu
   if (transaction?.error?.code === ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED) {
     throw errorFromProto(transaction.error);
   }
-  return placed(cluster.coordinatorOf(TRANSACTION_STATE_TOPIC, key));
+  return requireCoordinator(cluster.coordinatorOf(TRANSACTION_STATE_TOPIC, key));
 }
 
-function placed(node: KafkaNode | undefined): KafkaNode {
+function requireCoordinator(node: KafkaNode | undefined): KafkaNode {
   if (node !== undefined) return node;
   throw new BarnabasError('COORDINATOR_NOT_AVAILABLE', "The coordinator's partition has no leader. Retry the request.");
 }

@@ -4,7 +4,7 @@
  */
 
 /** The node that owns this name; undefined if there are no nodes. */
-export function chosenFor<Node extends { readonly id: number }>(
+export function rendezvousNode<Node extends { readonly id: number }>(
   name: string,
   nodes: readonly Node[],
 ): Node | undefined {

@@ -8,7 +8,7 @@
  */
 import type { Address } from '@barnabas/common/config';
 import { BarnabasError, coordinatorPartition } from '@barnabas/protocol';
-import { chosenFor } from './rendezvous.js';
+import { rendezvousNode } from './rendezvous.js';
 
 export interface KafkaNode extends Address {
   readonly id: number;
@@ -112,7 +112,9 @@ export class SeenCluster {
 
   /** The node that clients contact for this partition, given its leader; undefined if there is no leader. */
   leaderOf(topic: string, partition: number, brokerId: number): KafkaNode | undefined {
-    return this.hasBrokers || brokerId < 0 ? this.nodeOf(brokerId) : chosenFor(`${topic}/${partition}`, this.nodes);
+    return this.hasBrokers || brokerId < 0
+      ? this.nodeOf(brokerId)
+      : rendezvousNode(`${topic}/${partition}`, this.nodes);
   }
 
   /**
@@ -131,7 +133,7 @@ export class SeenCluster {
    */
   coordinatorOf(topic: string, id: string): KafkaNode | undefined {
     const { brokers, partitionsOf, leaderOf } = this.metadata;
-    if (brokers === undefined) return chosenFor(id, this.nodes);
+    if (brokers === undefined) return rendezvousNode(id, this.nodes);
     const count = partitionsOf(topic);
     return count === 0 ? undefined : this.nodeOf(leaderOf(topic, coordinatorPartition(id, count))?.id ?? -1);
   }
@@ -140,7 +142,7 @@ export class SeenCluster {
    * Whether this node lists a group or transactional id. To list all, clients query every broker and merge the
    * responses.
    */
-  tellsOf(topic: string, id: string): boolean {
+  isListedHere(topic: string, id: string): boolean {
     const { brokers, partitionsOf, leaderOf } = this.metadata;
     if (brokers === undefined) return this.#isChosenFor(id);
     const count = partitionsOf(topic);
@@ -149,14 +151,14 @@ export class SeenCluster {
   }
 
   /** The same for the disks of a broker. */
-  tellsOfDisks(brokerId: number): boolean {
+  reportsLogDirsOf(brokerId: number): boolean {
     return this.hasBrokers ? brokerId === this.own.id : this.#isChosenFor(`${brokerId}`);
   }
 
   /** A client that queries a leaving gateway still counts it among the brokers. */
   #isChosenFor(name: string): boolean {
     const { nodes, own } = this;
-    return chosenFor(name, [...nodes, own])?.id === own.id;
+    return rendezvousNode(name, [...nodes, own])?.id === own.id;
   }
 
   /** The leader hint for a client that contacted the wrong broker (KIP-951); undefined if this node knows no better. */

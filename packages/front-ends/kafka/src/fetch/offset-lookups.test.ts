@@ -1,18 +1,18 @@
 /** ListOffsets and OffsetForLeaderEpoch: where each partition's lookup is routed, and what it requests. */
 import type { v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
-import type { AdministrationPorts } from '../listener/apis.js';
+import type { AdminPorts } from '../listener/apis.js';
 import { listOffsets, offsetForLeaderEpoch } from './offset-lookups.js';
 import { SeenCluster } from '../cluster/seen-cluster.js';
 
-type Heard = { at: string; entries: object[]; call: object };
+type ReceivedCall = { at: string; entries: object[]; call: object };
 
 /** Broker 1 leads partition 0 and has no Kafka listener. The node under test is broker 2, which leads partition 1. */
-function ports(heard: Heard[], version = 11): AdministrationPorts {
+function ports(received: ReceivedCall[], version = 11): AdminPorts {
   const channel = (at: string): Channel => {
     const service = {
       listOffsets: (request: v1.ListOffsetsRequest, call: object) => {
-        heard.push({ at, entries: request.entries.map(({ partition, spec }) => ({ partition, spec })), call });
+        received.push({ at, entries: request.entries.map(({ partition, spec }) => ({ partition, spec })), call });
         return Promise.resolve({
           results: request.entries.map(() => ({ offset: 17, timestampMs: 5, leaderEpoch: 3 })),
         });
@@ -35,7 +35,7 @@ function ports(heard: Heard[], version = 11): AdministrationPorts {
   return { channel: channel('any'), ownChannel: channel('own'), version, cluster, ...client };
 }
 
-const asked = (timestamp: number, timeoutMs = 0) => ({
+const requested = (timestamp: number, timeoutMs = 0) => ({
   replicaId: -1,
   isolationLevel: 0,
   timeoutMs,
@@ -48,21 +48,23 @@ test.each([
   [-5, 'latestTiered', 1_500],
   [-6, 'earliestPendingUpload', 1_500],
 ])('ListOffsets maps timestamp %i to the %s lookup', async (timestamp, spec, timeoutMs) => {
-  const heard: Heard[] = [];
+  const received: ReceivedCall[] = [];
   const partitions = [{ partitionIndex: 1, errorCode: 0, timestamp: 5, offset: 17, leaderEpoch: 3 }];
-  expect(await listOffsets(ports(heard), asked(timestamp, timeoutMs))).toEqual({ topics: [{ name: 't', partitions }] });
+  expect(await listOffsets(ports(received), requested(timestamp, timeoutMs))).toEqual({
+    topics: [{ name: 't', partitions }],
+  });
   const call = timeoutMs > 0 ? { timeoutMs } : {};
-  expect(heard).toEqual([{ at: 'own', entries: [{ partition: 1, spec: { $case: spec, [spec]: true } }], call }]);
+  expect(received).toEqual([{ at: 'own', entries: [{ partition: 1, spec: { $case: spec, [spec]: true } }], call }]);
 });
 
 test('forwards a lookup whose leader has no Kafka listener, and keeps the order of the results', async () => {
-  const heard: Heard[] = [];
+  const received: ReceivedCall[] = [];
   const partitions = [0, 1].map((partition) => ({ partition, currentLeaderEpoch: -1, leaderEpoch: 2 }));
-  const answer = await offsetForLeaderEpoch(ports(heard), { replicaId: -1, topics: [{ topic: 't', partitions }] });
+  const response = await offsetForLeaderEpoch(ports(received), { replicaId: -1, topics: [{ topic: 't', partitions }] });
   const found = { errorCode: 0, leaderEpoch: 3, endOffset: 17 };
-  expect(answer.topics).toEqual([{ topic: 't', partitions: [0, 1].map((partition) => ({ partition, ...found })) }]);
+  expect(response.topics).toEqual([{ topic: 't', partitions: [0, 1].map((partition) => ({ partition, ...found })) }]);
   const spec = { $case: 'endOfEpoch', endOfEpoch: 2 };
-  expect(heard.map(({ at, entries }) => [at, entries])).toEqual([
+  expect(received.map(({ at, entries }) => [at, entries])).toEqual([
     ['own', [{ partition: 1, spec }]],
     ['any', [{ partition: 0, spec }]],
   ]);

@@ -2,35 +2,40 @@
  * ListOffsets and OffsetForLeaderEpoch: offsets by timestamp, log start and end offsets, and the end of a leader epoch.
  */
 import { v1 } from '@barnabas/protocol';
-import { inOrder } from '../listener/answering.js';
-import type { Answer } from '../listener/answering.js';
+import { inOrder } from '../listener/request-handler.js';
+import type { RequestHandler } from '../listener/request-handler.js';
 import { numbered } from '../listener/apis.js';
-import type { AdministrationPorts } from '../listener/apis.js';
+import type { AdminPorts } from '../listener/apis.js';
 import type { KEYS } from '../messages/table.js';
 
 const READ_COMMITTED = 1;
 
-type Found = Pick<v1.ListOffsetsResult, 'offset' | 'timestampMs' | 'leaderEpoch'> & { readonly errorCode: number };
+type LookupResult = Pick<v1.ListOffsetsResult, 'offset' | 'timestampMs' | 'leaderEpoch'> & {
+  readonly errorCode: number;
+};
 
-export const listOffsets: Answer<typeof KEYS.listOffsets> = async (ports, { isolationLevel, topics, timeoutMs }) => {
+export const listOffsets: RequestHandler<typeof KEYS.listOffsets> = async (
+  ports,
+  { isolationLevel, topics, timeoutMs },
+) => {
   const entries = topics.flatMap(({ name: topic, partitions }) =>
     partitions.map(({ partitionIndex: partition, timestamp, currentLeaderEpoch }) =>
       v1.ListOffsetsEntry.create({ topic, partition, currentLeaderEpoch, spec: specOf(timestamp) }),
     ),
   );
-  const next = inOrder(await found(ports, entries, isolationLevel === READ_COMMITTED, timeoutMs));
+  const next = inOrder(await lookUp(ports, entries, isolationLevel === READ_COMMITTED, timeoutMs));
   return {
     topics: topics.map(({ name, partitions }) => ({
       name,
       partitions: partitions.map(({ partitionIndex }) => {
-        const { errorCode, offset, timestampMs: timestamp, leaderEpoch } = next() ?? NOTHING;
+        const { errorCode, offset, timestampMs: timestamp, leaderEpoch } = next() ?? NOT_FOUND;
         return { partitionIndex, errorCode, offset, timestamp, leaderEpoch };
       }),
     })),
   };
 };
 
-export const offsetForLeaderEpoch: Answer<typeof KEYS.offsetForLeaderEpoch> = async (ports, { topics }) => {
+export const offsetForLeaderEpoch: RequestHandler<typeof KEYS.offsetForLeaderEpoch> = async (ports, { topics }) => {
   const { cluster } = ports;
   const entries = topics.flatMap(({ topic, partitions }) =>
     partitions.map(({ partition, currentLeaderEpoch, leaderEpoch }) => {
@@ -38,59 +43,67 @@ export const offsetForLeaderEpoch: Answer<typeof KEYS.offsetForLeaderEpoch> = as
       return v1.ListOffsetsEntry.create({ topic, partition, currentLeaderEpoch, spec });
     }),
   );
-  const next = inOrder(await found(ports, entries, false, 0));
+  const next = inOrder(await lookUp(ports, entries, false, 0));
   return {
     topics: topics.map(({ topic, partitions }) => ({
       topic,
-      partitions: partitions.map(({ partition, leaderEpoch: asked }) => {
-        const one = next() ?? NOTHING;
+      partitions: partitions.map(({ partition, leaderEpoch: requested }) => {
+        const one = next() ?? NOT_FOUND;
         // An epoch that the leader has not reached has no end offset. A gateway cannot check this, because it may lag.
         const leader = cluster.isDirect(topic, partition) ? cluster.metadata.leaderOf(topic, partition) : undefined;
-        const { offset: endOffset, leaderEpoch } = asked > (leader?.epoch ?? Infinity) ? NOTHING : one;
+        const { offset: endOffset, leaderEpoch } = requested > (leader?.epoch ?? Infinity) ? NOT_FOUND : one;
         return { partition, errorCode: one.errorCode, leaderEpoch, endOffset };
       }),
     })),
   };
 };
 
-const NOTHING: Found = { errorCode: v1.ErrorCode.UNKNOWN_SERVER_ERROR, offset: -1, timestampMs: -1, leaderEpoch: -1 };
+const NOT_FOUND: LookupResult = {
+  errorCode: v1.ErrorCode.UNKNOWN_SERVER_ERROR,
+  offset: -1,
+  timestampMs: -1,
+  leaderEpoch: -1,
+};
 
 /**
  * Returns results in entry order. If clients contact leaders directly, this broker responds only for partitions that it
  * leads.
  */
-async function found(
-  { channel, ownChannel, cluster }: AdministrationPorts,
+async function lookUp(
+  { channel, ownChannel, cluster }: AdminPorts,
   entries: readonly v1.ListOffsetsEntry[],
   isCommitted: boolean,
   timeoutMs: number,
-): Promise<readonly Found[]> {
+): Promise<readonly LookupResult[]> {
   const isolationLevel = isCommitted ? v1.IsolationLevel.READ_COMMITTED : v1.IsolationLevel.READ_UNCOMMITTED;
-  const ask = async (to: typeof channel, asked: readonly v1.ListOffsetsEntry[]): Promise<readonly Found[]> => {
-    if (asked.length === 0) return [];
+  const lookUpOn = async (
+    to: typeof channel,
+    requested: readonly v1.ListOffsetsEntry[],
+  ): Promise<readonly LookupResult[]> => {
+    if (requested.length === 0) return [];
     try {
-      const request = { entries: [...asked], isolationLevel };
+      const request = { entries: [...requested], isolationLevel };
       const options = timeoutMs > 0 ? { timeoutMs } : {};
       const { results } = await to.client(v1.LogServiceDefinition).listOffsets(request, options);
       return results.map((result) => ({ ...result, errorCode: result.error?.code ?? 0 }));
     } catch (error) {
       const { code: errorCode } = numbered(error);
-      return asked.map(() => ({ ...NOTHING, errorCode }));
+      return requested.map(() => ({ ...NOT_FOUND, errorCode }));
     }
   };
   const isOwn = entries.map(({ topic, partition }) => ownChannel !== undefined && cluster.isDirect(topic, partition));
   const [own, others] = await Promise.all([
-    ask(
+    lookUpOn(
       ownChannel ?? channel,
       entries.filter((_, index) => isOwn[index] === true),
     ),
-    ask(
+    lookUpOn(
       channel,
       entries.filter((_, index) => isOwn[index] !== true),
     ),
   ]);
   const [nextOwn, nextOther] = [inOrder(own), inOrder(others)];
-  return isOwn.map((one) => (one ? nextOwn() : nextOther()) ?? NOTHING);
+  return isOwn.map((one) => (one ? nextOwn() : nextOther()) ?? NOT_FOUND);
 }
 
 /** Negative timestamps select special offsets, such as the start or end of the log. */

@@ -26,16 +26,16 @@ export const newMemberId = (clientId: string): string => `${clientId === '' ? 'm
 /** Resolves when the group's join phase completes. `isOpen` returns whether the client is still connected. */
 export async function joinClassic(
   groups: Groups,
-  asked: Omit<v1.JoinGroupRequest, 'maxWaitMs'>,
+  request: Omit<v1.JoinGroupRequest, 'maxWaitMs'>,
   isOpen: () => boolean,
 ): Promise<v1.JoinGroupResponse> {
   for (;;) {
-    const answer = await groups.joinGroup({ ...asked, maxWaitMs: WAIT_MS });
-    if (answer.error !== undefined) throw errorFromProto(answer.error);
-    if (isOpen() && answer.waiting) continue;
+    const response = await groups.joinGroup({ ...request, maxWaitMs: WAIT_MS });
+    if (response.error !== undefined) throw errorFromProto(response.error);
+    if (isOpen() && response.waiting) continue;
     // The client disconnected before it received its member id, so the group would wait for a member that never syncs.
-    if (!isOpen() && asked.begins) await leaveClassic(groups, { ...asked, generation: -1 });
-    return answer;
+    if (!isOpen() && request.begins) await leaveClassic(groups, { ...request, generation: -1 });
+    return response;
   }
 }
 
@@ -46,13 +46,13 @@ export async function syncClassic(
   isOpen: () => boolean,
 ): Promise<Buffer> {
   for (;;) {
-    const answer = await groups.syncGroup({ ...member, assignments, maxWaitMs: WAIT_MS });
-    if (answer.error !== undefined) throw errorFromProto(answer.error);
-    if (!answer.waiting || !isOpen()) return answer.assignment;
+    const response = await groups.syncGroup({ ...member, assignments, maxWaitMs: WAIT_MS });
+    if (response.error !== undefined) throw errorFromProto(response.error);
+    if (!response.waiting || !isOpen()) return response.assignment;
   }
 }
 
-export async function beatClassic(groups: Groups, member: ClassicMember): Promise<void> {
+export async function heartbeatClassic(groups: Groups, member: ClassicMember): Promise<void> {
   const { error } = await groups.heartbeat(member);
   if (error !== undefined) throw errorFromProto(error);
 }

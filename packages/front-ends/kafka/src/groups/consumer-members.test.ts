@@ -7,12 +7,12 @@ import { ConsumerMembers } from './consumer-members.js';
 
 const topicId = Buffer.from(randomUUID().replaceAll('-', ''), 'hex').toString('base64url');
 const owned = (...all: number[]) => all.map((partition) => ({ topic: 'clicks', topicId, partition }));
-let heard: v1.ConsumerGroupHeartbeatRequest[];
+let received: v1.ConsumerGroupHeartbeatRequest[];
 let next: { epoch: number; version: number; partitions: number[] } | ErrorName;
 
 const groups = {
   consumerGroupHeartbeat(request: v1.ConsumerGroupHeartbeatRequest) {
-    heard.push(request);
+    received.push(request);
     if (typeof next === 'string') {
       const error = errorToProto(new BarnabasError(next, 'why'));
       return Promise.resolve(v1.ConsumerGroupHeartbeatResponse.create({ error }));
@@ -26,7 +26,7 @@ const groups = {
 };
 const channel = { client: () => groups } as unknown as Channel;
 
-interface Said {
+interface HeartbeatFields {
   readonly memberId?: string;
   readonly epoch?: number;
   readonly topics?: readonly string[];
@@ -35,8 +35,12 @@ interface Said {
 }
 
 /** Returns the response's error code and epoch, and the partitions if it has an assignment. */
-async function beat(members: ConsumerMembers, { memberId = 'm', epoch = 3, ...said }: Said, version = 1) {
-  const answer = await members.heartbeat(
+async function heartbeat(
+  members: ConsumerMembers,
+  { memberId = 'm', epoch = 3, ...fields }: HeartbeatFields,
+  version = 1,
+) {
+  const response = await members.heartbeat(
     { channel, version, clientId: 'ann', address: 'here' },
     {
       groupId: 'readers',
@@ -46,45 +50,45 @@ async function beat(members: ConsumerMembers, { memberId = 'm', epoch = 3, ...sa
       rackId: null,
       serverAssignor: null,
       rebalanceTimeoutMs: epoch === 0 ? 9_000 : -1,
-      subscribedTopicNames: said.topics ?? null,
-      subscribedTopicRegex: said.pattern ?? null,
-      topicPartitions: said.owned === undefined ? null : [{ topicId, partitions: said.owned }],
+      subscribedTopicNames: fields.topics ?? null,
+      subscribedTopicRegex: fields.pattern ?? null,
+      topicPartitions: fields.owned === undefined ? null : [{ topicId, partitions: fields.owned }],
     },
   );
-  const { errorCode: code = 0, memberId: id, memberEpoch, assignment } = answer;
+  const { errorCode: code = 0, memberId: id, memberEpoch, assignment } = response;
   return { code, id, memberEpoch, assignment: assignment?.topicPartitions };
 }
 
 beforeEach(() => {
-  heard = [];
+  received = [];
   next = { epoch: 3, version: 1, partitions: [0, 1] };
 });
 
 test('sends the assignment only when it has changed or the client reports its owned partitions', async () => {
   const members = new ConsumerMembers();
   const whole = [{ topicId, partitions: [0, 1] }];
-  expect(await beat(members, { epoch: 0, topics: ['clicks'], owned: [] })).toMatchObject({
+  expect(await heartbeat(members, { epoch: 0, topics: ['clicks'], owned: [] })).toMatchObject({
     code: 0,
     assignment: whole,
   });
-  expect(await beat(members, {})).toMatchObject({ memberEpoch: 3, assignment: undefined });
-  expect((await beat(members, { owned: [0, 1] })).assignment).toEqual(whole);
+  expect(await heartbeat(members, {})).toMatchObject({ memberEpoch: 3, assignment: undefined });
+  expect((await heartbeat(members, { owned: [0, 1] })).assignment).toEqual(whole);
   next = { epoch: 3, version: 2, partitions: [1] };
-  expect((await beat(members, {})).assignment).toEqual([{ topicId, partitions: [1] }]);
+  expect((await heartbeat(members, {})).assignment).toEqual([{ topicId, partitions: [1] }]);
   // A new connection does not know what the client has already received.
-  expect((await beat(new ConsumerMembers(), {})).assignment).toEqual([{ topicId, partitions: [1] }]);
-  const versions = heard.map((request) => request.owned?.appliedVersion);
+  expect((await heartbeat(new ConsumerMembers(), {})).assignment).toEqual([{ topicId, partitions: [1] }]);
+  const versions = received.map((request) => request.owned?.appliedVersion);
   expect(versions).toEqual([0, undefined, 1, undefined, undefined]);
-  expect(heard[0]).toMatchObject({ incarnation: 0, clientId: 'ann', clientHost: 'here', rebalanceTimeoutMs: 9_000 });
+  expect(received[0]).toMatchObject({ incarnation: 0, clientId: 'ann', clientHost: 'here', rebalanceTimeoutMs: 9_000 });
 });
 
 test('treats omitted subscription fields as unchanged', async () => {
   const members = new ConsumerMembers();
-  await beat(members, {});
-  await beat(members, { topics: ['a'] });
-  await beat(members, { topics: [], pattern: 'a.*' });
-  await beat(members, { pattern: '' });
-  expect(heard.map(({ subscription, sameTopics, samePattern }) => [subscription, sameTopics, samePattern])).toEqual([
+  await heartbeat(members, {});
+  await heartbeat(members, { topics: ['a'] });
+  await heartbeat(members, { topics: [], pattern: 'a.*' });
+  await heartbeat(members, { pattern: '' });
+  expect(received.map(({ subscription, sameTopics, samePattern }) => [subscription, sameTopics, samePattern])).toEqual([
     [undefined, true, true],
     [{ topics: ['a'], pattern: '' }, false, true],
     [{ topics: [], pattern: 'a.*' }, false, false],
@@ -92,7 +96,7 @@ test('treats omitted subscription fields as unchanged', async () => {
   ]);
 });
 
-test.each<[ErrorName, Said, keyof typeof v1.ErrorCode]>([
+test.each<[ErrorName, HeartbeatFields, keyof typeof v1.ErrorCode]>([
   ['REQUEST_TIMED_OUT', {}, 'COORDINATOR_LOAD_IN_PROGRESS'],
   ['NOT_COORDINATOR', {}, 'NOT_COORDINATOR'],
   ['UNKNOWN_MEMBER_ID', {}, 'UNKNOWN_MEMBER_ID'],
@@ -100,14 +104,17 @@ test.each<[ErrorName, Said, keyof typeof v1.ErrorCode]>([
   // The client may only have missed a response, so it is asked to retry with its owned partitions.
   ['FENCED_MEMBER_EPOCH', {}, 'COORDINATOR_LOAD_IN_PROGRESS'],
   ['FENCED_MEMBER_EPOCH', { owned: [0] }, 'FENCED_MEMBER_EPOCH'],
-])('maps %s for the heartbeat %j to %s', async (error, said, code) => {
+])('maps %s for the heartbeat %j to %s', async (error, fields, code) => {
   next = error;
-  expect(await beat(new ConsumerMembers(), said)).toMatchObject({ code: v1.ErrorCode[code], assignment: undefined });
+  expect(await heartbeat(new ConsumerMembers(), fields)).toMatchObject({
+    code: v1.ErrorCode[code],
+    assignment: undefined,
+  });
 });
 
 test('generates a member ID for version 0, and requires one in later versions', async () => {
-  const { id } = await beat(new ConsumerMembers(), { memberId: '', epoch: 0, topics: ['a'] }, 0);
+  const { id } = await heartbeat(new ConsumerMembers(), { memberId: '', epoch: 0, topics: ['a'] }, 0);
   expect(id).toMatch(/^[\da-f-]{36}$/);
-  const refused = await beat(new ConsumerMembers(), { memberId: '', epoch: 0, topics: ['a'] });
-  expect([refused.code, heard.length]).toEqual([v1.ErrorCode.INVALID_REQUEST, 1]);
+  const rejected = await heartbeat(new ConsumerMembers(), { memberId: '', epoch: 0, topics: ['a'] });
+  expect([rejected.code, received.length]).toEqual([v1.ErrorCode.INVALID_REQUEST, 1]);
 });

@@ -9,9 +9,9 @@
 import { randomUUID } from 'node:crypto';
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
-import { partitionsByTopic, told } from '../listener/answering.js';
-import type { Answer } from '../listener/answering.js';
-import { numbered, ofHeartbeat, passing } from '../listener/apis.js';
+import { partitionsByTopic, errorFields } from '../listener/request-handler.js';
+import type { RequestHandler } from '../listener/request-handler.js';
+import { numbered, heartbeatErrorOf, asRetriable } from '../listener/apis.js';
 import type { Given } from '../messages/codec.js';
 import type { KEYS } from '../messages/table.js';
 import type { Requests, Responses } from '../messages/types.js';
@@ -26,61 +26,65 @@ export interface ConsumerPorts {
 
 type Heartbeat = Requests[typeof KEYS.consumerGroupHeartbeat];
 
-export const consumerHeartbeat: Answer<typeof KEYS.consumerGroupHeartbeat, ConsumerPorts> = (ports, request) =>
+export const consumerHeartbeat: RequestHandler<typeof KEYS.consumerGroupHeartbeat, ConsumerPorts> = (ports, request) =>
   ports.consumers.heartbeat(ports, request);
 
 /** From this version on, members generate their own ids. */
-const WITH_OWN_IDS = 1;
+const FIRST_VERSION_WITH_CLIENT_MEMBER_IDS = 1;
 /** Shorter than the client's request timeout. */
 const TIMEOUT_MS = 10_000;
 const JOINING = 0;
 
 export class ConsumerMembers {
   /** For each member, the assignment version last sent to its client. */
-  readonly #told = new Map<string, number>();
+  readonly #sentVersions = new Map<string, number>();
 
   async heartbeat(
     ports: Omit<ConsumerPorts, 'consumers'>,
-    beat: Heartbeat,
+    heartbeat: Heartbeat,
   ): Promise<Given<Responses[typeof KEYS.consumerGroupHeartbeat]>> {
-    const asked = toRequest(ports, beat);
-    const { memberId, memberEpoch, owned } = asked;
-    const id = `${asked.groupId}\n${memberId}`;
-    const appliedVersion = this.#told.get(id) ?? 0;
+    const requested = toRequest(ports, heartbeat);
+    const { memberId, memberEpoch, owned } = requested;
+    const id = `${requested.groupId}\n${memberId}`;
+    const appliedVersion = this.#sentVersions.get(id) ?? 0;
     try {
       if (memberId === '')
         throw new BarnabasError(
           'INVALID_REQUEST',
           'The member ID is empty. With this group protocol, the client must generate its own member ID.',
         );
-      const request = { ...asked, owned: owned && { ...owned, appliedVersion } };
+      const request = { ...requested, owned: owned && { ...owned, appliedVersion } };
       const groups = ports.channel.client(v1.GroupServiceDefinition);
-      const answer = await groups.consumerGroupHeartbeat(request, { timeoutMs: TIMEOUT_MS });
-      if (answer.error !== undefined) throw errorFromProto(answer.error);
-      const { assignment, heartbeatIntervalMs } = answer;
+      const response = await groups.consumerGroupHeartbeat(request, { timeoutMs: TIMEOUT_MS });
+      if (response.error !== undefined) throw errorFromProto(response.error);
+      const { assignment, heartbeatIntervalMs } = response;
       // A client that reports all its partitions may have missed a response.
-      const isNews = assignment !== undefined && (owned !== undefined || assignment.version !== this.#told.get(id));
-      if (answer.memberEpoch < JOINING) this.#told.delete(id);
-      else if (assignment !== undefined) this.#told.set(id, assignment.version);
-      const member = { memberId, memberEpoch: answer.memberEpoch, heartbeatIntervalMs };
-      return { ...member, assignment: isNews ? { topicPartitions: placesOf(assignment.partitions) } : null };
+      const hasChanged =
+        assignment !== undefined && (owned !== undefined || assignment.version !== this.#sentVersions.get(id));
+      if (response.memberEpoch < JOINING) this.#sentVersions.delete(id);
+      else if (assignment !== undefined) this.#sentVersions.set(id, assignment.version);
+      const member = { memberId, memberEpoch: response.memberEpoch, heartbeatIntervalMs };
+      return { ...member, assignment: hasChanged ? { topicPartitions: toPartitions(assignment.partitions) } : null };
     } catch (error) {
-      this.#told.delete(id);
-      const known = ofHeartbeat(error);
+      this.#sentVersions.delete(id);
+      const known = heartbeatErrorOf(error);
       // Fence a member with a stale epoch only if its owned partitions show that it missed more than one response.
       const mayHaveMissed = known.errorName === 'FENCED_MEMBER_EPOCH' && owned === undefined;
-      return { ...told(numbered(mayHaveMissed ? passing(known) : known)), memberId, memberEpoch };
+      return { ...errorFields(numbered(mayHaveMissed ? asRetriable(known) : known)), memberId, memberEpoch };
     }
   }
 }
 
 function toRequest(
   { version, clientId, address }: Omit<ConsumerPorts, 'consumers'>,
-  { groupId, memberEpoch, rebalanceTimeoutMs, ...beat }: Heartbeat,
+  { groupId, memberEpoch, rebalanceTimeoutMs, ...heartbeat }: Heartbeat,
 ): v1.ConsumerGroupHeartbeatRequest {
   const isJoining = memberEpoch === JOINING;
-  const memberId = beat.memberId === '' && isJoining && version < WITH_OWN_IDS ? randomUUID() : beat.memberId;
-  const { subscribedTopicNames: topics, subscribedTopicRegex: pattern, topicPartitions: owned } = beat;
+  const memberId =
+    heartbeat.memberId === '' && isJoining && version < FIRST_VERSION_WITH_CLIENT_MEMBER_IDS
+      ? randomUUID()
+      : heartbeat.memberId;
+  const { subscribedTopicNames: topics, subscribedTopicRegex: pattern, topicPartitions: owned } = heartbeat;
   const partitions = owned?.flatMap(({ topicId, partitions: some }) =>
     some.map((partition) => ({ topic: '', topicId, partition })),
   );
@@ -89,9 +93,9 @@ function toRequest(
     groupId,
     memberId,
     memberEpoch,
-    instanceId: beat.instanceId ?? undefined,
-    rackId: beat.rackId ?? undefined,
-    assignor: beat.serverAssignor ?? undefined,
+    instanceId: heartbeat.instanceId ?? undefined,
+    rackId: heartbeat.rackId ?? undefined,
+    assignor: heartbeat.serverAssignor ?? undefined,
     ...(isJoining && { clientId, clientHost: address }),
     rebalanceTimeoutMs: rebalanceTimeoutMs < 0 ? undefined : rebalanceTimeoutMs,
     subscription: isSame ? undefined : { topics: [...(topics ?? [])], pattern: pattern ?? '' },
@@ -101,7 +105,7 @@ function toRequest(
   });
 }
 
-const placesOf = (partitions: readonly v1.GroupPartition[]) =>
+const toPartitions = (partitions: readonly v1.GroupPartition[]) =>
   partitionsByTopic(partitions.map(({ topicId, partition }) => ({ topic: topicId, partition }))).map(
     ({ topic, partitions: some }) => ({ topicId: topic, partitions: some }),
   );

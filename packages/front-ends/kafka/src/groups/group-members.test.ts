@@ -9,7 +9,7 @@ import { committerOf } from './offset-requests.js';
 
 const partitions = [0, 1].map((partition) => v1.GroupPartition.create({ topic: 'clicks', partition }));
 const owned = [{ topic: 'clicks', partitions: [0, 1] }];
-const heard: v1.ConsumerGroupHeartbeatRequest[] = [];
+const received: v1.ConsumerGroupHeartbeatRequest[] = [];
 
 /** Another member releases the partitions after this many heartbeats. */
 let heldFor = 0;
@@ -21,21 +21,24 @@ let target = partitions;
 /** A coordinator that fences lower incarnations, and assigns all partitions to each member that joins. */
 const groups = {
   async consumerGroupHeartbeat(request: v1.ConsumerGroupHeartbeatRequest) {
-    const newest = Math.max(...heard.map(({ incarnation }) => incarnation), 0);
-    heard.push(request);
-    if (heard.length === failsAt) throw new BarnabasError('REQUEST_TIMED_OUT', 'busy');
+    const newest = Math.max(...received.map(({ incarnation }) => incarnation), 0);
+    received.push(request);
+    if (received.length === failsAt) throw new BarnabasError('REQUEST_TIMED_OUT', 'busy');
     if (request.incarnation < newest) {
       return v1.ConsumerGroupHeartbeatResponse.create({
         error: errorToProto(new BarnabasError('FENCED_MEMBER_EPOCH', 'another lives')),
       });
     }
-    const free = heard.length > heldFor ? partitions : [];
+    const free = received.length > heldFor ? partitions : [];
     const assignment = { version: 7 + free.length, partitions: free };
-    const isNews = request.memberEpoch === 0 || request.owned?.appliedVersion !== assignment.version;
-    return v1.ConsumerGroupHeartbeatResponse.create({ memberEpoch: 5, assignment: isNews ? assignment : undefined });
+    const hasChanged = request.memberEpoch === 0 || request.owned?.appliedVersion !== assignment.version;
+    return v1.ConsumerGroupHeartbeatResponse.create({
+      memberEpoch: 5,
+      assignment: hasChanged ? assignment : undefined,
+    });
   },
   async describeGroups() {
-    const members = heard.map(({ memberId }) => v1.DescribedMember.create({ memberId, target }));
+    const members = received.map(({ memberId }) => v1.DescribedMember.create({ memberId, target }));
     const group = v1.DescribedGroup.create({ members, state: v1.GroupState.RECONCILING });
     return v1.DescribeGroupsResponse.create({ groups: [group] });
   },
@@ -58,7 +61,7 @@ const join = (at: GroupMembers, memberId: string, own: readonly OfTopic<number>[
 const again = { errorName: 'REBALANCE_IN_PROGRESS' };
 
 beforeEach(() => {
-  heard.length = 0;
+  received.length = 0;
   [heldFor, failsAt] = [0, 0];
   target = partitions;
 });
@@ -75,9 +78,9 @@ test('a member that moves to another gateway rejoins and gets its partitions imm
   const member = { groupId: 'readers', memberId, generation, instanceId: '' };
   expect(committerOf(next, member)).toMatchObject({ memberId, memberEpoch: 5, incarnation: 1 });
 
-  heard.length = 0;
+  received.length = 0;
   const joined = await join(next, memberId);
-  expect(heard[0]).toMatchObject({ memberId, memberEpoch: 0, incarnation: 2, sessionTimeoutMs: 6_000 });
+  expect(received[0]).toMatchObject({ memberId, memberEpoch: 0, incarnation: 2, sessionTimeoutMs: 6_000 });
   expect([joined.memberId, next.assignmentOf(joined)]).toEqual([`${memberId}.2`, owned]);
   await next.heartbeat(groups, joined);
   // This works again after every gateway failover.
@@ -87,11 +90,11 @@ test('a member that moves to another gateway rejoins and gets its partitions imm
 
 test('a member that rejoins with owned partitions at another gateway must first revoke them', async () => {
   const { memberId } = await join(gateway(), '');
-  heard.length = 0;
+  received.length = 0;
   const next = gateway();
   const { generation } = await join(next, memberId, owned);
   expect(next.assignmentOf(next.get('readers', memberId, generation))).toEqual([]);
-  expect(heard).toEqual([]);
+  expect(received).toEqual([]);
   expect(next.assignmentOf(await join(next, memberId))).toEqual(owned);
 });
 
@@ -115,5 +118,5 @@ test('a new member’s join completes once other members have released its targe
 test('a new member with an empty target assignment joins immediately', async () => {
   [heldFor, target] = [Infinity, []];
   expect(await joined()).toEqual([]);
-  expect(heard.length).toBeLessThan(4);
+  expect(received.length).toBeLessThan(4);
 });

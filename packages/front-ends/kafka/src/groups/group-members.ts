@@ -42,7 +42,7 @@ export interface GroupMember {
   /** A static member's instance id. Empty for dynamic members, and for members that have not joined here. */
   readonly instanceId: string;
   /** The member joined through another gateway, and has not yet joined through this one. */
-  readonly isElsewhere: boolean;
+  readonly joinedElsewhere: boolean;
   epoch: number;
   /** Kafka's generation id: the member epoch at the last JoinGroup. */
   generation: number;
@@ -59,14 +59,14 @@ const FIRST_INCARNATION = 1;
 /** `consumer-UUID.1`, then `consumer-UUID.1.2`. Members with client-side assignment have no suffix after the UUID. */
 const MEMBER_ID = /^(.+-[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}\.1)(?:\.(\d{1,9}))?$/s;
 /** The generation of a client that must revoke the partitions it got through another gateway. No member epoch is 0. */
-const GIVING_UP = 0;
-const NOTHING: Assignment = { version: 0, partitions: [] };
+const REVOKING_GENERATION = 0;
+const NO_ASSIGNMENT: Assignment = { version: 0, partitions: [] };
 /** After this long without contact, the coordinator has removed a member, whatever its session timeout. */
-const FORGOTTEN_MS = 3_600_000;
+const MEMBER_EXPIRY_MS = 3_600_000;
 /** Partitions that other members have revoked meanwhile arrive immediately in a further assignment. */
-const ROUNDS = 3;
+const MAX_ROUNDS = 3;
 /** The interval at which a new member polls for partitions that other members revoke. */
-const LOOK_MS = 250;
+const POLL_INTERVAL_MS = 250;
 
 export class GroupMembers {
   readonly #members = new Map<string, GroupMember>();
@@ -78,7 +78,7 @@ export class GroupMembers {
 
   async join(
     groups: Groups,
-    asked: {
+    request: {
       readonly groupId: string;
       readonly memberId: string;
       readonly instanceId: string;
@@ -93,30 +93,31 @@ export class GroupMembers {
       readonly isOpen: () => boolean;
     },
   ): Promise<GroupMember> {
-    const { groupId, instanceId, clientId, clientHost, rebalanceTimeoutMs, subscription } = asked;
-    const known = asked.memberId === '' ? undefined : this.get(groupId, asked.memberId);
+    const { groupId, instanceId, clientId, clientHost, rebalanceTimeoutMs, subscription } = request;
+    const known = request.memberId === '' ? undefined : this.get(groupId, request.memberId);
     // A member from another gateway first gets an empty assignment, revokes its partitions, and rejoins. Otherwise:
     //   1. M reads p, and its gateway stops. Meanwhile p is reassigned to member N, which waits for M to release it.
     //   2. M joins here as a new member that owns nothing, so N gets p while M is still reading it.
-    if (known?.isElsewhere === true && subscription.owned.some(({ partitions }) => partitions.length > 0)) return known;
-    const isNew = known === undefined || known.isElsewhere;
-    const member = isNew ? { ...beginning(groupId, clientId, known), instanceId } : known;
-    member.sessionTimeoutMs = asked.sessionTimeoutMs;
+    if (known?.joinedElsewhere === true && subscription.owned.some(({ partitions }) => partitions.length > 0))
+      return known;
+    const isNew = known === undefined || known.joinedElsewhere;
+    const member = isNew ? { ...newIncarnation(groupId, clientId, known), instanceId } : known;
+    member.sessionTimeoutMs = request.sessionTimeoutMs;
     const topics = [...subscription.topics];
-    const { assignor = '' } = asked;
-    const terms = { rebalanceTimeoutMs, clientId, clientHost, assignor, subscription: { topics, pattern: '' } };
+    const { assignor = '' } = request;
+    const fields = { rebalanceTimeoutMs, clientId, clientHost, assignor, subscription: { topics, pattern: '' } };
     const first = member.next ?? member.applied;
     const isFree = owns(first, subscription.owned);
     if (isFree) this.#apply(member, first);
-    let answer = await (isNew
-      ? this.#begin(groups, member, terms, known !== undefined)
-      : this.#beat(groups, member, terms));
-    for (let round = 1; round < ROUNDS && answer !== undefined && owns(answer, subscription.owned); round++) {
-      this.#apply(member, answer);
-      answer = await this.#beat(groups, member, {});
+    let received = await (isNew
+      ? this.#begin(groups, member, fields, known !== undefined)
+      : this.#sendHeartbeat(groups, member, fields));
+    for (let round = 1; round < MAX_ROUNDS && received !== undefined && owns(received, subscription.owned); round++) {
+      this.#apply(member, received);
+      received = await this.#sendHeartbeat(groups, member, {});
     }
-    if (answer !== undefined) member.next = answer;
-    else if (isNew && subscription.owned.length === 0) await this.#awaitPartitions(groups, member, asked);
+    if (received !== undefined) member.next = received;
+    else if (isNew && subscription.owned.length === 0) await this.#awaitPartitions(groups, member, request);
     member.generation = member.epoch;
     if (isNew) this.#keep(member);
     return member;
@@ -126,7 +127,7 @@ export class GroupMembers {
    * The assignment by topic, for SyncGroup. Throws REBALANCE_IN_PROGRESS if the member joined through another gateway.
    */
   assignmentOf(member: GroupMember): OfTopic<number>[] {
-    if (member.isElsewhere && member.generation !== GIVING_UP) throw joinAgain();
+    if (member.joinedElsewhere && member.generation !== REVOKING_GENERATION) throw rejoinError();
     const { applied, next } = member;
     const topics = new Map<string, number[]>();
     for (const { topic, partition } of (next ?? applied).partitions) {
@@ -137,8 +138,8 @@ export class GroupMembers {
 
   /** Throws REBALANCE_IN_PROGRESS if the member must rejoin. */
   async heartbeat(groups: Groups, member: GroupMember): Promise<void> {
-    if (member.isElsewhere) throw joinAgain();
-    member.next = (await this.#beat(groups, member, {})) ?? member.next;
+    if (member.joinedElsewhere) throw rejoinError();
+    member.next = (await this.#sendHeartbeat(groups, member, {})) ?? member.next;
     if (member.next !== undefined)
       throw new BarnabasError('REBALANCE_IN_PROGRESS', 'The assignment has changed. Rejoin the group.');
   }
@@ -146,7 +147,7 @@ export class GroupMembers {
   async leave(groups: Groups, member: GroupMember): Promise<void> {
     this.#members.delete(idOf(member));
     member.epoch = -1;
-    await this.#beat(groups, member, {});
+    await this.#sendHeartbeat(groups, member, {});
   }
 
   /** Whether this is a classic member with server-side assignment, on this gateway or another. */
@@ -160,7 +161,7 @@ export class GroupMembers {
     if (member === undefined) {
       const [whole, , incarnation = FIRST_INCARNATION] = MEMBER_ID.exec(memberId) ?? [];
       if (whole === undefined) throw new BarnabasError('UNKNOWN_MEMBER_ID', `${memberId} is not a member of the group`);
-      return { ...memberOf(groupId, memberId, Number(incarnation), generation), isElsewhere: true };
+      return { ...memberOf(groupId, memberId, Number(incarnation), generation), joinedElsewhere: true };
     }
     if (generation !== undefined && generation !== member.generation) {
       throw new BarnabasError(
@@ -175,17 +176,17 @@ export class GroupMembers {
   async #begin(
     groups: Groups,
     member: GroupMember,
-    terms: Partial<v1.ConsumerGroupHeartbeatRequest>,
+    fields: Partial<v1.ConsumerGroupHeartbeatRequest>,
     isKnown: boolean,
   ): Promise<Assignment | undefined> {
     const { groupId, instanceId } = member;
     for (let round = 1; ; round++) {
       try {
-        return await this.#beat(groups, member, terms);
+        return await this.#sendHeartbeat(groups, member, fields);
       } catch (error) {
         // Another client may claim the instance id first.
-        if (instanceId === '' || round === ROUNDS) throw error;
-        await releaseInstance(groups, { groupId, memberId: coordinatorsId(member), instanceId }, isKnown, error);
+        if (instanceId === '' || round === MAX_ROUNDS) throw error;
+        await releaseInstance(groups, { groupId, memberId: memberIdAtCoordinator(member), instanceId }, isKnown, error);
       }
     }
   }
@@ -197,11 +198,11 @@ export class GroupMembers {
   ): Promise<void> {
     const end = this.clock.monotonic() + rebalanceTimeoutMs;
     const isWaiting = () => member.applied.partitions.length === 0 && isOpen() && this.clock.monotonic() < end;
-    while (isWaiting() && (await isToGetSome(groups, member))) {
-      await new Promise<void>((resolve) => this.timers.after(LOOK_MS, resolve));
+    while (isWaiting() && (await expectsPartitions(groups, member))) {
+      await new Promise<void>((resolve) => this.timers.after(POLL_INTERVAL_MS, resolve));
       try {
-        const answer = await this.#beat(groups, member, {});
-        if (answer !== undefined) this.#apply(member, answer);
+        const received = await this.#sendHeartbeat(groups, member, {});
+        if (received !== undefined) this.#apply(member, received);
       } catch (error) {
         // The member has already joined. If the client rejoined as a new member, it would wait for this one.
         if (!toBarnabasError(error).retriable) throw error;
@@ -216,27 +217,27 @@ export class GroupMembers {
 
   #keep(member: GroupMember): void {
     const now = this.clock.monotonic();
-    for (const [id, { seenAtMs }] of this.#members) if (now - seenAtMs > FORGOTTEN_MS) this.#members.delete(id);
+    for (const [id, { seenAtMs }] of this.#members) if (now - seenAtMs > MEMBER_EXPIRY_MS) this.#members.delete(id);
     this.#members.set(idOf(member), member);
   }
 
   /** Sends a heartbeat. Returns the assignment if it differs from the applied one. */
-  async #beat(
+  async #sendHeartbeat(
     groups: Groups,
     member: GroupMember,
-    terms: Partial<v1.ConsumerGroupHeartbeatRequest>,
+    fields: Partial<v1.ConsumerGroupHeartbeatRequest>,
   ): Promise<Assignment | undefined> {
     const { groupId, incarnation, epoch, applied, instanceId, sessionTimeoutMs } = member;
     member.seenAtMs = this.clock.monotonic();
     const request = v1.ConsumerGroupHeartbeatRequest.create({
       groupId,
-      memberId: coordinatorsId(member),
+      memberId: memberIdAtCoordinator(member),
       memberEpoch: epoch,
       incarnation,
       owned: { appliedVersion: applied.version, partitions: applied.partitions },
       ...(instanceId !== '' && { instanceId }),
       sessionTimeoutMs,
-      ...terms,
+      ...fields,
     });
     const { error, memberEpoch, assignment } = await groups.consumerGroupHeartbeat(request);
     if (error !== undefined) {
@@ -252,51 +253,51 @@ export class GroupMembers {
 }
 
 /** Whether the coordinator has partitions for a member, or is about to compute an assignment. */
-async function isToGetSome(groups: Groups, member: GroupMember): Promise<boolean> {
+async function expectsPartitions(groups: Groups, member: GroupMember): Promise<boolean> {
   const found = await groups.describeGroups({ groupIds: [member.groupId] }).catch(() => undefined);
   const group = found?.groups[0];
   if (group === undefined || group.error !== undefined) return false;
-  const own = group.members.find(({ memberId }) => memberId === coordinatorsId(member));
+  const own = group.members.find(({ memberId }) => memberId === memberIdAtCoordinator(member));
   return group.state === v1.GroupState.ASSIGNING || (own !== undefined && own.target.length > 0);
 }
 
 /** Whether the id belongs to a classic protocol client, on this gateway or another. */
 export const isClassicMember = (memberId: string): boolean => MEMBER_ID.test(memberId);
 
-function joinAgain(): BarnabasError {
+function rejoinError(): BarnabasError {
   return new BarnabasError('REBALANCE_IN_PROGRESS', 'The member has joined through another gateway. Rejoin the group.');
 }
 
 /** The member's id at the coordinator. */
-export function coordinatorsId({ memberId }: Pick<GroupMember, 'memberId'>): string {
+export function memberIdAtCoordinator({ memberId }: Pick<GroupMember, 'memberId'>): string {
   return MEMBER_ID.exec(memberId)?.[1] ?? memberId;
 }
 
 /** Creates a new member, or the next incarnation of one from another gateway. */
-function beginning(groupId: string, clientId: string, before: GroupMember | undefined): GroupMember {
+function newIncarnation(groupId: string, clientId: string, before: GroupMember | undefined): GroupMember {
   if (before === undefined) {
     const memberId = `${clientId === '' ? 'consumer' : clientId}-${randomUUID()}.${FIRST_INCARNATION}`;
     return memberOf(groupId, memberId, FIRST_INCARNATION);
   }
   const incarnation = before.incarnation + 1;
-  return memberOf(groupId, `${coordinatorsId(before)}.${incarnation}`, incarnation);
+  return memberOf(groupId, `${memberIdAtCoordinator(before)}.${incarnation}`, incarnation);
 }
 
-function memberOf(groupId: string, memberId: string, incarnation: number, epoch = GIVING_UP): GroupMember {
+function memberOf(groupId: string, memberId: string, incarnation: number, epoch = REVOKING_GENERATION): GroupMember {
   const state = {
     epoch,
     generation: epoch,
-    applied: NOTHING,
+    applied: NO_ASSIGNMENT,
     next: undefined,
     sessionTimeoutMs: undefined,
     seenAtMs: 0,
   };
-  return { groupId, memberId, incarnation, instanceId: '', isElsewhere: false, ...state };
+  return { groupId, memberId, incarnation, instanceId: '', joinedElsewhere: false, ...state };
 }
 
 function owns({ partitions }: Assignment, owned: readonly OfTopic<number>[]): boolean {
-  const given = new Set(partitions.map(({ topic, partition }) => `${topic}/${partition}`));
-  return owned.every(({ topic, partitions: some }) => some.every((one) => given.has(`${topic}/${one}`)));
+  const assigned = new Set(partitions.map(({ topic, partition }) => `${topic}/${partition}`));
+  return owned.every(({ topic, partitions: some }) => some.every((one) => assigned.has(`${topic}/${one}`)));
 }
 
 const idOf = ({ groupId, memberId }: Pick<GroupMember, 'groupId' | 'memberId'>): string => `${groupId}\n${memberId}`;

@@ -3,21 +3,21 @@ import { VirtualTime } from '@barnabas/common';
 import { BarnabasError, KafkaWriter, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
-import { CLIENT_REQUESTS } from '../listener/client-requests.js';
+import { CLIENT_HANDLERS } from '../listener/client-requests.js';
 import type { ClientPorts } from '../listener/client-requests.js';
 import { GroupMembers } from './group-members.js';
 import { KEYS } from '../messages/table.js';
-import { GroupOffsets } from './offsets.js';
-import { ask } from '../test-kit/asking.js';
+import { GroupOffsets } from './group-offsets.js';
+import { sendRequest } from '../test-kit/send-request.js';
 
 const time = new VirtualTime();
 
 /** Creates ports that reject every request with this error. */
 function portsOf(error: ErrorName): ClientPorts {
-  const refuse = async () => {
+  const reject = async () => {
     throw new BarnabasError(error, 'not now');
   };
-  const channel = { client: () => new Proxy({}, { get: () => refuse }) } as unknown as Channel;
+  const channel = { client: () => new Proxy({}, { get: () => reject }) } as unknown as Channel;
   const offsets = new GroupOffsets(
     () => channel.client(v1.GroupServiceDefinition),
     () => channel.client(v1.LogServiceDefinition),
@@ -32,17 +32,17 @@ const partition = { partitionIndex: 0, committedOffset: 1, committedLeaderEpoch:
 async function codesOf(error: ErrorName): Promise<readonly (number | undefined)[]> {
   const ports = portsOf(error);
   const joining = { sessionTimeoutMs: 6_000, rebalanceTimeoutMs: 6_000, protocolType: 'consumer', protocols: [] };
-  const joined = await ask(CLIENT_REQUESTS, ports, KEYS.joinGroup, { ...member, memberId: '', ...joining });
+  const joined = await sendRequest(CLIENT_HANDLERS, ports, KEYS.joinGroup, { ...member, memberId: '', ...joining });
   const agreed = { protocolType: 'consumer', protocolName: 'own', assignments: [] };
-  const synced = await ask(CLIENT_REQUESTS, ports, KEYS.syncGroup, { ...member, ...agreed });
-  const beaten = await ask(CLIENT_REQUESTS, ports, KEYS.heartbeat, member);
+  const synced = await sendRequest(CLIENT_HANDLERS, ports, KEYS.syncGroup, { ...member, ...agreed });
+  const heartbeat = await sendRequest(CLIENT_HANDLERS, ports, KEYS.heartbeat, member);
   const topics = [{ name: 'clicks', partitionIndexes: [0] }];
-  const fetched = await ask(CLIENT_REQUESTS, ports, KEYS.offsetFetch, { groupId: 'readers', topics }, 7);
+  const fetched = await sendRequest(CLIENT_HANDLERS, ports, KEYS.offsetFetch, { groupId: 'readers', topics }, 7);
   const commit = { groupId: 'readers', memberId: '', generationIdOrMemberEpoch: -1, groupInstanceId: null };
   const placed = { ...commit, topics: [{ name: 'clicks', partitions: [partition] }] };
-  const committed = await ask(CLIENT_REQUESTS, ports, KEYS.offsetCommit, placed, 8);
+  const committed = await sendRequest(CLIENT_HANDLERS, ports, KEYS.offsetCommit, placed, 8);
   const [{ partitions: [first] = [] } = {}] = committed.topics;
-  return [...[joined, synced, beaten, fetched].map(({ errorCode }) => errorCode), first?.errorCode];
+  return [...[joined, synced, heartbeat, fetched].map(({ errorCode }) => errorCode), first?.errorCode];
 }
 
 const { COORDINATOR_NOT_AVAILABLE: GONE, COORDINATOR_LOAD_IN_PROGRESS: BUSY } = v1.ErrorCode;
@@ -86,7 +86,7 @@ describe('JoinGroup of a consumer', () => {
     const ports = { ...portsOf('NOT_COORDINATOR'), channel } as unknown as ClientPorts;
     const protocols = names.map((name) => ({ name, metadata }));
     const joining = { sessionTimeoutMs: 6_000, rebalanceTimeoutMs: 6_000, protocolType: 'consumer', protocols };
-    const { errorCode = 0 } = await ask(CLIENT_REQUESTS, ports, KEYS.joinGroup, {
+    const { errorCode = 0 } = await sendRequest(CLIENT_HANDLERS, ports, KEYS.joinGroup, {
       ...member,
       memberId: '',
       ...joining,

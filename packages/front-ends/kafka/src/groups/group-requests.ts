@@ -2,9 +2,9 @@
 import { BarnabasError, KafkaReader, KafkaWriter, readSubscription, v1, writeAssignment } from '@barnabas/protocol';
 import type { Subscription } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
-import type { Answer } from '../listener/answering.js';
-import { coded, numbered, passingAs } from '../listener/apis.js';
-import { beatClassic, joinClassic, leaveClassic, newMemberId, syncClassic } from './classic-members.js';
+import type { RequestHandler } from '../listener/request-handler.js';
+import { errorCodeOf, numbered, mapTransientError } from '../listener/apis.js';
+import { heartbeatClassic, joinClassic, leaveClassic, newMemberId, syncClassic } from './classic-members.js';
 import type { ClassicMember } from './classic-members.js';
 import type { GroupMembers } from './group-members.js';
 import type { KEYS } from '../messages/table.js';
@@ -22,7 +22,7 @@ export interface GroupPorts {
 }
 
 /** After this error, classic members rediscover their coordinator and continue. */
-const codeOf = (error: unknown): number => numbered(passingAs('COORDINATOR_NOT_AVAILABLE', error)).code;
+const codeOf = (error: unknown): number => numbered(mapTransientError('COORDINATOR_NOT_AVAILABLE', error)).code;
 
 const groupsOf = ({ channel }: GroupPorts) => channel.client(v1.GroupServiceDefinition);
 
@@ -32,17 +32,17 @@ const memberOf = ({ groupId, memberId, generationId, groupInstanceId }: Member):
   return { groupId, memberId, generation: generationId, instanceId: groupInstanceId ?? '' };
 };
 
-export const heartbeat: Answer<typeof KEYS.heartbeat, GroupPorts> = async (ports, request) => {
+export const heartbeat: RequestHandler<typeof KEYS.heartbeat, GroupPorts> = async (ports, request) => {
   const { groupId, memberId, generationId } = request;
   const [{ members }, groups] = [ports, groupsOf(ports)];
-  const beat = async () =>
+  const heartbeat = async () =>
     members.has(groupId, memberId)
       ? members.heartbeat(groups, members.get(groupId, memberId, generationId))
-      : beatClassic(groups, memberOf(request));
-  return { errorCode: await beat().then(() => 0, codeOf) };
+      : heartbeatClassic(groups, memberOf(request));
+  return { errorCode: await heartbeat().then(() => 0, codeOf) };
 };
 
-export const syncGroup: Answer<typeof KEYS.syncGroup, GroupPorts> = async (ports, request) => {
+export const syncGroup: RequestHandler<typeof KEYS.syncGroup, GroupPorts> = async (ports, request) => {
   const { groupId, memberId, generationId, protocolType, protocolName, assignments } = request;
   const { members, isOpen } = ports;
   try {
@@ -61,9 +61,9 @@ export const syncGroup: Answer<typeof KEYS.syncGroup, GroupPorts> = async (ports
 };
 
 /** LeaveGroup: before this version, a member can remove only itself. */
-const WITH_LEAVERS = 3;
+const FIRST_BATCHED_VERSION = 3;
 
-export const leaveGroup: Answer<typeof KEYS.leaveGroup, GroupPorts> = async (
+export const leaveGroup: RequestHandler<typeof KEYS.leaveGroup, GroupPorts> = async (
   ports,
   { groupId, memberId, ...request },
 ) => {
@@ -72,20 +72,27 @@ export const leaveGroup: Answer<typeof KEYS.leaveGroup, GroupPorts> = async (
     members.has(groupId, leaver)
       ? members.leave(groups, members.get(groupId, leaver))
       : leaveClassic(groups, { groupId, memberId: leaver, instanceId, generation: -1 });
-  if (version < WITH_LEAVERS) return { errorCode: await coded(() => leave(memberId, '')) };
+  if (version < FIRST_BATCHED_VERSION) return { errorCode: await errorCodeOf(() => leave(memberId, '')) };
   const left = request.members.map(async ({ memberId: leaver, groupInstanceId }) => {
     const instanceId = groupInstanceId ?? '';
     const remove = () =>
       leave(leaver, instanceId).catch((error: unknown) =>
         removeAssigned(groups, { groupId, memberId: leaver, instanceId }, error),
       );
-    return { memberId: leaver, groupInstanceId, errorCode: await coded(remove) };
+    return { memberId: leaver, groupInstanceId, errorCode: await errorCodeOf(remove) };
   });
   return { members: await Promise.all(left) };
 };
 
 /** The client-side assignors that the coordinator replaces with its own. kafkajs has a different name for one. */
-const REPLACED = new Set(['range', 'roundrobin', 'sticky', 'cooperative-sticky', 'uniform', 'RoundRobinAssigner']);
+const SERVER_SIDE_ASSIGNORS = new Set([
+  'range',
+  'roundrobin',
+  'sticky',
+  'cooperative-sticky',
+  'uniform',
+  'RoundRobinAssigner',
+]);
 
 interface Joined {
   readonly generation: number;
@@ -99,47 +106,62 @@ interface Joined {
  * Consumers whose first assignor is in REPLACED get server-side assignment, and all others use client-side assignment.
  * All members of a group use the same mode, so a consumer that supports both adopts the group's.
  */
-export const joinGroup: Answer<typeof KEYS.joinGroup, GroupPorts> = async (ports, request) => {
+export const joinGroup: RequestHandler<typeof KEYS.joinGroup, GroupPorts> = async (ports, request) => {
   const { groupId, sessionTimeoutMs, memberId: known, groupInstanceId, protocolType, protocols } = request;
   const { members, clientId, address: clientHost, isOpen } = ports;
   const groups = groupsOf(ports);
   // Old clients send only a session timeout.
   const rebalanceTimeoutMs = request.rebalanceTimeoutMs < 0 ? sessionTimeoutMs : request.rebalanceTimeoutMs;
   const instanceId = groupInstanceId ?? '';
-  const replaced = protocolType === 'consumer' ? protocols.find(({ name }) => REPLACED.has(name)) : undefined;
+  const replaced =
+    protocolType === 'consumer' ? protocols.find(({ name }) => SERVER_SIDE_ASSIGNORS.has(name)) : undefined;
 
-  const assignedBy = async (assignor: string): Promise<Joined> => {
+  const joinWithAssignor = async (assignor: string): Promise<Joined> => {
     const { name: protocol, metadata } = replaced ?? { name: '', metadata: Buffer.alloc(0) };
     const subscription = subscriptionOf(protocol, metadata);
     const timeouts = { sessionTimeoutMs, rebalanceTimeoutMs };
-    const terms = { groupId, memberId: known, instanceId, clientId, clientHost, ...timeouts, subscription, isOpen };
-    const { generation, memberId } = await members.join(groups, { ...terms, assignor });
+    const fields = { groupId, memberId: known, instanceId, clientId, clientHost, ...timeouts, subscription, isOpen };
+    const { generation, memberId } = await members.join(groups, { ...fields, assignor });
     return { generation, protocol, leaderId: '', memberId, members: [] };
   };
-  const assigning = async (): Promise<Joined> => {
+  const joinWithClientAssignor = async (): Promise<Joined> => {
     const [begins, memberId] = [known === '', known === '' ? newMemberId(clientId) : known];
-    const terms = { groupId, memberId, begins, instanceId, clientId, clientHost, sessionTimeoutMs, rebalanceTimeoutMs };
-    const joining = { ...terms, protocolType, protocols: [...protocols] };
+    const fields = {
+      groupId,
+      memberId,
+      begins,
+      instanceId,
+      clientId,
+      clientHost,
+      sessionTimeoutMs,
+      rebalanceTimeoutMs,
+    };
+    const joining = { ...fields, protocolType, protocols: [...protocols] };
     return { ...(await joinClassic(groups, joining, isOpen)), memberId };
   };
   // Applications that join topics by key depend on `range`. Kafka's other assignors only promise a balance.
-  const assigned = async (): Promise<Joined> => {
-    if (replaced?.name !== 'range') return assignedBy('');
+  const joinWithServerAssignor = async (): Promise<Joined> => {
+    if (replaced?.name !== 'range') return joinWithAssignor('');
     try {
-      return await assignedBy('range');
+      return await joinWithAssignor('range');
     } catch (error) {
       if (!(error instanceof BarnabasError) || error.errorName !== 'UNSUPPORTED_ASSIGNOR') throw error;
       // The operator has disabled this assignor, so the client runs its own, unless the group already uses server-side
       // assignment.
-      if (known !== '') return assignedBy('');
-      return assigning().catch((other: unknown) => (isOfOtherKind(other) ? assignedBy('') : Promise.reject(other)));
+      if (known !== '') return joinWithAssignor('');
+      return joinWithClientAssignor().catch((other: unknown) =>
+        isProtocolMismatch(other) ? joinWithAssignor('') : Promise.reject(other),
+      );
     }
   };
   const joined = async (): Promise<Joined> => {
-    if (known !== '') return members.has(groupId, known) ? assigned() : assigning();
-    if (replaced === undefined) return assigning();
-    const [first, second] = replaced === protocols[0] ? [assigned, assigning] : [assigning, assigned];
-    return first().catch((error: unknown) => (isOfOtherKind(error) ? second() : Promise.reject(error)));
+    if (known !== '') return members.has(groupId, known) ? joinWithServerAssignor() : joinWithClientAssignor();
+    if (replaced === undefined) return joinWithClientAssignor();
+    const [first, second] =
+      replaced === protocols[0]
+        ? [joinWithServerAssignor, joinWithClientAssignor]
+        : [joinWithClientAssignor, joinWithServerAssignor];
+    return first().catch((error: unknown) => (isProtocolMismatch(error) ? second() : Promise.reject(error)));
   };
   try {
     const { generation, protocol, leaderId, memberId, members: all } = await joined();
@@ -170,5 +192,5 @@ function subscriptionOf(protocol: string, metadata: Buffer): Subscription {
   }
 }
 
-const isOfOtherKind = (error: unknown): boolean =>
+const isProtocolMismatch = (error: unknown): boolean =>
   error instanceof BarnabasError && error.errorName === 'INCONSISTENT_GROUP_PROTOCOL';

@@ -1,14 +1,14 @@
-/** OffsetCommit and OffsetFetch (see offsets.ts). Topics are identified by name, or by id in newer versions. */
+/** OffsetCommit and OffsetFetch (see group-offsets.ts). Topics are identified by name, or by id in newer versions. */
 import { v1 } from '@barnabas/protocol';
-import { inOrder } from '../listener/answering.js';
-import type { Answer } from '../listener/answering.js';
-import { gathered, numbered, passingAs } from '../listener/apis.js';
+import { inOrder } from '../listener/request-handler.js';
+import type { RequestHandler } from '../listener/request-handler.js';
+import { groupByTopic, numbered, mapTransientError } from '../listener/apis.js';
 import type { ClassicMember } from './classic-members.js';
-import { coordinatorsId } from './group-members.js';
+import { memberIdAtCoordinator } from './group-members.js';
 import type { GroupMembers } from './group-members.js';
 import type { KEYS } from '../messages/table.js';
 import type { Requests } from '../messages/types.js';
-import type { Committer, GroupOffsets } from './offsets.js';
+import type { Committer, GroupOffsets } from './group-offsets.js';
 
 export interface OffsetPorts {
   readonly members: GroupMembers;
@@ -17,9 +17,12 @@ export interface OffsetPorts {
 }
 
 /** The client retries after this error. */
-const codeOf = (error: unknown): number => numbered(passingAs('COORDINATOR_LOAD_IN_PROGRESS', error)).code;
+const codeOf = (error: unknown): number => numbered(mapTransientError('COORDINATOR_LOAD_IN_PROGRESS', error)).code;
 
-export const commitOffsets: Answer<typeof KEYS.offsetCommit, OffsetPorts> = async ({ members, offsets }, request) => {
+export const commitOffsets: RequestHandler<typeof KEYS.offsetCommit, OffsetPorts> = async (
+  { members, offsets },
+  request,
+) => {
   const { groupId, memberId, generationIdOrMemberEpoch: generation, groupInstanceId, topics } = request;
   const all = topics.flatMap(({ name: topic, topicId, partitions }) =>
     partitions.map(({ partitionIndex: partition, committedOffset: offset, ...one }) => {
@@ -59,7 +62,7 @@ export function committerOf(members: GroupMembers, member: ClassicMember): Commi
   if (!members.has(groupId, memberId)) return { memberId, memberEpoch: generation, incarnation: 0, instanceId };
   const own = members.get(groupId, memberId, generation);
   return {
-    memberId: coordinatorsId(own),
+    memberId: memberIdAtCoordinator(own),
     memberEpoch: own.epoch,
     incarnation: own.incarnation,
     instanceId: own.instanceId,
@@ -67,29 +70,31 @@ export function committerOf(members: GroupMembers, member: ClassicMember): Commi
 }
 
 /** OffsetFetch: the versions that added a group-level error, and multiple groups per request. */
-const [WITH_ERROR, WITH_GROUPS] = [2, 8];
+const [FIRST_VERSION_WITH_GROUP_ERROR, FIRST_BATCHED_VERSION] = [2, 8];
 
 type Group = Requests[typeof KEYS.offsetFetch]['groups'][number];
 
-export const fetchOffsets: Answer<typeof KEYS.offsetFetch, OffsetPorts> = async (ports, request) => {
+export const fetchOffsets: RequestHandler<typeof KEYS.offsetFetch, OffsetPorts> = async (ports, request) => {
   const { requireStable } = request;
-  if (ports.version >= WITH_GROUPS) {
-    return { groups: await Promise.all(request.groups.map((group) => placesOf(ports, group, requireStable))) };
+  if (ports.version >= FIRST_BATCHED_VERSION) {
+    return { groups: await Promise.all(request.groups.map((group) => toPartitions(ports, group, requireStable))) };
   }
   const topics = request.topics?.map((topic) => ({ ...topic, topicId: '' })) ?? null;
   const group = { groupId: request.groupId, memberId: null, memberEpoch: -1, topics };
-  const { errorCode, topics: found } = await placesOf(ports, group, requireStable);
-  if (errorCode === 0 || ports.version >= WITH_ERROR) return { errorCode, topics: found };
+  const { errorCode, topics: found } = await toPartitions(ports, group, requireStable);
+  if (errorCode === 0 || ports.version >= FIRST_VERSION_WITH_GROUP_ERROR) return { errorCode, topics: found };
   // Older clients expect the error on each partition.
-  const refused = (partitionIndex: number) => ({ partitionIndex, ...NOTHING_COMMITTED, errorCode });
-  return { topics: topics?.map(({ name, partitionIndexes }) => ({ name, partitions: partitionIndexes.map(refused) })) };
+  const errorResultFor = (partitionIndex: number) => ({ partitionIndex, ...NOTHING_COMMITTED, errorCode });
+  return {
+    topics: topics?.map(({ name, partitionIndexes }) => ({ name, partitions: partitionIndexes.map(errorResultFor) })),
+  };
 };
 
 const NOTHING_COMMITTED = { committedOffset: -1, committedLeaderEpoch: -1, metadata: '' };
 
 type Found = Awaited<ReturnType<GroupOffsets['fetch']>>[number];
 
-const shown = ({ partition, offset, leaderEpoch, metadata, code }: Found) => ({
+const toKafka = ({ partition, offset, leaderEpoch, metadata, code }: Found) => ({
   partitionIndex: partition,
   committedOffset: offset,
   committedLeaderEpoch: leaderEpoch,
@@ -98,10 +103,10 @@ const shown = ({ partition, offset, leaderEpoch, metadata, code }: Found) => ({
   errorCode: code === v1.ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? 0 : code,
 });
 
-async function placesOf(ports: OffsetPorts, group: Group, requireStable: boolean) {
+async function toPartitions(ports: OffsetPorts, group: Group, requireStable: boolean) {
   const { groupId, memberEpoch, topics } = group;
   const memberId = group.memberId ?? '';
-  const asked = topics?.flatMap(({ name: topic, topicId, partitionIndexes }) =>
+  const requested = topics?.flatMap(({ name: topic, topicId, partitionIndexes }) =>
     partitionIndexes.map((partition) => ({ topic, topicId, partition })),
   );
   // Classic members need not identify themselves.
@@ -109,15 +114,15 @@ async function placesOf(ports: OffsetPorts, group: Group, requireStable: boolean
   const member: Partial<v1.FetchOffsetsRequest> = isKnown ? {} : { memberId, memberEpoch };
   try {
     // A request without topics asks for all of the group's offsets.
-    const isNothing = asked?.length === 0;
-    const found = isNothing ? [] : await ports.offsets.fetch(groupId, asked ?? [], { ...member, requireStable });
+    const isEmpty = requested?.length === 0;
+    const found = isEmpty ? [] : await ports.offsets.fetch(groupId, requested ?? [], { ...member, requireStable });
     const next = inOrder(found);
     const wanted = topics?.map(({ name, topicId, partitionIndexes }) => {
       return { name, topicId, partitions: partitionIndexes.flatMap(() => next() ?? []) };
     });
     const known = () =>
-      gathered(found).map(({ topic: name, partitions }) => ({ name, topicId: partitions[0]?.topicId, partitions }));
-    const all = (wanted ?? known()).map((topic) => ({ ...topic, partitions: topic.partitions.map(shown) }));
+      groupByTopic(found).map(({ topic: name, partitions }) => ({ name, topicId: partitions[0]?.topicId, partitions }));
+    const all = (wanted ?? known()).map((topic) => ({ ...topic, partitions: topic.partitions.map(toKafka) }));
     return { groupId, errorCode: 0, topics: all };
   } catch (error) {
     return { groupId, errorCode: codeOf(error), topics: [] };

@@ -16,7 +16,7 @@ export interface GroupPlace {
   readonly instanceId: string;
 }
 
-const [LEAVES, LEAVES_FOR_A_MOMENT] = [-1, -2];
+const [LEAVE_EPOCH, STATIC_LEAVE_EPOCH] = [-1, -2];
 /** Matches whichever stream of the member is open. */
 const ANY_INCARNATION = 2 ** 31 - 1;
 
@@ -31,13 +31,13 @@ export async function releaseInstance(
   isKnown: boolean,
   failure: unknown,
 ): Promise<void> {
-  const why = failure instanceof BarnabasError ? failure.errorName : undefined;
-  if (why === 'INVALID_REQUEST' && isKnown) {
+  const errorName = failure instanceof BarnabasError ? failure.errorName : undefined;
+  if (errorName === 'INVALID_REQUEST' && isKnown) {
     // A gateway without static member support let it join as another kind of member, so it starts over.
-    await leave(groups, joining.groupId, joining.memberId, LEAVES);
+    await leave(groups, joining.groupId, joining.memberId, LEAVE_EPOCH);
     throw new BarnabasError('UNKNOWN_MEMBER_ID', 'Unknown member ID. Rejoin the group as a new member.');
   }
-  if (why !== 'UNRELEASED_INSTANCE_ID') throw failure;
+  if (errorName !== 'UNRELEASED_INSTANCE_ID') throw failure;
   if (isKnown) {
     throw new BarnabasError(
       'FENCED_INSTANCE_ID',
@@ -47,7 +47,7 @@ export async function releaseInstance(
   const holder = await memberAt(groups, { ...joining, memberId: '' });
   // The holder has left in the meantime.
   if (holder === undefined) return;
-  await leave(groups, joining.groupId, holder, LEAVES_FOR_A_MOMENT);
+  await leave(groups, joining.groupId, holder, STATIC_LEAVE_EPOCH);
 }
 
 /**
@@ -58,7 +58,7 @@ export async function removeAssigned(groups: Groups, leaver: GroupPlace, failure
   if (!(failure instanceof BarnabasError) || failure.errorName !== 'UNKNOWN_MEMBER_ID') throw failure;
   const memberId = await memberAt(groups, leaver);
   if (memberId === undefined) throw failure;
-  await leave(groups, leaver.groupId, memberId, LEAVES);
+  await leave(groups, leaver.groupId, memberId, LEAVE_EPOCH);
 }
 
 /** The id of a member with server-side assignment. */

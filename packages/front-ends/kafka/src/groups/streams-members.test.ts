@@ -2,27 +2,27 @@
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
-import { CLIENT_REQUESTS } from '../listener/client-requests.js';
+import { CLIENT_HANDLERS } from '../listener/client-requests.js';
 import type { ClientPorts } from '../listener/client-requests.js';
 import type { Given } from '../messages/codec.js';
 import { KEYS } from '../messages/table.js';
 import type { Requests } from '../messages/types.js';
 import { StreamsMembers } from './streams-members.js';
-import { ask } from '../test-kit/asking.js';
+import { sendRequest } from '../test-kit/send-request.js';
 
-let heard: v1.StreamsGroupHeartbeatRequest[];
-let made: v1.CreateTopicsRequest[];
+let received: v1.StreamsGroupHeartbeatRequest[];
+let creations: v1.CreateTopicsRequest[];
 let creation: v1.Error | undefined;
 let next: Partial<v1.StreamsGroupHeartbeatResponse> | ErrorName;
 
 const services = {
   streamsGroupHeartbeat(request: v1.StreamsGroupHeartbeatRequest) {
-    heard.push(request);
-    const answer = typeof next === 'string' ? { error: errorToProto(new BarnabasError(next, 'why')) } : next;
-    return Promise.resolve(v1.StreamsGroupHeartbeatResponse.create(answer));
+    received.push(request);
+    const response = typeof next === 'string' ? { error: errorToProto(new BarnabasError(next, 'why')) } : next;
+    return Promise.resolve(v1.StreamsGroupHeartbeatResponse.create(response));
   },
   createTopics(request: v1.CreateTopicsRequest) {
-    made.push(request);
+    creations.push(request);
     return Promise.resolve({ results: request.topics.map(() => ({ error: creation })), throttleTimeMs: 0 });
   },
 };
@@ -32,29 +32,30 @@ const tasks = (...partitions: number[]) => [{ subtopologyId: '0', partitions }];
 const assigned = (...partitions: number[]) =>
   v1.StreamsTasks.create({ active: [{ subtopologyId: '0', partitions, assignmentEpochs: [] }] });
 
-function beat(members: StreamsMembers, said: Given<Requests[typeof KEYS.streamsGroupHeartbeat]> = {}) {
+function heartbeat(members: StreamsMembers, fields: Given<Requests[typeof KEYS.streamsGroupHeartbeat]> = {}) {
   const client = { channel, clientId: 'ann', address: 'here', streamsMembers: members };
-  const request = { groupId: 'words', memberId: 'm', memberEpoch: 3, endpointInformationEpoch: -1, ...said };
-  return ask(CLIENT_REQUESTS, client as unknown as ClientPorts, KEYS.streamsGroupHeartbeat, request);
+  const request = { groupId: 'words', memberId: 'm', memberEpoch: 3, endpointInformationEpoch: -1, ...fields };
+  return sendRequest(CLIENT_HANDLERS, client as unknown as ClientPorts, KEYS.streamsGroupHeartbeat, request);
 }
 
 beforeEach(() => {
-  [heard, made, creation] = [[], [], undefined];
+  [received, creations, creation] = [[], [], undefined];
   next = { memberEpoch: 3, assignment: assigned(0, 1), assignmentVersion: 1 };
 });
 
 test('sends the task assignment only when it has changed or differs from what the client reports', async () => {
   const members = new StreamsMembers();
-  const told = async (said?: Parameters<typeof beat>[1]) => (await beat(members, said)).activeTasks;
+  const receivedTasks = async (fields?: Parameters<typeof heartbeat>[1]) =>
+    (await heartbeat(members, fields)).activeTasks;
   const none = { activeTasks: [], standbyTasks: [], warmupTasks: [] };
-  expect(await told({ memberEpoch: 0, ...none })).toEqual(tasks(0, 1));
-  expect(await told({ ...none, activeTasks: tasks(1, 0) })).toBeNull();
-  expect(await told()).toBeNull();
-  expect(await told(none)).toEqual(tasks(0, 1));
+  expect(await receivedTasks({ memberEpoch: 0, ...none })).toEqual(tasks(0, 1));
+  expect(await receivedTasks({ ...none, activeTasks: tasks(1, 0) })).toBeNull();
+  expect(await receivedTasks()).toBeNull();
+  expect(await receivedTasks(none)).toEqual(tasks(0, 1));
   next = { memberEpoch: 3, assignment: assigned(1), assignmentVersion: 2 };
-  expect(await told()).toEqual(tasks(1));
-  expect((await beat(new StreamsMembers())).activeTasks).toEqual(tasks(1));
-  expect(heard.map(({ owned, appliedVersion }) => [owned !== undefined, appliedVersion])).toEqual([
+  expect(await receivedTasks()).toEqual(tasks(1));
+  expect((await heartbeat(new StreamsMembers())).activeTasks).toEqual(tasks(1));
+  expect(received.map(({ owned, appliedVersion }) => [owned !== undefined, appliedVersion])).toEqual([
     [true, 0],
     [true, 1],
     [false, 1],
@@ -79,14 +80,14 @@ test('creates missing internal topics on behalf of the client, and reports why c
   const status = { code: v1.StreamsStatusCode.MISSING_INTERNAL_TOPICS, detail: 'state is to be made' };
   next = { memberEpoch: 1, topicsToCreate: [needed], statuses: [status] };
   const join = () =>
-    beat(new StreamsMembers(), { memberEpoch: 0, topology: { epoch: 0, subtopologies: [subtopology] } });
+    heartbeat(new StreamsMembers(), { memberEpoch: 0, topology: { epoch: 0, subtopologies: [subtopology] } });
   expect((await join()).status).toEqual([{ statusCode: 3, statusDetail: 'state is to be made' }]);
-  expect(heard[0]?.topology?.subtopologies[0]).toMatchObject({
+  expect(received[0]?.topology?.subtopologies[0]).toMatchObject({
     copartitionGroups: [{ topics: ['b', 'again'] }],
     stateChangelogTopics: [{ name: 'state', replicationFactor: 0, configs: needed.configs }],
   });
   const { partitions, configs } = needed;
-  expect(made[0]?.topics).toMatchObject([{ name: 'state', partitions, configs, replicationFactor: undefined }]);
+  expect(creations[0]?.topics).toMatchObject([{ name: 'state', partitions, configs, replicationFactor: undefined }]);
   creation = v1.Error.create({ code: v1.ErrorCode.TOPIC_AUTHORIZATION_FAILED, message: 'ann may not' });
   expect((await join()).status).toEqual([{ statusCode: 3, statusDetail: 'state is to be made: ann may not' }]);
   // Another member created the topic first.
@@ -100,8 +101,11 @@ test.each<[ErrorName, boolean, keyof typeof v1.ErrorCode]>([
   // The client may only have missed a response, so it is asked to retry with its tasks.
   ['FENCED_MEMBER_EPOCH', false, 'COORDINATOR_LOAD_IN_PROGRESS'],
   ['FENCED_MEMBER_EPOCH', true, 'FENCED_MEMBER_EPOCH'],
-])('maps %s (tasks reported: %s) to %s', async (error, saysAll, code) => {
+])('maps %s (tasks reported: %s) to %s', async (error, reportsTasks, code) => {
   next = error;
-  const said = saysAll ? { activeTasks: tasks(0), standbyTasks: [], warmupTasks: [] } : {};
-  expect(await beat(new StreamsMembers(), said)).toMatchObject({ errorCode: v1.ErrorCode[code], activeTasks: null });
+  const fields = reportsTasks ? { activeTasks: tasks(0), standbyTasks: [], warmupTasks: [] } : {};
+  expect(await heartbeat(new StreamsMembers(), fields)).toMatchObject({
+    errorCode: v1.ErrorCode[code],
+    activeTasks: null,
+  });
 });

@@ -8,9 +8,9 @@
  */
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
-import { told } from '../listener/answering.js';
-import type { Answer } from '../listener/answering.js';
-import { numbered, ofHeartbeat, passing } from '../listener/apis.js';
+import { errorFields } from '../listener/request-handler.js';
+import type { RequestHandler } from '../listener/request-handler.js';
+import { numbered, heartbeatErrorOf, asRetriable } from '../listener/apis.js';
 import type { Given } from '../messages/codec.js';
 import type { KEYS } from '../messages/table.js';
 import type { Requests, Responses } from '../messages/types.js';
@@ -23,11 +23,11 @@ export interface StreamsPorts {
   readonly address: string;
 }
 
-type ClientFacts = Pick<StreamsPorts, 'channel' | 'clientId' | 'address'>;
+type ClientInfo = Pick<StreamsPorts, 'channel' | 'clientId' | 'address'>;
 type Heartbeat = Requests[typeof KEYS.streamsGroupHeartbeat];
-type Told = Given<Responses[typeof KEYS.streamsGroupHeartbeat]>;
+type HeartbeatResponse = Given<Responses[typeof KEYS.streamsGroupHeartbeat]>;
 
-export const streamsHeartbeat: Answer<typeof KEYS.streamsGroupHeartbeat, StreamsPorts> = (ports, request) =>
+export const streamsHeartbeat: RequestHandler<typeof KEYS.streamsGroupHeartbeat, StreamsPorts> = (ports, request) =>
   ports.streamsMembers.heartbeat(ports, request);
 
 /** Shorter than the client's request timeout. */
@@ -38,10 +38,10 @@ const FIRST_STATUS = v1.StreamsStatusCode.STALE_TOPOLOGY;
 
 export class StreamsMembers {
   /** For each member, the assignment version last sent to its client. */
-  readonly #told = new Map<string, number>();
+  readonly #sentVersions = new Map<string, number>();
 
-  async heartbeat(ports: ClientFacts, beat: Heartbeat): Promise<Told> {
-    const { groupId, memberId, memberEpoch, activeTasks } = beat;
+  async heartbeat(ports: ClientInfo, heartbeat: Heartbeat): Promise<HeartbeatResponse> {
+    const { groupId, memberId, memberEpoch, activeTasks } = heartbeat;
     const id = `${groupId}\n${memberId}`;
     try {
       if (memberId === '')
@@ -49,58 +49,63 @@ export class StreamsMembers {
           'INVALID_REQUEST',
           'The member ID is empty. With this group protocol, the client must generate its own member ID.',
         );
-      const request = toRequest(ports, beat, this.#told.get(id) ?? 0);
+      const request = toRequest(ports, heartbeat, this.#sentVersions.get(id) ?? 0);
       const groups = ports.channel.client(v1.GroupServiceDefinition);
-      const answer = await groups.streamsGroupHeartbeat(request, { timeoutMs: TIMEOUT_MS });
-      if (answer.error !== undefined) throw errorFromProto(answer.error);
-      const { assignment, assignmentVersion: version } = answer;
+      const response = await groups.streamsGroupHeartbeat(request, { timeoutMs: TIMEOUT_MS });
+      if (response.error !== undefined) throw errorFromProto(response.error);
+      const { assignment, assignmentVersion: version } = response;
       // A client that reports all its tasks may have missed a response.
-      const hasOthers = activeTasks !== null && !isSame(request.owned, assignment);
-      const isNews = memberEpoch === JOINING || hasOthers || version !== this.#told.get(id);
-      if (answer.memberEpoch < JOINING) this.#told.delete(id);
-      else this.#told.set(id, version);
-      const failure = await makeTopics(ports.channel, answer.topicsToCreate);
-      const { endpointsEpoch, acceptableRecoveryLag: lag } = answer;
+      const hasOtherTasks = activeTasks !== null && !isSame(request.owned, assignment);
+      const hasChanged = memberEpoch === JOINING || hasOtherTasks || version !== this.#sentVersions.get(id);
+      if (response.memberEpoch < JOINING) this.#sentVersions.delete(id);
+      else this.#sentVersions.set(id, version);
+      const failure = await createInternalTopics(ports.channel, response.topicsToCreate);
+      const { endpointsEpoch, acceptableRecoveryLag: lag } = response;
       return {
         memberId,
-        memberEpoch: answer.memberEpoch,
-        heartbeatIntervalMs: answer.heartbeatIntervalMs,
-        taskOffsetIntervalMs: answer.taskOffsetIntervalMs,
+        memberEpoch: response.memberEpoch,
+        heartbeatIntervalMs: response.heartbeatIntervalMs,
+        taskOffsetIntervalMs: response.taskOffsetIntervalMs,
         acceptableRecoveryLag: lag,
         acceptableRecoveryLagLegacy: lag,
-        status: answer.statuses.map((status) => toStatus(status, failure)),
-        ...(isNews && assignment !== undefined && tasksOf(assignment)),
+        status: response.statuses.map((status) => toStatus(status, failure)),
+        ...(hasChanged && assignment !== undefined && tasksOf(assignment)),
         endpointInformationEpoch: endpointsEpoch,
         partitionsByUserEndpoint:
-          endpointsEpoch === beat.endpointInformationEpoch ? null : answer.endpoints.map(toPlaces),
+          endpointsEpoch === heartbeat.endpointInformationEpoch ? null : response.endpoints.map(toPlaces),
       };
     } catch (error) {
-      this.#told.delete(id);
-      const known = ofHeartbeat(error);
+      this.#sentVersions.delete(id);
+      const known = heartbeatErrorOf(error);
       // Fence a member with a stale epoch only if its tasks show that it missed more than one response.
       const mayHaveMissed = known.errorName === 'FENCED_MEMBER_EPOCH' && activeTasks === null;
-      return { ...told(numbered(mayHaveMissed ? passing(known) : known)), memberId, memberEpoch, status: null };
+      return {
+        ...errorFields(numbered(mayHaveMissed ? asRetriable(known) : known)),
+        memberId,
+        memberEpoch,
+        status: null,
+      };
     }
   }
 }
 
 function toRequest(
-  { clientId, address }: ClientFacts,
-  beat: Heartbeat,
+  { clientId, address }: ClientInfo,
+  heartbeat: Heartbeat,
   appliedVersion: number,
 ): v1.StreamsGroupHeartbeatRequest {
-  const { memberEpoch, rebalanceTimeoutMs, topology, activeTasks, standbyTasks, warmupTasks } = beat;
+  const { memberEpoch, rebalanceTimeoutMs, topology, activeTasks, standbyTasks, warmupTasks } = heartbeat;
   const isJoining = memberEpoch === JOINING;
   const listed = (tasks: Heartbeat['activeTasks']): v1.SubtopologyTasks[] =>
     (tasks ?? []).map(({ subtopologyId, partitions }) => {
       return { subtopologyId, partitions: [...partitions], assignmentEpochs: [] };
     });
   return v1.StreamsGroupHeartbeatRequest.create({
-    groupId: beat.groupId,
-    memberId: beat.memberId,
+    groupId: heartbeat.groupId,
+    memberId: heartbeat.memberId,
     memberEpoch,
-    instanceId: beat.instanceId ?? undefined,
-    rackId: beat.rackId ?? undefined,
+    instanceId: heartbeat.instanceId ?? undefined,
+    rackId: heartbeat.rackId ?? undefined,
     ...(isJoining && { clientId, clientHost: address }),
     rebalanceTimeoutMs: rebalanceTimeoutMs < 0 ? undefined : rebalanceTimeoutMs,
     topology: topology === null ? undefined : toTopology(topology),
@@ -109,13 +114,13 @@ function toRequest(
         ? undefined
         : { active: listed(activeTasks), standby: listed(standbyTasks), warmup: listed(warmupTasks) },
     appliedVersion,
-    processId: beat.processId ?? undefined,
-    userEndpoint: beat.userEndpoint ?? undefined,
-    clientTags: Object.fromEntries((beat.clientTags ?? []).map(({ key, value }) => [key, value])),
-    taskOffsets: [...(beat.taskOffsets ?? [])],
-    taskEndOffsets: [...(beat.taskEndOffsets ?? [])],
-    shutdownApplication: beat.shutdownApplication,
-    endpointsEpoch: beat.endpointInformationEpoch,
+    processId: heartbeat.processId ?? undefined,
+    userEndpoint: heartbeat.userEndpoint ?? undefined,
+    clientTags: Object.fromEntries((heartbeat.clientTags ?? []).map(({ key, value }) => [key, value])),
+    taskOffsets: [...(heartbeat.taskOffsets ?? [])],
+    taskEndOffsets: [...(heartbeat.taskEndOffsets ?? [])],
+    shutdownApplication: heartbeat.shutdownApplication,
+    endpointsEpoch: heartbeat.endpointInformationEpoch,
   });
 }
 
@@ -182,7 +187,10 @@ const toPlaces = ({ endpoint, active, standby }: v1.StreamsEndpointPartitions) =
 };
 
 /** Returns why any topics are still missing. All members of a group request them, and the first creates them. */
-async function makeTopics(channel: Channel, topics: readonly v1.StreamsInternalTopic[]): Promise<string | undefined> {
+async function createInternalTopics(
+  channel: Channel,
+  topics: readonly v1.StreamsInternalTopic[],
+): Promise<string | undefined> {
   if (topics.length === 0) return undefined;
   const wanted = topics.map(({ name, partitions, replicationFactor, configs }) =>
     v1.NewTopic.create({ name, partitions, replicationFactor: replicationFactor || undefined, configs }),

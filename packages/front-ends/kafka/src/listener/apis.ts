@@ -16,7 +16,7 @@ import { KEYS } from '../messages/table.js';
 import type { SeenCluster } from '../cluster/seen-cluster.js';
 
 /** Every version that Kafka supports. */
-function inEveryVersion<Key extends number>(key: Key) {
+function allVersionsOf<Key extends number>(key: Key) {
   const { versions, flexible } = factsOf(key) ?? { versions: [0, -1] as const, flexible: undefined };
   return { key, oldest: versions[0], version: versions[1], flexible };
 }
@@ -24,86 +24,86 @@ function inEveryVersion<Key extends number>(key: Key) {
 export const API = {
   /** The newest version begins transactions implicitly (transaction.version 2). */
   /** librdkafka assumes that a broker without version 0 does not support compression. */
-  produce: { ...inEveryVersion(KEYS.produce), oldest: 0 },
-  fetch: inEveryVersion(KEYS.fetch),
-  listOffsets: inEveryVersion(KEYS.listOffsets),
-  metadata: inEveryVersion(KEYS.metadata),
-  offsetCommit: inEveryVersion(KEYS.offsetCommit),
-  offsetFetch: inEveryVersion(KEYS.offsetFetch),
-  findCoordinator: inEveryVersion(KEYS.findCoordinator),
-  joinGroup: inEveryVersion(KEYS.joinGroup),
-  heartbeat: inEveryVersion(KEYS.heartbeat),
-  leaveGroup: inEveryVersion(KEYS.leaveGroup),
-  syncGroup: inEveryVersion(KEYS.syncGroup),
-  describeGroups: inEveryVersion(KEYS.describeGroups),
-  listGroups: inEveryVersion(KEYS.listGroups),
-  saslHandshake: inEveryVersion(KEYS.saslHandshake),
+  produce: { ...allVersionsOf(KEYS.produce), oldest: 0 },
+  fetch: allVersionsOf(KEYS.fetch),
+  listOffsets: allVersionsOf(KEYS.listOffsets),
+  metadata: allVersionsOf(KEYS.metadata),
+  offsetCommit: allVersionsOf(KEYS.offsetCommit),
+  offsetFetch: allVersionsOf(KEYS.offsetFetch),
+  findCoordinator: allVersionsOf(KEYS.findCoordinator),
+  joinGroup: allVersionsOf(KEYS.joinGroup),
+  heartbeat: allVersionsOf(KEYS.heartbeat),
+  leaveGroup: allVersionsOf(KEYS.leaveGroup),
+  syncGroup: allVersionsOf(KEYS.syncGroup),
+  describeGroups: allVersionsOf(KEYS.describeGroups),
+  listGroups: allVersionsOf(KEYS.listGroups),
+  saslHandshake: allVersionsOf(KEYS.saslHandshake),
   /** A client's first request. */
-  apiVersions: inEveryVersion(KEYS.apiVersions),
-  createTopics: inEveryVersion(KEYS.createTopics),
-  deleteTopics: inEveryVersion(KEYS.deleteTopics),
-  deleteRecords: inEveryVersion(KEYS.deleteRecords),
-  offsetForLeaderEpoch: inEveryVersion(KEYS.offsetForLeaderEpoch),
-  initProducerId: inEveryVersion(KEYS.initProducerId),
-  addPartitionsToTxn: inEveryVersion(KEYS.addPartitionsToTxn),
-  addOffsetsToTxn: inEveryVersion(KEYS.addOffsetsToTxn),
-  endTxn: inEveryVersion(KEYS.endTxn),
-  writeTxnMarkers: inEveryVersion(KEYS.writeTxnMarkers),
-  txnOffsetCommit: inEveryVersion(KEYS.txnOffsetCommit),
-  describeAcls: inEveryVersion(KEYS.describeAcls),
-  createAcls: inEveryVersion(KEYS.createAcls),
-  deleteAcls: inEveryVersion(KEYS.deleteAcls),
-  describeConfigs: inEveryVersion(KEYS.describeConfigs),
-  alterConfigs: inEveryVersion(KEYS.alterConfigs),
-  alterReplicaLogDirs: inEveryVersion(KEYS.alterReplicaLogDirs),
-  describeLogDirs: inEveryVersion(KEYS.describeLogDirs),
-  saslAuthenticate: inEveryVersion(KEYS.saslAuthenticate),
-  createPartitions: inEveryVersion(KEYS.createPartitions),
-  createDelegationToken: inEveryVersion(KEYS.createDelegationToken),
-  renewDelegationToken: inEveryVersion(KEYS.renewDelegationToken),
-  expireDelegationToken: inEveryVersion(KEYS.expireDelegationToken),
-  describeDelegationToken: inEveryVersion(KEYS.describeDelegationToken),
-  deleteGroups: inEveryVersion(KEYS.deleteGroups),
-  electLeaders: inEveryVersion(KEYS.electLeaders),
-  incrementalAlterConfigs: inEveryVersion(KEYS.incrementalAlterConfigs),
-  alterPartitionReassignments: inEveryVersion(KEYS.alterPartitionReassignments),
-  listPartitionReassignments: inEveryVersion(KEYS.listPartitionReassignments),
-  offsetDelete: inEveryVersion(KEYS.offsetDelete),
-  describeClientQuotas: inEveryVersion(KEYS.describeClientQuotas),
-  alterClientQuotas: inEveryVersion(KEYS.alterClientQuotas),
-  describeUserScramCredentials: inEveryVersion(KEYS.describeUserScramCredentials),
-  alterUserScramCredentials: inEveryVersion(KEYS.alterUserScramCredentials),
-  describeQuorum: inEveryVersion(KEYS.describeQuorum),
-  updateFeatures: inEveryVersion(KEYS.updateFeatures),
-  describeCluster: inEveryVersion(KEYS.describeCluster),
-  describeProducers: inEveryVersion(KEYS.describeProducers),
-  unregisterBroker: inEveryVersion(KEYS.unregisterBroker),
-  unregisterController: inEveryVersion(KEYS.unregisterController),
-  describeTransactions: inEveryVersion(KEYS.describeTransactions),
-  listTransactions: inEveryVersion(KEYS.listTransactions),
-  consumerGroupHeartbeat: inEveryVersion(KEYS.consumerGroupHeartbeat),
-  consumerGroupDescribe: inEveryVersion(KEYS.consumerGroupDescribe),
-  getTelemetrySubscriptions: inEveryVersion(KEYS.getTelemetrySubscriptions),
-  pushTelemetry: inEveryVersion(KEYS.pushTelemetry),
-  listConfigResources: inEveryVersion(KEYS.listConfigResources),
-  describeTopicPartitions: inEveryVersion(KEYS.describeTopicPartitions),
-  shareGroupHeartbeat: inEveryVersion(KEYS.shareGroupHeartbeat),
-  shareGroupDescribe: inEveryVersion(KEYS.shareGroupDescribe),
-  streamsGroupHeartbeat: inEveryVersion(KEYS.streamsGroupHeartbeat),
-  streamsGroupDescribe: inEveryVersion(KEYS.streamsGroupDescribe),
-  streamsGroupTopologyDescriptionUpdate: inEveryVersion(KEYS.streamsGroupTopologyDescriptionUpdate),
-  shareFetch: inEveryVersion(KEYS.shareFetch),
-  shareAcknowledge: inEveryVersion(KEYS.shareAcknowledge),
-  addRaftVoter: inEveryVersion(KEYS.addRaftVoter),
-  removeRaftVoter: inEveryVersion(KEYS.removeRaftVoter),
-  initializeShareGroupState: inEveryVersion(KEYS.initializeShareGroupState),
-  readShareGroupState: inEveryVersion(KEYS.readShareGroupState),
-  writeShareGroupState: inEveryVersion(KEYS.writeShareGroupState),
-  deleteShareGroupState: inEveryVersion(KEYS.deleteShareGroupState),
-  readShareGroupStateSummary: inEveryVersion(KEYS.readShareGroupStateSummary),
-  describeShareGroupOffsets: inEveryVersion(KEYS.describeShareGroupOffsets),
-  alterShareGroupOffsets: inEveryVersion(KEYS.alterShareGroupOffsets),
-  deleteShareGroupOffsets: inEveryVersion(KEYS.deleteShareGroupOffsets),
+  apiVersions: allVersionsOf(KEYS.apiVersions),
+  createTopics: allVersionsOf(KEYS.createTopics),
+  deleteTopics: allVersionsOf(KEYS.deleteTopics),
+  deleteRecords: allVersionsOf(KEYS.deleteRecords),
+  offsetForLeaderEpoch: allVersionsOf(KEYS.offsetForLeaderEpoch),
+  initProducerId: allVersionsOf(KEYS.initProducerId),
+  addPartitionsToTxn: allVersionsOf(KEYS.addPartitionsToTxn),
+  addOffsetsToTxn: allVersionsOf(KEYS.addOffsetsToTxn),
+  endTxn: allVersionsOf(KEYS.endTxn),
+  writeTxnMarkers: allVersionsOf(KEYS.writeTxnMarkers),
+  txnOffsetCommit: allVersionsOf(KEYS.txnOffsetCommit),
+  describeAcls: allVersionsOf(KEYS.describeAcls),
+  createAcls: allVersionsOf(KEYS.createAcls),
+  deleteAcls: allVersionsOf(KEYS.deleteAcls),
+  describeConfigs: allVersionsOf(KEYS.describeConfigs),
+  alterConfigs: allVersionsOf(KEYS.alterConfigs),
+  alterReplicaLogDirs: allVersionsOf(KEYS.alterReplicaLogDirs),
+  describeLogDirs: allVersionsOf(KEYS.describeLogDirs),
+  saslAuthenticate: allVersionsOf(KEYS.saslAuthenticate),
+  createPartitions: allVersionsOf(KEYS.createPartitions),
+  createDelegationToken: allVersionsOf(KEYS.createDelegationToken),
+  renewDelegationToken: allVersionsOf(KEYS.renewDelegationToken),
+  expireDelegationToken: allVersionsOf(KEYS.expireDelegationToken),
+  describeDelegationToken: allVersionsOf(KEYS.describeDelegationToken),
+  deleteGroups: allVersionsOf(KEYS.deleteGroups),
+  electLeaders: allVersionsOf(KEYS.electLeaders),
+  incrementalAlterConfigs: allVersionsOf(KEYS.incrementalAlterConfigs),
+  alterPartitionReassignments: allVersionsOf(KEYS.alterPartitionReassignments),
+  listPartitionReassignments: allVersionsOf(KEYS.listPartitionReassignments),
+  offsetDelete: allVersionsOf(KEYS.offsetDelete),
+  describeClientQuotas: allVersionsOf(KEYS.describeClientQuotas),
+  alterClientQuotas: allVersionsOf(KEYS.alterClientQuotas),
+  describeUserScramCredentials: allVersionsOf(KEYS.describeUserScramCredentials),
+  alterUserScramCredentials: allVersionsOf(KEYS.alterUserScramCredentials),
+  describeQuorum: allVersionsOf(KEYS.describeQuorum),
+  updateFeatures: allVersionsOf(KEYS.updateFeatures),
+  describeCluster: allVersionsOf(KEYS.describeCluster),
+  describeProducers: allVersionsOf(KEYS.describeProducers),
+  unregisterBroker: allVersionsOf(KEYS.unregisterBroker),
+  unregisterController: allVersionsOf(KEYS.unregisterController),
+  describeTransactions: allVersionsOf(KEYS.describeTransactions),
+  listTransactions: allVersionsOf(KEYS.listTransactions),
+  consumerGroupHeartbeat: allVersionsOf(KEYS.consumerGroupHeartbeat),
+  consumerGroupDescribe: allVersionsOf(KEYS.consumerGroupDescribe),
+  getTelemetrySubscriptions: allVersionsOf(KEYS.getTelemetrySubscriptions),
+  pushTelemetry: allVersionsOf(KEYS.pushTelemetry),
+  listConfigResources: allVersionsOf(KEYS.listConfigResources),
+  describeTopicPartitions: allVersionsOf(KEYS.describeTopicPartitions),
+  shareGroupHeartbeat: allVersionsOf(KEYS.shareGroupHeartbeat),
+  shareGroupDescribe: allVersionsOf(KEYS.shareGroupDescribe),
+  streamsGroupHeartbeat: allVersionsOf(KEYS.streamsGroupHeartbeat),
+  streamsGroupDescribe: allVersionsOf(KEYS.streamsGroupDescribe),
+  streamsGroupTopologyDescriptionUpdate: allVersionsOf(KEYS.streamsGroupTopologyDescriptionUpdate),
+  shareFetch: allVersionsOf(KEYS.shareFetch),
+  shareAcknowledge: allVersionsOf(KEYS.shareAcknowledge),
+  addRaftVoter: allVersionsOf(KEYS.addRaftVoter),
+  removeRaftVoter: allVersionsOf(KEYS.removeRaftVoter),
+  initializeShareGroupState: allVersionsOf(KEYS.initializeShareGroupState),
+  readShareGroupState: allVersionsOf(KEYS.readShareGroupState),
+  writeShareGroupState: allVersionsOf(KEYS.writeShareGroupState),
+  deleteShareGroupState: allVersionsOf(KEYS.deleteShareGroupState),
+  readShareGroupStateSummary: allVersionsOf(KEYS.readShareGroupStateSummary),
+  describeShareGroupOffsets: allVersionsOf(KEYS.describeShareGroupOffsets),
+  alterShareGroupOffsets: allVersionsOf(KEYS.alterShareGroupOffsets),
+  deleteShareGroupOffsets: allVersionsOf(KEYS.deleteShareGroupOffsets),
 } as const;
 
 export interface Api {
@@ -117,7 +117,7 @@ export interface Api {
 }
 
 /** The dependencies of the admin request handlers (administration.ts). */
-export interface AdministrationPorts {
+export interface AdminPorts {
   /** A channel to the cluster-wide services, with the caller's identity. */
   readonly channel: Channel;
   /** A channel to the local broker, if it has a Kafka listener. */
@@ -145,11 +145,7 @@ export interface Feature {
   readonly max: number;
 }
 
-export type Administration = (
-  ports: AdministrationPorts,
-  reader: KafkaReader,
-  writer: KafkaWriter,
-) => Promise<KafkaWriter>;
+export type AdminHandler = (ports: AdminPorts, reader: KafkaReader, writer: KafkaWriter) => Promise<KafkaWriter>;
 
 export interface Header {
   readonly key: number;
@@ -164,7 +160,7 @@ export function readHeader(reader: KafkaReader): Header {
 }
 
 /** Before this version, clients fail if a feature's level can be 0. */
-const WITH_LEVEL_0 = 4;
+const FIRST_VERSION_WITH_LEVEL_0 = 4;
 
 export function writeApiVersions(
   writer: KafkaWriter,
@@ -181,7 +177,7 @@ export function writeApiVersions(
       return { apiKey: key, minVersion: oldest, maxVersion: newest };
     }),
     supportedFeatures: features
-      .filter(({ min }) => min > 0 || version >= WITH_LEVEL_0)
+      .filter(({ min }) => min > 0 || version >= FIRST_VERSION_WITH_LEVEL_0)
       .map(({ name, min, max }) => ({ name, minVersion: min, maxVersion: max })),
     finalizedFeaturesEpoch: features.length === 0 ? -1 : 0,
     finalizedFeatures: features.map(({ name, level }) => ({ name, maxVersionLevel: level, minVersionLevel: level })),
@@ -189,17 +185,17 @@ export function writeApiVersions(
 }
 
 /** Regroups results, which are in request order, by topic. */
-export function byTopic<A, B>(topics: readonly OfTopic<A>[], answers: readonly B[]): OfTopic<B>[] {
+export function byTopic<A, B>(topics: readonly OfTopic<A>[], responses: readonly B[]): OfTopic<B>[] {
   let at = 0;
   return topics.map(({ topic, partitions }) => {
-    const own = answers.slice(at, at + partitions.length);
+    const own = responses.slice(at, at + partitions.length);
     at += partitions.length;
     return { topic, partitions: own };
   });
 }
 
 /** Groups a flat list by topic. */
-export function gathered<T extends { readonly topic: string }>(all: readonly T[]): OfTopic<T>[] {
+export function groupByTopic<T extends { readonly topic: string }>(all: readonly T[]): OfTopic<T>[] {
   const topics = new Map<string, T[]>();
   for (const one of all) {
     const known = topics.get(one.topic);
@@ -218,23 +214,27 @@ export function numbered(thrown: unknown): { readonly code: number; readonly mes
 }
 
 /** The transient errors that clients recognize in a heartbeat response. */
-const KNOWN_TO_PASS = new Set(['NOT_COORDINATOR', 'COORDINATOR_NOT_AVAILABLE', 'COORDINATOR_LOAD_IN_PROGRESS']);
+const KNOWN_TRANSIENT_ERRORS = new Set([
+  'NOT_COORDINATOR',
+  'COORDINATOR_NOT_AVAILABLE',
+  'COORDINATOR_LOAD_IN_PROGRESS',
+]);
 
 /** Maps an error for a heartbeat response, where clients treat any unexpected error as fatal. */
-export function ofHeartbeat(thrown: unknown): BarnabasError {
+export function heartbeatErrorOf(thrown: unknown): BarnabasError {
   const error = toBarnabasError(thrown);
-  return error.retriable && !KNOWN_TO_PASS.has(error.errorName) ? passing(error) : error;
+  return error.retriable && !KNOWN_TRANSIENT_ERRORS.has(error.errorName) ? asRetriable(error) : error;
 }
 
 /** An error after which the client retries and sends its full state. */
-export const passing = ({ message }: BarnabasError): BarnabasError =>
+export const asRetriable = ({ message }: BarnabasError): BarnabasError =>
   new BarnabasError('COORDINATOR_LOAD_IN_PROGRESS', message);
 
 /**
  * Maps a transient error to one that a group client expects for its request. Kafka's coordinators return only a few
  * errors, and Java consumers treat any other as fatal.
  */
-export function passingAs(
+export function mapTransientError(
   name: 'COORDINATOR_NOT_AVAILABLE' | 'COORDINATOR_LOAD_IN_PROGRESS',
   thrown: unknown,
 ): BarnabasError {
@@ -243,12 +243,12 @@ export function passingAs(
 }
 
 /** The result for each part of a request that was rejected as a whole. */
-export const refusedAll = (error: unknown): { readonly error: v1.Error | undefined } => ({
+export const errorResult = (error: unknown): { readonly error: v1.Error | undefined } => ({
   error: errorToProto(toBarnabasError(error)),
 });
 
 /** Runs `work`, and returns 0 or the error code of its failure. */
-export async function coded(work: () => Promise<void>): Promise<number> {
+export async function errorCodeOf(work: () => Promise<void>): Promise<number> {
   try {
     await work();
     return 0;

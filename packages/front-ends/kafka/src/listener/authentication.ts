@@ -13,7 +13,7 @@ import type { KafkaReader, KafkaWriter } from '@barnabas/protocol';
 import { ANONYMOUS_PRINCIPAL } from '@barnabas/rpc';
 import type { Channel, Identity, PeerFacts, SaslExchange } from '@barnabas/rpc';
 import type { Admitted, LocalServer, PortAccess } from '@barnabas/api';
-import { DONE, told } from './answering.js';
+import { NO_ERROR, errorFields } from './request-handler.js';
 import { API, numbered } from './apis.js';
 import type { Header } from './apis.js';
 import { readRequest, writeResponse } from '../messages/codec.js';
@@ -39,32 +39,32 @@ export interface AuthenticationParts {
 
 const { ErrorCode } = v1;
 /** Kafka's connection.failed.authentication.delay.ms. It slows down password guessing and immediate retries. */
-const REFUSAL_DELAY_MS = 100;
+const FAILED_AUTHENTICATION_DELAY_MS = 100;
 
 export class KafkaAuthentication {
   /** The principal that the client has without SASL, or the error if it has none. */
-  readonly #unproved: string | BarnabasError;
+  readonly #principalWithoutSasl: string | BarnabasError;
   #admitted: KafkaAdmitted | undefined;
   /** The identity from the latest authentication. */
   #identity: Identity | undefined;
   /** Monotonic. */
-  #loginEndsAt = Infinity;
+  #sessionEndsAt = Infinity;
   #exchange: SaslExchange | undefined;
   #hasFailed = false;
   /** Set while a client sends raw SASL tokens, after SaslHandshake version 0. */
-  #tokensOf: string | undefined;
+  #rawTokenClientId: string | undefined;
 
   constructor(private readonly parts: AuthenticationParts) {
-    this.#unproved = attempt(() => parts.access.principalOf(parts.peer));
+    this.#principalWithoutSasl = attempt(() => parts.access.principalOf(parts.peer));
   }
 
   /** The client has authenticated, or does not need to. */
-  get isKnown(): boolean {
-    return this.#admitted !== undefined || typeof this.#unproved === 'string';
+  get isAuthenticated(): boolean {
+    return this.#admitted !== undefined || typeof this.#principalWithoutSasl === 'string';
   }
 
   /** The client's credentials have expired. */
-  get hasEnded(): boolean {
+  get hasExpired(): boolean {
     return this.#identity?.isValid() === false;
   }
 
@@ -74,31 +74,31 @@ export class KafkaAuthentication {
   }
 
   /** The client sends raw SASL tokens, not wrapped in requests. */
-  get takesTokens(): boolean {
-    return this.#tokensOf !== undefined;
+  get expectsRawTokens(): boolean {
+    return this.#rawTokenClientId !== undefined;
   }
 
   /**
    * Handles a raw token. Returns undefined if it is rejected: no response can express that, so the connection is
    * closed.
    */
-  async answerToken(token: Buffer): Promise<Buffer | undefined> {
+  async handleToken(token: Buffer): Promise<Buffer | undefined> {
     try {
       if (this.#exchange === undefined) return undefined;
       const { message, isDone, identity } = await this.#exchange.answer(token);
       if (isDone) {
-        this.#loggedIn(identity, this.#tokensOf ?? '');
-        this.#tokensOf = undefined;
+        this.#completeAuthentication(identity, this.#rawTokenClientId ?? '');
+        this.#rawTokenClientId = undefined;
       }
       return message;
     } catch {
-      await this.#refuse();
+      await this.#failAuthentication();
       return undefined;
     }
   }
 
   /** Returns undefined if this is not an authentication request. */
-  answer(header: Header, reader: KafkaReader, writer: KafkaWriter): Promise<KafkaWriter> | undefined {
+  handle(header: Header, reader: KafkaReader, writer: KafkaWriter): Promise<KafkaWriter> | undefined {
     if (header.key === API.saslHandshake.key) return Promise.resolve(this.#handshake(header, reader, writer));
     return header.key === API.saslAuthenticate.key ? this.#authenticate(header, reader, writer) : undefined;
   }
@@ -109,10 +109,10 @@ export class KafkaAuthentication {
    */
   admitted(clientId: string): KafkaAdmitted {
     if (this.#admitted === undefined) {
-      if (typeof this.#unproved !== 'string') throw this.#unproved;
-      this.#admitted = this.#open({ identity: undefined, principal: this.#unproved }, clientId);
+      if (typeof this.#principalWithoutSasl !== 'string') throw this.#principalWithoutSasl;
+      this.#admitted = this.#open({ identity: undefined, principal: this.#principalWithoutSasl }, clientId);
     }
-    if (this.hasEnded || this.parts.clock.monotonic() > this.#loginEndsAt) {
+    if (this.hasExpired || this.parts.clock.monotonic() > this.#sessionEndsAt) {
       throw new BarnabasError(
         'SASL_AUTHENTICATION_FAILED',
         'The SASL session of this connection has expired. Reconnect and authenticate again.',
@@ -129,18 +129,18 @@ export class KafkaAuthentication {
     const { mechanisms } = this.parts.access;
     const { mechanism: wanted } = readRequest(KEYS.saslHandshake, version, reader);
     this.#exchange = mechanisms.find(({ name }) => name === wanted)?.begin(undefined, this.parts.peer.address);
-    if (version === 0 && this.#exchange !== undefined) this.#tokensOf = clientId;
+    if (version === 0 && this.#exchange !== undefined) this.#rawTokenClientId = clientId;
     const errorCode = this.#exchange === undefined ? ErrorCode.UNSUPPORTED_SASL_MECHANISM : 0;
-    const answer = { errorCode, mechanisms: mechanisms.map(({ name }) => name) };
-    return writeResponse(KEYS.saslHandshake, version, writer, answer);
+    const response = { errorCode, mechanisms: mechanisms.map(({ name }) => name) };
+    return writeResponse(KEYS.saslHandshake, version, writer, response);
   }
 
   async #authenticate({ clientId, version }: Header, reader: KafkaReader, writer: KafkaWriter): Promise<KafkaWriter> {
     const { authBytes } = readRequest(KEYS.saslAuthenticate, version, reader);
-    return writeResponse(KEYS.saslAuthenticate, version, writer, await this.#exchanged(authBytes, clientId));
+    return writeResponse(KEYS.saslAuthenticate, version, writer, await this.#evaluateToken(authBytes, clientId));
   }
 
-  async #exchanged(token: Buffer, clientId: string): Promise<Given<Responses[typeof KEYS.saslAuthenticate]>> {
+  async #evaluateToken(token: Buffer, clientId: string): Promise<Given<Responses[typeof KEYS.saslAuthenticate]>> {
     if (this.#exchange === undefined) {
       return {
         errorCode: ErrorCode.ILLEGAL_SASL_STATE,
@@ -149,21 +149,21 @@ export class KafkaAuthentication {
     }
     try {
       const { message, isDone, identity } = await this.#exchange.answer(token);
-      const sessionLifetimeMs = isDone ? this.#loggedIn(identity, clientId) : 0;
-      return { ...DONE, authBytes: message, sessionLifetimeMs };
+      const sessionLifetimeMs = isDone ? this.#completeAuthentication(identity, clientId) : 0;
+      return { ...NO_ERROR, authBytes: message, sessionLifetimeMs };
     } catch (error) {
-      await this.#refuse();
-      return told(numbered(error));
+      await this.#failAuthentication();
+      return errorFields(numbered(error));
     }
   }
 
-  async #refuse(): Promise<void> {
+  async #failAuthentication(): Promise<void> {
     this.#hasFailed = true;
-    await new Promise<void>((resolve) => void this.parts.timers.after(REFUSAL_DELAY_MS, resolve));
+    await new Promise<void>((resolve) => void this.parts.timers.after(FAILED_AUTHENTICATION_DELAY_MS, resolve));
   }
 
   /** Returns the session lifetime in milliseconds, or 0 if it is unlimited. */
-  #loggedIn(identity: Identity | undefined, clientId: string): number {
+  #completeAuthentication(identity: Identity | undefined, clientId: string): number {
     const { clock, access } = this.parts;
     const principal = identity?.principal ?? ANONYMOUS_PRINCIPAL;
     this.#admitted ??= this.#open({ identity, principal }, clientId);
@@ -181,17 +181,17 @@ export class KafkaAuthentication {
     this.#exchange = undefined;
     this.#identity = identity;
     const maxMs = access.maxReauthMs === undefined || access.maxReauthMs === 0 ? Infinity : access.maxReauthMs;
-    this.#loginEndsAt = clock.monotonic() + maxMs;
+    this.#sessionEndsAt = clock.monotonic() + maxMs;
     const lifetimeMs = Math.min(maxMs, (identity?.expiresAtMs ?? Infinity) - clock.now());
     return lifetimeMs === Infinity ? 0 : Math.max(0, Math.floor(lifetimeMs));
   }
 
-  #open(who: Pick<Admitted, 'identity' | 'principal'>, clientId: string): KafkaAdmitted {
+  #open(identity: Pick<Admitted, 'identity' | 'principal'>, clientId: string): KafkaAdmitted {
     const { localServer, ownServer, peer } = this.parts;
-    const caller = { ...who, address: peer.address, clientId: clientId === '' ? 'kafka' : clientId };
+    const caller = { ...identity, address: peer.address, clientId: clientId === '' ? 'kafka' : clientId };
     const [all, own] = [localServer.open(caller), ownServer?.open(caller)];
     return {
-      principal: who.principal,
+      principal: identity.principal,
       channel: all.channel,
       permits: all.permits,
       ownChannel: own?.channel,

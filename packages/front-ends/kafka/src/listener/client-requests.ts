@@ -2,8 +2,8 @@
  * Dispatches the requests of producers and group members. State that outlives a request, whether per connection or
  * shared by all connections, is supplied through the ports.
  */
-import { answered } from './answering.js';
-import type { Answer, Answering } from './answering.js';
+import { handlerEntry } from './request-handler.js';
+import type { RequestHandler, WireHandler } from './request-handler.js';
 import { consumerHeartbeat } from '../groups/consumer-members.js';
 import type { ConsumerPorts } from '../groups/consumer-members.js';
 import { heartbeat, joinGroup, leaveGroup, syncGroup } from '../groups/group-requests.js';
@@ -35,25 +35,27 @@ export interface ClientPorts
   readonly shares: ShareSessions;
 }
 
-const shareFetch: Answer<typeof KEYS.shareFetch, ClientPorts> = ({ shares }, request) => shares.fetch(request);
-const shareAcknowledge: Answer<typeof KEYS.shareAcknowledge, ClientPorts> = ({ shares }, request) =>
+const shareFetch: RequestHandler<typeof KEYS.shareFetch, ClientPorts> = ({ shares }, request) => shares.fetch(request);
+const shareAcknowledge: RequestHandler<typeof KEYS.shareAcknowledge, ClientPorts> = ({ shares }, request) =>
   shares.acknowledge(request);
 
-export const CLIENT_REQUESTS: ReadonlyMap<number, Answering<ClientPorts>> = new Map<number, Answering<ClientPorts>>([
-  answered(KEYS.initProducerId, initProducerId),
-  answered(KEYS.addPartitionsToTxn, addPartitions),
-  answered(KEYS.addOffsetsToTxn, addOffsets),
-  answered(KEYS.txnOffsetCommit, commitInTransaction),
-  answered(KEYS.endTxn, endTransaction),
-  answered(KEYS.offsetCommit, commitOffsets),
-  answered(KEYS.offsetFetch, fetchOffsets),
-  answered(KEYS.joinGroup, joinGroup),
-  answered(KEYS.syncGroup, syncGroup),
-  answered(KEYS.heartbeat, heartbeat),
-  answered(KEYS.leaveGroup, leaveGroup),
-  answered(KEYS.consumerGroupHeartbeat, consumerHeartbeat),
-  answered(KEYS.shareGroupHeartbeat, shareHeartbeat),
-  answered(KEYS.streamsGroupHeartbeat, streamsHeartbeat),
-  answered(KEYS.shareFetch, shareFetch),
-  answered(KEYS.shareAcknowledge, shareAcknowledge),
-]);
+export const CLIENT_HANDLERS: ReadonlyMap<number, WireHandler<ClientPorts>> = new Map<number, WireHandler<ClientPorts>>(
+  [
+    handlerEntry(KEYS.initProducerId, initProducerId),
+    handlerEntry(KEYS.addPartitionsToTxn, addPartitions),
+    handlerEntry(KEYS.addOffsetsToTxn, addOffsets),
+    handlerEntry(KEYS.txnOffsetCommit, commitInTransaction),
+    handlerEntry(KEYS.endTxn, endTransaction),
+    handlerEntry(KEYS.offsetCommit, commitOffsets),
+    handlerEntry(KEYS.offsetFetch, fetchOffsets),
+    handlerEntry(KEYS.joinGroup, joinGroup),
+    handlerEntry(KEYS.syncGroup, syncGroup),
+    handlerEntry(KEYS.heartbeat, heartbeat),
+    handlerEntry(KEYS.leaveGroup, leaveGroup),
+    handlerEntry(KEYS.consumerGroupHeartbeat, consumerHeartbeat),
+    handlerEntry(KEYS.shareGroupHeartbeat, shareHeartbeat),
+    handlerEntry(KEYS.streamsGroupHeartbeat, streamsHeartbeat),
+    handlerEntry(KEYS.shareFetch, shareFetch),
+    handlerEntry(KEYS.shareAcknowledge, shareAcknowledge),
+  ],
+);

@@ -75,7 +75,7 @@ export function writeFrame(socket: Socket, pieces: readonly Buffer[]): boolean {
     socket.cork();
     process.nextTick(() => socket.uncork());
   }
-  let hasRoom = socket.write(length);
-  for (const piece of pieces) hasRoom = socket.write(piece);
-  return hasRoom;
+  let hasCapacity = socket.write(length);
+  for (const piece of pieces) hasCapacity = socket.write(piece);
+  return hasCapacity;
 }

@@ -2,17 +2,17 @@
 import type { Clock } from '@barnabas/common';
 import { BarnabasError, KafkaReader, KafkaWriter, piecesOf, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
-import { ADMINISTRATION } from '../admin/administration.js';
+import { ADMIN_HANDLERS } from '../admin/administration.js';
 import { API, readHeader, writeApiVersions } from './apis.js';
 import type { Api, ClientSoftware, Header } from './apis.js';
 import { KafkaAuthentication } from './authentication.js';
-import { CLIENT_REQUESTS } from './client-requests.js';
+import { CLIENT_HANDLERS } from './client-requests.js';
 import { ConsumerMembers } from '../groups/consumer-members.js';
 import type { AuthenticationParts, KafkaAdmitted } from './authentication.js';
 import { Fetching } from '../fetch/fetching.js';
 import type { OpenReaders } from '../fetch/fetching.js';
 import type { GroupMembers } from '../groups/group-members.js';
-import { GroupOffsets } from '../groups/offsets.js';
+import { GroupOffsets } from '../groups/group-offsets.js';
 import type { KeptProducers } from '../transactions/kept-producers.js';
 import { featuresOf, TRANSACTIONS } from '../admin/quorum-requests.js';
 import { isFlexible, readRequest, writeResponse } from '../messages/codec.js';
@@ -77,20 +77,20 @@ export class KafkaConnection {
   }
 
   /** Whether this kind of request may be pipelined. A producer has several requests in flight. */
-  mayOverlap(frame: Buffer): boolean {
+  canPipeline(frame: Buffer): boolean {
     return this.#session !== undefined && frame.readInt16BE(0) === API.produce.key;
   }
 
   /** Returns the response in pieces, or undefined if none is expected. Rejects if the connection must be closed. */
-  async answer(frame: Buffer): Promise<readonly Buffer[] | undefined> {
-    if (this.authentication.takesTokens) {
-      const token = await this.authentication.answerToken(frame);
+  async handle(frame: Buffer): Promise<readonly Buffer[] | undefined> {
+    if (this.authentication.expectsRawTokens) {
+      const token = await this.authentication.handleToken(frame);
       return token && [token];
     }
     const reader = new KafkaReader(frame);
     const header = readHeader(reader);
     const writer = new KafkaWriter().int32(header.correlationId);
-    const written = await this.#answer(header, reader, writer);
+    const written = await this.#handle(header, reader, writer);
     return written && piecesOf(written);
   }
 
@@ -100,7 +100,7 @@ export class KafkaConnection {
     this.authentication.close();
   }
 
-  async #answer(header: Header, reader: KafkaReader, writer: KafkaWriter): Promise<KafkaWriter | undefined> {
+  async #handle(header: Header, reader: KafkaReader, writer: KafkaWriter): Promise<KafkaWriter | undefined> {
     const { key, version, clientId } = header;
     if (key === API.apiVersions.key) return this.#apiVersions(header, reader, writer);
     const known = SERVED.get(key);
@@ -112,7 +112,7 @@ export class KafkaConnection {
       reader.flexible().end();
       writer.flexible().end();
     }
-    const login = this.authentication.answer(header, reader, writer);
+    const login = this.authentication.handle(header, reader, writer);
     if (login !== undefined) return login;
     return this.#dispatch(this.#sessionOf(clientId), header, reader, writer);
   }
@@ -129,9 +129,9 @@ export class KafkaConnection {
     const { clientSoftwareName, clientSoftwareVersion } = readRequest(KEYS.apiVersions, version, reader);
     this.#software = { name: clientSoftwareName, version: clientSoftwareVersion };
     // Clients send this request first, to learn the versions. A client that repeats it wants the cluster's features.
-    const isAgain = this.#hasVersions;
-    this.#hasVersions = this.authentication.isKnown;
-    const features = knowsFeatures && isAgain ? await featuresOf(this.#sessionOf(clientId).channel) : [TRANSACTIONS];
+    const isRepeated = this.#hasVersions;
+    this.#hasVersions = this.authentication.isAuthenticated;
+    const features = knowsFeatures && isRepeated ? await featuresOf(this.#sessionOf(clientId).channel) : [TRANSACTIONS];
     writeApiVersions(writer, { error: 0, version, features });
     return writer;
   }
@@ -140,7 +140,7 @@ export class KafkaConnection {
     const { channel, producing, fetching, offsets, shares, members, shareMembers, transactions, keptProducers } =
       session;
     const { peer } = this.parts;
-    const administration = ADMINISTRATION.get(header.key);
+    const administration = ADMIN_HANDLERS.get(header.key);
     if (administration !== undefined) {
       const { cluster, clock } = this.parts;
       const { ownChannel, permits } = session.admitted;
@@ -148,23 +148,23 @@ export class KafkaConnection {
       return administration({ channel, ownChannel, version: header.version, cluster, ...client }, reader, writer);
     }
     const { clientId, version } = header;
-    const answering = CLIENT_REQUESTS.get(header.key);
-    if (answering !== undefined) {
+    const handler = CLIENT_HANDLERS.get(header.key);
+    if (handler !== undefined) {
       const kept = { members, shareMembers, transactions, keptProducers, offsets, shares, consumers: this.#consumers };
       const streamsMembers = this.#streamsMembers;
       const client = { clientId, version, address: peer.address, isOpen: () => !this.#isClosed };
-      return answering({ channel, ...client, ...kept, streamsMembers }, reader, writer);
+      return handler({ channel, ...client, ...kept, streamsMembers }, reader, writer);
     }
     switch (header.key) {
       case KEYS.produce: {
         if (header.version < WITH_BATCHES) return refuseMessages(header.version, reader, writer);
         const request = readRequest(KEYS.produce, version, reader);
-        const answer = await session.moved.produce(version, request, producing.receive(version, request));
-        return answer && writeResponse(KEYS.produce, header.version, writer, answer);
+        const response = await session.moved.produce(version, request, producing.receive(version, request));
+        return response && writeResponse(KEYS.produce, header.version, writer, response);
       }
       case KEYS.fetch: {
-        const answer = await fetching.fetch(readRequest(KEYS.fetch, header.version, reader));
-        return writeResponse(KEYS.fetch, header.version, writer, answer);
+        const response = await fetching.fetch(readRequest(KEYS.fetch, header.version, reader));
+        return writeResponse(KEYS.fetch, header.version, writer, response);
       }
       default:
         throw new BarnabasError('UNSUPPORTED_VERSION', `API key ${header.key} is not supported`);

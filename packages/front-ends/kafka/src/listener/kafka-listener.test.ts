@@ -77,7 +77,7 @@ afterEach(() => {
 class Client {
   readonly socket: Socket;
   readonly closed: Promise<'closed'>;
-  #heard = Buffer.alloc(0);
+  #received = Buffer.alloc(0);
   #wake: () => void = () => undefined;
 
   constructor() {
@@ -87,42 +87,48 @@ class Client {
       this.socket.on('error', () => undefined).once('close', () => resolve('closed'));
     });
     this.socket.on('data', (data: Buffer) => {
-      this.#heard = Buffer.concat([this.#heard, data]);
+      this.#received = Buffer.concat([this.#received, data]);
       this.#wake();
     });
   }
 
   /** Sends a request, and returns the response after its correlation ID. */
-  async ask({ key, version }: { key: number; version: number }, write: (body: KafkaWriter) => void = () => undefined) {
+  async sendRequest(
+    { key, version }: { key: number; version: number },
+    write: (body: KafkaWriter) => void = () => undefined,
+  ) {
     const request = new KafkaWriter().int16(key).int16(version).int32(7).string('test');
     write(request);
     const bytes = request.build();
     this.socket.write(new KafkaWriter().int32(bytes.length).raw(bytes).build());
-    const answer = new Promise<KafkaReader>((resolve) => {
+    const response = new Promise<KafkaReader>((resolve) => {
       this.#wake = () => {
-        if (this.#heard.length < 4 || this.#heard.length < 4 + this.#heard.readInt32BE(0)) return;
-        const reader = new KafkaReader(this.#heard.subarray(8));
-        this.#heard = Buffer.alloc(0);
+        if (this.#received.length < 4 || this.#received.length < 4 + this.#received.readInt32BE(0)) return;
+        const reader = new KafkaReader(this.#received.subarray(8));
+        this.#received = Buffer.alloc(0);
         resolve(reader);
       };
     });
-    return await Promise.race([answer, this.closed]);
+    return await Promise.race([response, this.closed]);
   }
 
   async logIn(user: string, version = 1): Promise<readonly [code: number, lifetimeMs: number] | 'closed'> {
-    await this.ask(API.saslHandshake, (body) => body.string('PLAIN'));
-    const asked = this.ask({ ...AUTHENTICATE, version }, (body) => body.bytes(Buffer.from(`\0${user}\0x`)));
-    const answer = await asked;
-    if (answer === 'closed') return answer;
-    const code = answer.int16();
-    answer.nullableString();
-    answer.bytes();
-    return [code, version === 0 ? -1 : answer.int64()];
+    await this.sendRequest(API.saslHandshake, (body) => body.string('PLAIN'));
+    const requested = this.sendRequest({ ...AUTHENTICATE, version }, (body) => body.bytes(Buffer.from(`\0${user}\0x`)));
+    const response = await requested;
+    if (response === 'closed') return response;
+    const code = response.int16();
+    response.nullableString();
+    response.bytes();
+    return [code, version === 0 ? -1 : response.int64()];
   }
 
   /** Sends a request that requires authentication but no backing service. */
   async isServed(): Promise<boolean> {
-    return (await this.ask({ key: API.findCoordinator.key, version: 0 }, (body) => body.string('group'))) !== 'closed';
+    return (
+      (await this.sendRequest({ key: API.findCoordinator.key, version: 0 }, (body) => body.string('group'))) !==
+      'closed'
+    );
   }
 }
 
@@ -134,32 +140,32 @@ async function pass(ms: number): Promise<void> {
 
 test('holds a connection briefly while the node starts, and closes it if startup takes longer', async () => {
   const serve = await listenEarly();
-  const askEarly = async () => {
-    const answer = new Client().ask({ ...API.apiVersions, version: 0 });
+  const connectEarly = async () => {
+    const answer = new Client().sendRequest({ ...API.apiVersions, version: 0 });
     await until(() => time.nextDeadline() !== undefined);
     return { answer };
   };
-  const first = await askEarly();
+  const first = await connectEarly();
   await pass(2_000);
   expect(await first.answer).toBe('closed');
-  const second = await askEarly();
+  const second = await connectEarly();
   await pass(1_000);
   serve();
   await pass(2_000);
-  const answer = await second.answer;
-  expect(answer === 'closed' || answer.int16()).toBe(0);
+  const response = await second.answer;
+  expect(response === 'closed' || response.int16()).toBe(0);
 });
 
 test('SaslHandshake lists the enabled mechanisms, and must succeed before SaslAuthenticate', async () => {
   await listen();
   const client = new Client();
-  const answer = await client.ask(API.saslHandshake, (body) => body.string('GSSAPI'));
-  if (answer === 'closed') throw new Error(answer);
-  expect([answer.int16(), answer.array(() => answer.string())]).toEqual([
+  const response = await client.sendRequest(API.saslHandshake, (body) => body.string('GSSAPI'));
+  if (response === 'closed') throw new Error(response);
+  expect([response.int16(), response.array(() => response.string())]).toEqual([
     ErrorCode.UNSUPPORTED_SASL_MECHANISM,
     ['PLAIN'],
   ]);
-  const early = await client.ask(AUTHENTICATE, (body) => body.bytes(Buffer.from('\0ann\0x')));
+  const early = await client.sendRequest(AUTHENTICATE, (body) => body.bytes(Buffer.from('\0ann\0x')));
   expect(early === 'closed' || early.int16()).toBe(ErrorCode.ILLEGAL_SASL_STATE);
   expect(await client.isServed()).toBe(false);
 });
@@ -167,23 +173,23 @@ test('SaslHandshake lists the enabled mechanisms, and must succeed before SaslAu
 test('delays the response to a failed authentication, and then closes the connection', async () => {
   await listen();
   const client = new Client();
-  await client.ask(API.saslHandshake, (body) => body.string('PLAIN'));
-  const answer = client.ask(AUTHENTICATE, (body) => body.bytes(Buffer.from('\0bob\0x')));
+  await client.sendRequest(API.saslHandshake, (body) => body.string('PLAIN'));
+  const response = client.sendRequest(AUTHENTICATE, (body) => body.bytes(Buffer.from('\0bob\0x')));
   await until(() => time.nextDeadline() === 100);
   time.advance(100);
-  const refused = await answer;
-  expect(refused === 'closed' || refused.int16()).toBe(ErrorCode.SASL_AUTHENTICATION_FAILED);
+  const rejected = await response;
+  expect(rejected === 'closed' || rejected.int16()).toBe(ErrorCode.SASL_AUTHENTICATION_FAILED);
   expect(await client.closed).toBe('closed');
 });
 
 test('limits the request size and the lifetime of an unauthenticated connection', async () => {
   await listen();
   const large = new Client();
-  await large.ask({ ...API.apiVersions, version: 0 });
+  await large.sendRequest({ ...API.apiVersions, version: 0 });
   large.socket.write(new KafkaWriter().int32(65_537).build());
   expect(await large.closed).toBe('closed');
   const [silent, known] = [new Client(), new Client()];
-  await silent.ask({ ...API.apiVersions, version: 0 });
+  await silent.sendRequest({ ...API.apiVersions, version: 0 });
   expect(await known.logIn('ann')).toEqual([0, 0]);
   await pass(30_000);
   expect(await silent.closed).toBe('closed');

@@ -20,7 +20,7 @@ import type { PrincipalState } from './kafka-connection.js';
 import { KeptProducers } from '../transactions/kept-producers.js';
 import { SeenSequences } from '../transactions/moved-producers.js';
 import { ShareMembers } from '../share-groups/share-members.js';
-import type { SharePace } from '../share-groups/share-members.js';
+import type { ShareTiming } from '../share-groups/share-members.js';
 import { SeenCluster } from '../cluster/seen-cluster.js';
 import type { KafkaMetadata } from '../cluster/seen-cluster.js';
 import { KafkaTransactions } from '../transactions/transactions.js';
@@ -31,7 +31,7 @@ export interface KafkaListenerOptions {
   readonly advertised: Address | undefined;
   readonly maxRequestBytes: number;
   /** Default: Kafka's. */
-  readonly sharePace?: SharePace;
+  readonly sharePace?: ShareTiming;
   readonly access: PortAccess;
   readonly environment: Environment;
 }
@@ -46,21 +46,21 @@ export interface KafkaServices {
 }
 
 /** A header without a client id. */
-const LEAST_REQUEST_BYTES = 8;
+const MIN_REQUEST_BYTES = 8;
 /** The request size limit and the timeout for a client that has not authenticated. */
 const FIRST_REQUEST_BYTES = 64 * 1024;
-const LOGIN_MS = 30_000;
+const AUTHENTICATION_TIMEOUT_MS = 30_000;
 /**
  * How long a connection waits for a starting node before the client must retry, here or elsewhere. kafkajs treats a
  * connection whose first request timed out as healthy, and then fails permanently.
  */
-const EARLY_MS = 2_000;
+const STARTUP_WAIT_MS = 2_000;
 /** Kafka's connections.max.idle.ms. */
 const IDLE_MS = 600_000;
 /** The interval for checking connections for expired credentials. */
-const REVIEW_MS = 5_000;
+const EXPIRY_CHECK_MS = 5_000;
 /** Kafka clients have up to five requests in flight. */
-const MAX_UNDER_WAY = 16;
+const MAX_IN_FLIGHT = 16;
 /** The per-connection limit on in-flight request bytes, and on response bytes that the client has not read. */
 const MAX_WAITING_BYTES = 32 * 1024 * 1024;
 /** Beyond this many, a principal's next connection is treated as if it came from another gateway. */
@@ -78,7 +78,7 @@ export class KafkaListener {
   /** Connections that arrived before the node was serving. */
   readonly #early = new Map<Socket, { readonly peer: PeerFacts; readonly limit: Timer }>();
   #port = 0;
-  #review: Timer | undefined;
+  #expiryCheck: Timer | undefined;
 
   constructor(private readonly options: KafkaListenerOptions) {
     const { access, environment } = options;
@@ -148,13 +148,13 @@ export class KafkaListener {
   }
 
   close(): void {
-    this.#review?.cancel();
+    this.#expiryCheck?.cancel();
     for (const { limit } of this.#early.values()) limit.cancel();
     this.#server.close();
   }
 
   #hold(socket: Socket, peer: PeerFacts): void {
-    const limit = this.options.environment.timers.after(EARLY_MS, () => {
+    const limit = this.options.environment.timers.after(STARTUP_WAIT_MS, () => {
       this.#early.delete(socket);
       // kafkajs tries its next address after a reset, but the same one after a close. TLS sockets cannot send a reset.
       if (socket.destroyed || socket instanceof TLSSocket) socket.destroy();
@@ -175,9 +175,9 @@ export class KafkaListener {
 
   /** Runs while there are connections. */
   #watch(): void {
-    this.#review ??= this.options.environment.timers.after(REVIEW_MS, () => {
-      this.#review = undefined;
-      for (const [socket, { authentication }] of this.#served) if (authentication.hasEnded) socket.destroy();
+    this.#expiryCheck ??= this.options.environment.timers.after(EXPIRY_CHECK_MS, () => {
+      this.#expiryCheck = undefined;
+      for (const [socket, { authentication }] of this.#served) if (authentication.hasExpired) socket.destroy();
       if (this.#served.size > 0) this.#watch();
     });
   }
@@ -199,8 +199,8 @@ export class KafkaListener {
       number: ++this.#connections,
     });
     const { authentication } = connection;
-    const login = timers.after(LOGIN_MS, () => {
-      if (!authentication.isKnown) socket.destroy();
+    const login = timers.after(AUTHENTICATION_TIMEOUT_MS, () => {
+      if (!authentication.isAuthenticated) socket.destroy();
     });
     this.#served.set(socket, connection);
     this.#watch();
@@ -217,49 +217,49 @@ export class KafkaListener {
       socket.destroy();
     };
     const frames = new Frames();
-    let [answered, underWay, bytesUnderWay] = [Promise.resolve(), 0, 0];
+    let [responded, inFlight, bytesInFlight] = [Promise.resolve(), 0, 0];
     /** Whether all in-flight requests allow pipelining. */
-    let isOverlapping = true;
+    let isPipelining = true;
     const next = (): Buffer | undefined => {
       const length = frames.nextLength;
-      const leastBytes = authentication.takesTokens ? 0 : LEAST_REQUEST_BYTES;
-      const maxBytes = authentication.isKnown ? maxRequestBytes : FIRST_REQUEST_BYTES;
-      if (length !== undefined && (length < leastBytes || length > maxBytes)) {
+      const minBytes = authentication.expectsRawTokens ? 0 : MIN_REQUEST_BYTES;
+      const maxBytes = authentication.isAuthenticated ? maxRequestBytes : FIRST_REQUEST_BYTES;
+      if (length !== undefined && (length < minBytes || length > maxBytes)) {
         throw new BarnabasError(
           'INVALID_REQUEST',
           `Invalid request size of ${length} bytes; the maximum is ${maxBytes} bytes`,
         );
       }
       const frame = frames.peek();
-      if (frame === undefined || underWay === 0) return frame;
-      const hasRoom = underWay < MAX_UNDER_WAY && bytesUnderWay + frame.length <= MAX_WAITING_BYTES;
-      return hasRoom && isOverlapping && connection.mayOverlap(frame) ? frame : undefined;
+      if (frame === undefined || inFlight === 0) return frame;
+      const hasCapacity = inFlight < MAX_IN_FLIGHT && bytesInFlight + frame.length <= MAX_WAITING_BYTES;
+      return hasCapacity && isPipelining && connection.canPipeline(frame) ? frame : undefined;
     };
     const take = (): void => {
       if (socket.destroyed || authentication.hasFailed) return;
       for (let frame = next(); frame !== undefined; frame = next()) {
         const { length } = frame;
         frames.drop();
-        isOverlapping = connection.mayOverlap(frame);
-        underWay += 1;
-        bytesUnderWay += length;
-        const answer = connection.answer(frame);
-        answer.catch(() => undefined);
-        answered = answered.then(async () => {
-          const pieces = await answer;
-          underWay -= 1;
-          bytesUnderWay -= length;
-          const hasRoom = pieces === undefined || writeFrame(socket, pieces);
-          if (!hasRoom && socket.writableLength > MAX_WAITING_BYTES) {
+        isPipelining = connection.canPipeline(frame);
+        inFlight += 1;
+        bytesInFlight += length;
+        const response = connection.handle(frame);
+        response.catch(() => undefined);
+        responded = responded.then(async () => {
+          const pieces = await response;
+          inFlight -= 1;
+          bytesInFlight -= length;
+          const hasCapacity = pieces === undefined || writeFrame(socket, pieces);
+          if (!hasCapacity && socket.writableLength > MAX_WAITING_BYTES) {
             await once(socket, 'drain');
           }
           if (authentication.hasFailed) {
             logger.info('Failed to authenticate a Kafka client', { address });
-            socket.end().setTimeout(REVIEW_MS);
+            socket.end().setTimeout(EXPIRY_CHECK_MS);
           }
           take();
         });
-        answered.catch(fail);
+        responded.catch(fail);
       }
       // While a complete request is waiting to be processed, read no more.
       if (frames.peek() === undefined) socket.resume();

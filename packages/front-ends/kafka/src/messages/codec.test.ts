@@ -50,8 +50,11 @@ function shown(value: unknown, like: unknown): unknown {
   if (value === Number.MAX_SAFE_INTEGER) return 2 ** 63;
   if (value === '' && like === ZERO_UUID) return ZERO_UUID;
   if (typeof value !== 'object' || value === null || typeof like !== 'object' || like === null) return value;
-  const told = Object.entries(like).map(([name, one]) => [name, shown((value as Record<string, unknown>)[name], one)]);
-  return Object.fromEntries(told);
+  const result = Object.entries(like).map(([name, one]) => [
+    name,
+    shown((value as Record<string, unknown>)[name], one),
+  ]);
+  return Object.fromEntries(result);
 }
 
 const withoutRecords = (content: unknown): unknown =>

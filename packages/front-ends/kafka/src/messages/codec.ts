@@ -13,13 +13,13 @@
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { KafkaReader, KafkaWriter } from '@barnabas/protocol';
-import type { MessageFacts } from './facts.js';
-import { readerOf } from './reading.js';
-import type { Read } from './reading.js';
+import type { MessageSchema } from './schema.js';
+import { readerOf } from './decoder.js';
+import type { Read } from './decoder.js';
 import { MESSAGES } from './table.js';
 import type { Requests, Responses } from './types.js';
-import { writerOf } from './writing.js';
-import type { Write } from './writing.js';
+import { writerOf } from './encoder.js';
+import type { Write } from './encoder.js';
 
 /**
  * The input for encoding a message. Omitted fields take their defaults, and large byte fields may be given in pieces.
@@ -32,9 +32,9 @@ export type Given<T> = T extends Buffer
       ? readonly Given<Item>[]
       : { readonly [Name in keyof T]?: Given<T[Name]> | undefined };
 
-const BY_KEY: ReadonlyMap<number, MessageFacts> = new Map(MESSAGES.map((message) => [message.key, message]));
+const BY_KEY: ReadonlyMap<number, MessageSchema> = new Map(MESSAGES.map((message) => [message.key, message]));
 
-export const factsOf = (key: number): MessageFacts | undefined => BY_KEY.get(key);
+export const factsOf = (key: number): MessageSchema | undefined => BY_KEY.get(key);
 
 /** Whether the headers and messages of this version use the "flexible" encoding. */
 export function isFlexible(key: number, version: number): boolean {
@@ -43,7 +43,7 @@ export function isFlexible(key: number, version: number): boolean {
 
 /** Throws INVALID_REQUEST or CORRUPT_MESSAGE if the bytes are not a valid request of this version. */
 export function readRequest<Key extends keyof Requests>(key: Key, version: number, reader: KafkaReader): Requests[Key] {
-  return reading('request', key, version)(reader) as Requests[Key];
+  return cachedReader('request', key, version)(reader) as Requests[Key];
 }
 
 export function readResponse<Key extends keyof Responses>(
@@ -51,7 +51,7 @@ export function readResponse<Key extends keyof Responses>(
   version: number,
   reader: KafkaReader,
 ): Responses[Key] {
-  return reading('response', key, version)(reader) as Responses[Key];
+  return cachedReader('response', key, version)(reader) as Responses[Key];
 }
 
 export function writeRequest<Key extends keyof Requests>(
@@ -60,7 +60,7 @@ export function writeRequest<Key extends keyof Requests>(
   writer: KafkaWriter,
   request: Given<Requests[Key]>,
 ): KafkaWriter {
-  writing('request', key, version)(writer, request);
+  cachedWriter('request', key, version)(writer, request);
   return writer;
 }
 
@@ -70,7 +70,7 @@ export function writeResponse<Key extends keyof Responses>(
   writer: KafkaWriter,
   response: Given<Responses[Key]>,
 ): KafkaWriter {
-  writing('response', key, version)(writer, response);
+  cachedWriter('response', key, version)(writer, response);
   return writer;
 }
 
@@ -81,25 +81,25 @@ const READERS = { request: new Map<number, Read>(), response: new Map<number, Re
 const WRITERS = { request: new Map<number, Write>(), response: new Map<number, Write>() };
 const MAX_VERSIONS = 256;
 
-function reading(side: Side, key: number, version: number): Read {
+function cachedReader(side: Side, key: number, version: number): Read {
   const place = key * MAX_VERSIONS + version;
   const known = READERS[side].get(place);
   if (known !== undefined) return known;
-  const read = readerOf(served(key, version)[side], { version, isFlexible: isFlexible(key, version) });
+  const read = readerOf(supportedSchema(key, version)[side], { version, isFlexible: isFlexible(key, version) });
   READERS[side].set(place, read);
   return read;
 }
 
-function writing(side: Side, key: number, version: number): Write {
+function cachedWriter(side: Side, key: number, version: number): Write {
   const place = key * MAX_VERSIONS + version;
   const known = WRITERS[side].get(place);
   if (known !== undefined) return known;
-  const write = writerOf(served(key, version)[side], { version, isFlexible: isFlexible(key, version) });
+  const write = writerOf(supportedSchema(key, version)[side], { version, isFlexible: isFlexible(key, version) });
   WRITERS[side].set(place, write);
   return write;
 }
 
-function served(key: number, version: number): MessageFacts {
+function supportedSchema(key: number, version: number): MessageSchema {
   const facts = BY_KEY.get(key);
   if (facts !== undefined && version >= facts.versions[0] && version <= facts.versions[1]) return facts;
   const text = facts === undefined ? `Unknown API key ${key}` : `${facts.name} version ${version} is not supported`;

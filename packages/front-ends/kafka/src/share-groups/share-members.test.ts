@@ -9,15 +9,19 @@ test('returns the heartbeat interval to a share group member, and expires it aft
   const members = new ShareMembers(time, { heartbeatIntervalMs: 1_000, sessionTimeoutMs: 10_000 });
   // The channel is never used for a member without topics.
   const channel = createConnector({ local: new LocalNetwork() }).channel('127.0.0.1:1');
-  const beat = async (memberEpoch: number) => {
+  const heartbeat = async (memberEpoch: number) => {
     const request = { groupId: 'g', memberId: 'm', memberEpoch, rackId: null, subscribedTopicNames: [] };
-    const answer = await members.heartbeat(channel, request);
-    return { code: answer.errorCode ?? 0, epoch: answer.memberEpoch ?? 0, intervalMs: answer.heartbeatIntervalMs };
+    const response = await members.heartbeat(channel, request);
+    return {
+      code: response.errorCode ?? 0,
+      epoch: response.memberEpoch ?? 0,
+      intervalMs: response.heartbeatIntervalMs,
+    };
   };
-  const joined = await beat(0);
+  const joined = await heartbeat(0);
   expect(joined).toMatchObject({ code: 0, intervalMs: 1_000 });
   time.advance(10_000);
-  expect((await beat(joined.epoch)).code).toBe(0);
+  expect((await heartbeat(joined.epoch)).code).toBe(0);
   time.advance(10_001);
-  expect((await beat(joined.epoch)).code).toBe(UNKNOWN_MEMBER_ID);
+  expect((await heartbeat(joined.epoch)).code).toBe(UNKNOWN_MEMBER_ID);
 });

@@ -7,9 +7,9 @@
 import type { Clock } from '@barnabas/common';
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
-import { told } from '../listener/answering.js';
-import type { Answer } from '../listener/answering.js';
-import { numbered, ofHeartbeat } from '../listener/apis.js';
+import { errorFields } from '../listener/request-handler.js';
+import type { RequestHandler } from '../listener/request-handler.js';
+import { numbered, heartbeatErrorOf } from '../listener/apis.js';
 import type { Given } from '../messages/codec.js';
 import type { KEYS } from '../messages/table.js';
 import type { Requests, Responses } from '../messages/types.js';
@@ -34,14 +34,14 @@ interface Assigned {
 
 const [JOINING, LEAVING] = [0, -1];
 
-export interface SharePace {
+export interface ShareTiming {
   /** group.share.heartbeat.interval.ms */
   readonly heartbeatIntervalMs: number;
   /** group.share.session.timeout.ms */
   readonly sessionTimeoutMs: number;
 }
 
-const KAFKAS_PACE: SharePace = { heartbeatIntervalMs: 5_000, sessionTimeoutMs: 45_000 };
+const DEFAULT_TIMING: ShareTiming = { heartbeatIntervalMs: 5_000, sessionTimeoutMs: 45_000 };
 
 export interface ShareMemberPorts {
   readonly shareMembers: ShareMembers;
@@ -49,7 +49,7 @@ export interface ShareMemberPorts {
   readonly version: number;
 }
 
-export const shareHeartbeat: Answer<typeof KEYS.shareGroupHeartbeat, ShareMemberPorts> = (ports, request) =>
+export const shareHeartbeat: RequestHandler<typeof KEYS.shareGroupHeartbeat, ShareMemberPorts> = (ports, request) =>
   ports.shareMembers.heartbeat(ports.channel, request);
 
 export class ShareMembers {
@@ -59,7 +59,7 @@ export class ShareMembers {
 
   constructor(
     private readonly clock: Clock,
-    private readonly pace: SharePace = KAFKAS_PACE,
+    private readonly pace: ShareTiming = DEFAULT_TIMING,
   ) {}
 
   async heartbeat(channel: Channel, request: Heartbeat): Promise<Given<Responses[typeof KEYS.shareGroupHeartbeat]>> {
@@ -76,16 +76,16 @@ export class ShareMembers {
         this.#members.delete(idOf(groupId, memberId));
         return { ...member, memberEpoch: LEAVING };
       }
-      const known = this.#beating(idOf(groupId, memberId), epoch, subscribedTopicNames);
+      const known = this.#recordHeartbeat(idOf(groupId, memberId), epoch, subscribedTopicNames);
       const topicPartitions = await assignedTo(known.topics, channel);
       const assignment = JSON.stringify(topicPartitions);
-      const isNews = assignment !== known.assignment;
-      if (isNews) known.epoch += 1;
+      const hasChanged = assignment !== known.assignment;
+      if (hasChanged) known.epoch += 1;
       known.assignment = assignment;
-      const isTold = isNews || epoch === JOINING;
-      return { ...member, memberEpoch: known.epoch, assignment: isTold ? { topicPartitions } : null };
+      const sendsAssignment = hasChanged || epoch === JOINING;
+      return { ...member, memberEpoch: known.epoch, assignment: sendsAssignment ? { topicPartitions } : null };
     } catch (error) {
-      return { ...member, ...told(numbered(ofHeartbeat(error))), memberEpoch: epoch };
+      return { ...member, ...errorFields(numbered(heartbeatErrorOf(error))), memberEpoch: epoch };
     }
   }
 
@@ -98,7 +98,7 @@ export class ShareMembers {
   /**
    * Throws UNKNOWN_MEMBER_ID or FENCED_MEMBER_EPOCH, after which clients rejoin, or the error that prevents consuming.
    */
-  #beating(id: string, epoch: number, topics: readonly string[] | null): Member {
+  #recordHeartbeat(id: string, epoch: number, topics: readonly string[] | null): Member {
     const now = this.clock.monotonic();
     for (const [other, { seenAtMs }] of this.#members) {
       if (now - seenAtMs > this.pace.sessionTimeoutMs) this.#members.delete(other);

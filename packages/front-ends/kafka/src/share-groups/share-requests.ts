@@ -25,7 +25,7 @@ const MAX_OFFSETS = 10_000;
 type Topics = Requests[typeof KEYS.shareFetch]['topics'];
 
 /** Throws INVALID_REQUEST. */
-export function acknowledgedIn(topics: Topics): AcknowledgedPartition[] {
+export function parseAcknowledgements(topics: Topics): AcknowledgedPartition[] {
   let left = MAX_OFFSETS;
   const offsetsOf = ({ acknowledgementBatches: batches }: Topics[number]['partitions'][number]) => {
     const offsets = new Map<v1.AcknowledgeType, number[]>();

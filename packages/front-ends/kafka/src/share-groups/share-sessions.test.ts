@@ -14,9 +14,9 @@ const otherId = Buffer.from('fedcba9876543210').toString('base64url');
 const others = v1.Topic.create({ name: 'others', topicId: otherId, partitions: [{ partition: 0 }] });
 let topics: v1.Topic[];
 let ready: { offset: number; deliveryCount: number }[];
-let heard: string[];
+let received: string[];
 let wanted: string[];
-let refusal: BarnabasError | undefined;
+let rejection: BarnabasError | undefined;
 
 /** Timers that fire on the next event loop turn, whatever their delay. */
 const timers: Timers = {
@@ -28,22 +28,22 @@ const timers: Timers = {
 
 function shareConsume() {
   let listener: StreamListener<v1.ShareConsumeResponse>;
-  const say = (response: Response) =>
+  const emit = (response: Response) =>
     queueMicrotask(() => listener.onMessage(v1.ShareConsumeResponse.create({ response })));
   return {
     handle: (given: typeof listener) => (listener = given),
-    end: () => void heard.push('end'),
-    cancel: () => void heard.push('cancel'),
+    end: () => void received.push('end'),
+    cancel: () => void received.push('cancel'),
     write({ request }: v1.ShareConsumeRequest): boolean {
       if (request?.$case === 'start') {
-        heard.push(`start ${request.start.topics.join()}`);
-        if (refusal !== undefined) queueMicrotask(() => listener.onClose(refusal));
-        else say({ $case: 'started', started: { memberId: 'm', recordLockDurationMs: 9_000 } });
+        received.push(`start ${request.start.topics.join()}`);
+        if (rejection !== undefined) queueMicrotask(() => listener.onClose(rejection));
+        else emit({ $case: 'started', started: { memberId: 'm', recordLockDurationMs: 9_000 } });
       } else if (request?.$case === 'acknowledge') {
         const { offsets, type, correlationId } = request.acknowledge;
-        heard.push(`${v1.AcknowledgeType[type]} ${offsets.join()}`);
+        received.push(`${v1.AcknowledgeType[type]} ${offsets.join()}`);
         const refusedOffsets = offsets.filter((offset) => offset > 100);
-        say({ $case: 'acknowledged', acknowledged: { correlationId, refusedOffsets, error: undefined } });
+        emit({ $case: 'acknowledged', acknowledged: { correlationId, refusedOffsets, error: undefined } });
       } else if (request?.$case === 'demand') {
         const { records: count, partitions } = request.demand;
         wanted.push(...partitions.map((one) => `${one.topic} ${one.partitions.join()}`));
@@ -52,7 +52,7 @@ function shareConsume() {
           const value = Buffer.from(`v${offset}`);
           return { record: v1.ConsumedRecord.create({ topic: 'jobs', partition: 1, offset, value }), deliveryCount };
         });
-        say({ $case: 'records', records: { records } });
+        emit({ $case: 'records', records: { records } });
       }
       return true;
     },
@@ -73,14 +73,14 @@ function request(shareSessionEpoch: number, batches: readonly Batch[]) {
   const acknowledgementBatches = batches.map(([firstOffset, lastOffset, ...acknowledgeTypes]) => {
     return { firstOffset, lastOffset, acknowledgeTypes };
   });
-  const asked = [{ topicId, partitions: [{ partitionIndex: 1, acknowledgementBatches }] }];
-  return { groupId: 'g', memberId: 'm', shareSessionEpoch, isRenewAck: false, topics: asked };
+  const requested = [{ topicId, partitions: [{ partitionIndex: 1, acknowledgementBatches }] }];
+  return { groupId: 'g', memberId: 'm', shareSessionEpoch, isRenewAck: false, topics: requested };
 }
 
 async function fetch(at: ShareSessions, epoch: number, batches: readonly Batch[] = []) {
   const limits = { maxWaitMs: 500, minBytes: 1, maxBytes: 1_000_000, maxRecords: 3, batchSize: 3, shareAcquireMode: 0 };
-  const answer = await at.fetch({ ...request(epoch, batches), ...limits, forgottenTopicsData: [] });
-  const partitions = answer.responses?.flatMap(({ partitions: all = [] }) =>
+  const response = await at.fetch({ ...request(epoch, batches), ...limits, forgottenTopicsData: [] });
+  const partitions = response.responses?.flatMap(({ partitions: all = [] }) =>
     all.map(({ partitionIndex, acknowledgeErrorCode, records, acquiredRecords }) => ({
       partition: partitionIndex,
       acknowledged: acknowledgeErrorCode,
@@ -90,11 +90,11 @@ async function fetch(at: ShareSessions, epoch: number, batches: readonly Batch[]
       acquired: acquiredRecords?.map((one) => [one.firstOffset, one.lastOffset, one.deliveryCount]),
     })),
   );
-  return { code: answer.errorCode, lockMs: answer.acquisitionLockTimeoutMs, partitions };
+  return { code: response.errorCode, lockMs: response.acquisitionLockTimeoutMs, partitions };
 }
 
 beforeEach(() => {
-  [ready, heard, wanted, refusal, topics] = [[], [], [], undefined, [jobs]];
+  [ready, received, wanted, rejection, topics] = [[], [], [], undefined, [jobs]];
   members = new ShareMembers(new VirtualTime());
 });
 
@@ -123,7 +123,7 @@ test('ShareFetch returns records with delivery counts, and forwards each acknowl
   expect((await fetch(at, 3, [[200, 201, 1]])).partitions).toMatchObject([
     { acknowledged: v1.ErrorCode.INVALID_RECORD_STATE },
   ]);
-  expect(heard).toEqual(['start jobs', 'ACCEPT 5', 'RELEASE 6', 'REJECT 7', 'RENEW 9', 'ACCEPT 200,201']);
+  expect(received).toEqual(['start jobs', 'ACCEPT 5', 'RELEASE 6', 'REJECT 7', 'RENEW 9', 'ACCEPT 200,201']);
 });
 
 test('checks the share session epoch, and closes a session on request or with its connection', async () => {
@@ -132,11 +132,11 @@ test('checks the share session epoch, and closes a session on request or with it
   await fetch(at, 0);
   expect((await fetch(at, 2)).code).toBe(123);
   await at.acknowledge(request(-1, [[1, 2, 1]]));
-  expect(heard).toEqual(['start jobs', 'ACCEPT 1,2', 'end']);
+  expect(received).toEqual(['start jobs', 'ACCEPT 1,2', 'end']);
   expect((await fetch(at, 1)).code).toBe(122);
   await fetch(at, 0);
   at.close();
-  expect(heard.slice(3)).toEqual(['start jobs', 'cancel']);
+  expect(received.slice(3)).toEqual(['start jobs', 'cancel']);
 });
 
 test('accepts acknowledgements on another connection, but not from another user', async () => {
@@ -148,7 +148,7 @@ test('accepts acknowledgements on another connection, but not from another user'
   expect((await fetch(at, 2)).code).toBe(0);
   await sessions().acknowledge(request(-1, []));
   at.close();
-  expect(heard).toEqual(['start jobs', 'ACCEPT 1,2', 'end']);
+  expect(received).toEqual(['start jobs', 'ACCEPT 1,2', 'end']);
 });
 
 test('requests records only for the partitions in the share session', async () => {
@@ -165,14 +165,14 @@ test('requests records only for the partitions in the share session', async () =
 });
 
 test('repeats a fatal ShareFetch error in the member’s heartbeat, where clients treat it as fatal', async () => {
-  const beat = async (epoch: number) => {
-    const who = { groupId: 'g', memberId: 'm', memberEpoch: epoch, rackId: null };
-    return (await members.heartbeat(channel, { ...who, subscribedTopicNames: ['jobs'] })).errorCode ?? 0;
+  const heartbeat = async (epoch: number) => {
+    const identity = { groupId: 'g', memberId: 'm', memberEpoch: epoch, rackId: null };
+    return (await members.heartbeat(channel, { ...identity, subscribedTopicNames: ['jobs'] })).errorCode ?? 0;
   };
-  expect(await beat(0)).toBe(0);
-  refusal = new BarnabasError('GROUP_AUTHORIZATION_FAILED', 'no');
+  expect(await heartbeat(0)).toBe(0);
+  rejection = new BarnabasError('GROUP_AUTHORIZATION_FAILED', 'no');
   expect((await fetch(sessions(), 0)).code).toBe(v1.ErrorCode.GROUP_AUTHORIZATION_FAILED);
-  expect(await beat(1)).toBe(v1.ErrorCode.GROUP_AUTHORIZATION_FAILED);
+  expect(await heartbeat(1)).toBe(v1.ErrorCode.GROUP_AUTHORIZATION_FAILED);
 });
 
 test('rejects an invalid acknowledgement batch', async () => {
@@ -191,17 +191,17 @@ test('keeps consuming one topic after another topic in the session is deleted', 
   const at = sessions();
   const batch = { firstOffset: 1, lastOffset: 1, acknowledgeTypes: [1] };
   const limits = { maxWaitMs: 500, minBytes: 1, maxBytes: 1_000, maxRecords: 3, batchSize: 3, shareAcquireMode: 0 };
-  const ask = async (epoch: number, acknowledgementBatches: readonly (typeof batch)[]) => {
+  const send = async (epoch: number, acknowledgementBatches: readonly (typeof batch)[]) => {
     const partitions = [0, 1].map((partitionIndex) => ({ partitionIndex, acknowledgementBatches }));
-    const asked = [topicId, otherId].map((id) => ({ topicId: id, partitions }));
-    const answer = await at.fetch({ ...request(epoch, []), ...limits, topics: asked, forgottenTopicsData: [] });
-    return answer.responses?.flatMap(({ partitions: all = [] }) => all.map((one) => one.acknowledgeErrorCode));
+    const requested = [topicId, otherId].map((id) => ({ topicId: id, partitions }));
+    const response = await at.fetch({ ...request(epoch, []), ...limits, topics: requested, forgottenTopicsData: [] });
+    return response.responses?.flatMap(({ partitions: all = [] }) => all.map((one) => one.acknowledgeErrorCode));
   };
-  await ask(0, []);
+  await send(0, []);
   topics = [jobs];
   const unknown = v1.ErrorCode.UNKNOWN_TOPIC_ID;
-  expect(await ask(1, [batch])).toEqual([0, 0, unknown, unknown]);
-  expect(heard).toEqual(['start jobs,others', 'ACCEPT 1', 'ACCEPT 1', 'end', 'start jobs']);
+  expect(await send(1, [batch])).toEqual([0, 0, unknown, unknown]);
+  expect(received).toEqual(['start jobs,others', 'ACCEPT 1', 'ACCEPT 1', 'end', 'start jobs']);
 });
 
 test('sends concurrent acknowledgements for several partitions over one stream', async () => {
@@ -219,5 +219,5 @@ test('sends concurrent acknowledgements for several partitions over one stream',
   const acknowledgementBatches = [{ firstOffset: 1, lastOffset: 1, acknowledgeTypes: [1] }];
   const partitions = [0, 1].map((partitionIndex) => ({ partitionIndex, acknowledgementBatches }));
   await at.acknowledge({ ...request(1, []), topics: [{ topicId, partitions }] });
-  expect(heard).toEqual(['start jobs', 'ACCEPT 1', 'ACCEPT 1']);
+  expect(received).toEqual(['start jobs', 'ACCEPT 1', 'ACCEPT 1']);
 });

@@ -12,18 +12,18 @@
  */
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
-import { partitionsByTopic } from '../listener/answering.js';
-import { gathered, numbered } from '../listener/apis.js';
+import { partitionsByTopic } from '../listener/request-handler.js';
+import { groupByTopic, numbered } from '../listener/apis.js';
 import type { Given } from '../messages/codec.js';
 import type { KEYS } from '../messages/table.js';
 import type { Requests, Responses } from '../messages/types.js';
 import type { ShareMembers } from './share-members.js';
-import { acknowledgedIn } from './share-requests.js';
+import { parseAcknowledgements } from './share-requests.js';
 import type { AcknowledgedPartition } from './share-requests.js';
 import { ShareStream } from './share-stream.js';
 import type { HeldRecord, SharePorts, ShareSession as Session } from './share-stream.js';
 import { unknownId } from '../cluster/seen-cluster.js';
-import { shared } from './shared-batches.js';
+import { encodeAcquiredRecords } from './acquired-records.js';
 
 export interface ShareSessionPorts extends Omit<SharePorts, 'shares'> {
   readonly channel: Channel;
@@ -81,11 +81,11 @@ export class ShareSessions {
 
   async fetch(request: Requests[typeof KEYS.shareFetch]): Promise<Given<Responses[typeof KEYS.shareFetch]>> {
     const { maxWaitMs, maxBytes, maxRecords, isRenewAck, topics, forgottenTopicsData } = request;
-    const asked = acknowledgedIn(topics);
+    const requested = parseAcknowledgements(topics);
     let [settled, records]: [readonly Settled[], readonly HeldRecord[]] = [[], []];
     const session = this.#sessionOf(request);
-    const failure = await this.#tried(session, async (open) => {
-      settled = await this.#settle(open, asked);
+    const failure = await this.#attempt(session, async (open) => {
+      settled = await this.#settle(open, requested);
       if (request.shareSessionEpoch === CLOSING) return;
       await this.#change(open, topics, forgottenTopicsData);
       if (isRenewAck || maxRecords <= 0) return;
@@ -97,11 +97,11 @@ export class ShareSessions {
     });
     this.#finish(request);
     const ids = new Map('topics' in session ? [...session.topics].map(([id, { name }]) => [name, id]) : []);
-    const got = records.map((one) => {
+    const fetched = records.map((one) => {
       return { ...one, partition: one.record.partition, topicId: ids.get(one.record.topic) ?? '' };
     });
     const places = new Map<string, { topic: string; partition: number }>();
-    for (const { topicId, partition } of [...settled, ...got]) {
+    for (const { topicId, partition } of [...settled, ...fetched]) {
       places.set(`${topicId}/${partition}`, { topic: topicId, partition });
     }
     const responses = partitionsByTopic([...places.values()]).map(({ topic: topicId, partitions }) => ({
@@ -111,7 +111,12 @@ export class ShareSessions {
           one.topicId === topicId && one.partition === partitionIndex;
         const { code, message } = settled.find(isHere) ?? NO_FAILURE;
         const acknowledged = { acknowledgeErrorCode: code, acknowledgeErrorMessage: message };
-        return { partitionIndex, ...acknowledged, currentLeader: SAME_LEADER, ...shared(got.filter(isHere)) };
+        return {
+          partitionIndex,
+          ...acknowledged,
+          currentLeader: SAME_LEADER,
+          ...encodeAcquiredRecords(fetched.filter(isHere)),
+        };
       }),
     }));
     return { ...this.#stateOf(session, failure), responses };
@@ -120,19 +125,21 @@ export class ShareSessions {
   async acknowledge(
     request: Requests[typeof KEYS.shareAcknowledge],
   ): Promise<Given<Responses[typeof KEYS.shareAcknowledge]>> {
-    const asked = acknowledgedIn(request.topics);
+    const requested = parseAcknowledgements(request.topics);
     let settled: readonly Settled[] = [];
     const session = this.#sessionOf(request);
-    const failure = await this.#tried(session, async (open) => {
-      settled = await this.#settle(open, asked);
+    const failure = await this.#attempt(session, async (open) => {
+      settled = await this.#settle(open, requested);
     });
     this.#finish(request);
-    const responses = gathered(settled.map((one) => ({ ...one, topic: one.topicId }))).map(({ topic, partitions }) => ({
-      topicId: topic,
-      partitions: partitions.map(({ partition, code, message }) => {
-        return { partitionIndex: partition, errorCode: code, errorMessage: message, currentLeader: SAME_LEADER };
+    const responses = groupByTopic(settled.map((one) => ({ ...one, topic: one.topicId }))).map(
+      ({ topic, partitions }) => ({
+        topicId: topic,
+        partitions: partitions.map(({ partition, code, message }) => {
+          return { partitionIndex: partition, errorCode: code, errorMessage: message, currentLeader: SAME_LEADER };
+        }),
       }),
-    }));
+    );
     return { ...this.#stateOf(session, failure), responses };
   }
 
@@ -142,13 +149,13 @@ export class ShareSessions {
   }
 
   #sessionOf(request: SessionRequest): Session | Failure {
-    const [who, epoch] = [memberOf(request), request.shareSessionEpoch];
+    const [identity, epoch] = [memberOf(request), request.shareSessionEpoch];
     const { sessions } = this.ports.members;
-    const id = this.#idOf(who);
+    const id = this.#idOf(identity);
     const known = sessions.get(id);
     if (epoch === OPENING) {
       known?.stream?.end();
-      const session = { ...who, channel: this.ports.channel, epoch: 1, topics: new Map(), stream: undefined };
+      const session = { ...identity, channel: this.ports.channel, epoch: 1, topics: new Map(), stream: undefined };
       sessions.set(id, session);
       if (known !== undefined) this.#own.delete(known);
       this.#own.add(session);
@@ -178,7 +185,7 @@ export class ShareSessions {
   }
 
   /** Reports a failure of the whole request. */
-  async #tried(session: Session | Failure, work: (session: Session) => Promise<void>): Promise<Failure> {
+  async #attempt(session: Session | Failure, work: (session: Session) => Promise<void>): Promise<Failure> {
     if (!('topics' in session)) return session;
     try {
       await work(session);
@@ -242,9 +249,9 @@ export class ShareSessions {
   }
 
   /** Partitions without acknowledgements are omitted from the response. */
-  #settle(session: Session, asked: readonly AcknowledgedPartition[]): Promise<Settled[]> {
+  #settle(session: Session, request: readonly AcknowledgedPartition[]): Promise<Settled[]> {
     this.#forgetDeleted(session);
-    const some = asked.filter(({ offsets }) => offsets.size > 0);
+    const some = request.filter(({ offsets }) => offsets.size > 0);
     return Promise.all(
       some.map(async ({ topicId, partition, offsets }) => {
         const topic = session.topics.get(topicId)?.name;
@@ -259,7 +266,7 @@ export class ShareSessions {
   }
 
   /** A coordinator that has moved accepts completed records, and has released all others to other consumers. */
-  async #acknowledged(session: Session, asked: Parameters<ShareStream['acknowledge']>[0]): Promise<Failure> {
+  async #acknowledged(session: Session, request: Parameters<ShareStream['acknowledge']>[0]): Promise<Failure> {
     const { clock } = this.ports;
     const endMs = clock.monotonic() + SETTLE_MS;
     for (;;) {
@@ -268,11 +275,11 @@ export class ShareSessions {
         const stream =
           session.stream?.failure === undefined ? (session.stream ?? this.#streamOf(session)) : this.#streamOf(session);
         await stream?.started();
-        const refused = (await stream?.acknowledge(asked)) ?? asked.offsets;
-        return refused.length === 0 ? NO_FAILURE : numbered(notHeld());
+        const rejected = (await stream?.acknowledge(request)) ?? request.offsets;
+        return rejected.length === 0 ? NO_FAILURE : numbered(notHeld());
       } catch (thrown) {
         const error = toBarnabasError(thrown);
-        const isDeleted = Array.from(session.topics.values()).every(({ name }) => name !== asked.topic);
+        const isDeleted = Array.from(session.topics.values()).every(({ name }) => name !== request.topic);
         if (!error.retriable || isDeleted || clock.monotonic() > endMs) return numbered(error);
         await this.#pause(RETRY_MS);
       }

@@ -5,10 +5,10 @@
  * while it has no consumers.
  */
 import { BarnabasError, CLUSTER_NAME, errorFromProto, v1 } from '@barnabas/protocol';
-import { DONE, told } from '../listener/answering.js';
-import type { Answer } from '../listener/answering.js';
+import { NO_ERROR, errorFields } from '../listener/request-handler.js';
+import type { RequestHandler } from '../listener/request-handler.js';
 import { numbered } from '../listener/apis.js';
-import type { AdministrationPorts } from '../listener/apis.js';
+import type { AdminPorts } from '../listener/apis.js';
 import { AVAILABLE, batchesOf, withBatches } from '../messages/share-batches.js';
 import type { ShareBatch } from '../messages/share-batches.js';
 import type { KEYS } from '../messages/table.js';
@@ -21,48 +21,48 @@ interface StateRequest<P> {
 }
 
 /** The start offset of a partition that the group has not started to consume. */
-const NOT_BEGUN = -1;
+const NOT_STARTED = -1;
 /** The limit on offsets that one request writes per partition: ten times what a coordinator tracks. */
 const MAX_OFFSETS = 1_000_000;
 
-export const readShareState: Answer<typeof KEYS.readShareGroupState> = (ports, request) =>
+export const readShareState: RequestHandler<typeof KEYS.readShareGroupState> = (ports, request) =>
   forEachPartition(ports, request, (state) => ({
     startOffset: state.startOffset,
     stateBatches: batchesOf(state.pages),
   }));
 
-export const summarizeShareState: Answer<typeof KEYS.readShareGroupStateSummary> = (ports, request) =>
+export const summarizeShareState: RequestHandler<typeof KEYS.readShareGroupStateSummary> = (ports, request) =>
   forEachPartition(ports, request, (state) => {
     const complete = batchesOf(state.pages).filter(({ deliveryState }) => deliveryState !== AVAILABLE);
-    const deliveryCompleteCount = state.startOffset === NOT_BEGUN ? -1 : offsetsIn(complete);
+    const deliveryCompleteCount = state.startOffset === NOT_STARTED ? -1 : offsetsIn(complete);
     return { startOffset: state.startOffset, deliveryCompleteCount };
   });
 
-export const initializeShareState: Answer<typeof KEYS.initializeShareGroupState> = (ports, request) =>
+export const initializeShareState: RequestHandler<typeof KEYS.initializeShareGroupState> = (ports, request) =>
   forEachPartition(ports, request, (state, { startOffset }, write) => write({ ...state, startOffset, pages: [] }));
 
-export const deleteShareState: Answer<typeof KEYS.deleteShareGroupState> = (ports, request) =>
-  forEachPartition(ports, request, (state, _asked, write) =>
-    state.startOffset === NOT_BEGUN ? {} : write({ ...state, startOffset: NOT_BEGUN, pages: [] }),
+export const deleteShareState: RequestHandler<typeof KEYS.deleteShareGroupState> = (ports, request) =>
+  forEachPartition(ports, request, (state, _request, write) =>
+    state.startOffset === NOT_STARTED ? {} : write({ ...state, startOffset: NOT_STARTED, pages: [] }),
   );
 
-export const writeShareState: Answer<typeof KEYS.writeShareGroupState> = (ports, request) =>
-  forEachPartition(ports, request, (state, asked, write) => {
-    const startOffset = Math.max(state.startOffset, asked.startOffset);
-    if (startOffset === NOT_BEGUN) {
+export const writeShareState: RequestHandler<typeof KEYS.writeShareGroupState> = (ports, request) =>
+  forEachPartition(ports, request, (state, request, write) => {
+    const startOffset = Math.max(state.startOffset, request.startOffset);
+    if (startOffset === NOT_STARTED) {
       throw new BarnabasError(
         'INVALID_REQUEST',
         'The share group has no state for this partition yet. Specify a start offset.',
       );
     }
-    return write({ ...state, startOffset, pages: withBatches(state.pages, checked(asked.stateBatches)) });
+    return write({ ...state, startOffset, pages: withBatches(state.pages, checked(request.stateBatches)) });
   });
 
 /** Handles the partitions sequentially. An error that `answer` throws becomes that partition's error. */
 async function forEachPartition<P extends { readonly partition: number }, R extends object>(
-  { channel, cluster, permits }: AdministrationPorts,
+  { channel, cluster, permits }: AdminPorts,
   { groupId, topics }: StateRequest<P>,
-  answer: (state: PartitionState, asked: P, write: (state: PartitionState) => Promise<object>) => R | Promise<R>,
+  handler: (state: PartitionState, request: P, write: (state: PartitionState) => Promise<object>) => R | Promise<R>,
 ) {
   const client = channel.client(v1.ShareServiceDefinition);
   let reading: Promise<v1.ShareGroupState> | undefined;
@@ -77,9 +77,9 @@ async function forEachPartition<P extends { readonly partition: number }, R exte
     if (error !== undefined && error.code !== v1.ErrorCode.GROUP_ID_NOT_FOUND) throw errorFromProto(error);
     return state ?? v1.ShareGroupState.create({ groupId });
   };
-  const answerFor = async (topicId: string, asked: P): Promise<R> => {
+  const handlePartition = async (topicId: string, request: P): Promise<R> => {
     const group = await (reading ??= read());
-    const { partition } = asked;
+    const { partition } = request;
     const topic = cluster.metadata.topicName(topicId);
     if (partition < 0)
       throw new BarnabasError('INVALID_REQUEST', `The partition must be 0 or greater, not ${partition}`);
@@ -90,19 +90,23 @@ async function forEachPartition<P extends { readonly partition: number }, R exte
       );
     }
     const known = group.partitions.find((one) => one.topicId === topicId && one.partition === partition);
-    return answer(known ?? { topic, topicId, partition, startOffset: NOT_BEGUN, pages: [] }, asked, async (next) => {
-      const { error } = await client.writeShareGroupState({ state: { ...group, partitions: [next] } });
-      if (error !== undefined) throw errorFromProto(error);
-      return {};
-    });
+    return handler(
+      known ?? { topic, topicId, partition, startOffset: NOT_STARTED, pages: [] },
+      request,
+      async (next) => {
+        const { error } = await client.writeShareGroupState({ state: { ...group, partitions: [next] } });
+        if (error !== undefined) throw errorFromProto(error);
+        return {};
+      },
+    );
   };
   const results = [];
-  for (const { topicId, partitions: asked } of topics) {
+  for (const { topicId, partitions: requested } of topics) {
     const partitions = [];
-    for (const one of asked) {
-      const outcome = await answerFor(topicId, one).then(
-        (fields) => ({ ...fields, ...DONE }),
-        (error: unknown) => told(numbered(error)),
+    for (const one of requested) {
+      const outcome = await handlePartition(topicId, one).then(
+        (fields) => ({ ...fields, ...NO_ERROR }),
+        (error: unknown) => errorFields(numbered(error)),
       );
       partitions.push({ partition: one.partition, ...outcome });
     }
@@ -112,8 +116,8 @@ async function forEachPartition<P extends { readonly partition: number }, R exte
 }
 
 function checked(batches: readonly ShareBatch[]): readonly ShareBatch[] {
-  const isSound = ({ firstOffset, lastOffset }: ShareBatch): boolean => firstOffset >= 0 && firstOffset <= lastOffset;
-  if (batches.every(isSound) && offsetsIn(batches) <= MAX_OFFSETS) return batches;
+  const isValid = ({ firstOffset, lastOffset }: ShareBatch): boolean => firstOffset >= 0 && firstOffset <= lastOffset;
+  if (batches.every(isValid) && offsetsIn(batches) <= MAX_OFFSETS) return batches;
   throw new BarnabasError(
     'INVALID_REQUEST',
     `Each state batch must have 0 <= first offset <= last offset, and the batches can cover at most ${MAX_OFFSETS} offsets in total`,

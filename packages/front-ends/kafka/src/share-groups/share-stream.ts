@@ -52,7 +52,7 @@ export interface ShareSession {
 /** Records of different partitions arrive in consecutive messages. */
 const GATHER_MS = 2;
 /** A record is not delivered if less than this fraction of its lock duration remains. */
-const LEAST_LOCK_SHARE = 0.5;
+const MIN_LOCK_FRACTION = 0.5;
 const KEY_OVERHEAD_BYTES = 32;
 
 export class ShareStream {
@@ -77,7 +77,7 @@ export class ShareStream {
     this.#stream = ports.shares.shareConsume();
     this.#stream.handle({
       onMessage: ({ response }) => this.#received(response),
-      onClose: (error) => this.#closed(toBarnabasError(error ?? gone())),
+      onClose: (error) => this.#closed(toBarnabasError(error ?? streamClosed())),
     });
     const start = v1.ShareStart.create({ groupId, topics: [...topics], maxRecords, onDemand: true });
     this.#stream.write({ request: { $case: 'start', start } });
@@ -113,7 +113,7 @@ export class ShareStream {
       let isOver = false;
       const timer = this.ports.timers.after(maxWaitMs, () => {
         isOver = true;
-        this.#news();
+        this.#notifyWaiters();
       });
       while (!this.#hasRecords() && !isOver && this.#failure === undefined) await this.#next();
       timer.cancel();
@@ -136,11 +136,11 @@ export class ShareStream {
     if (this.#failure !== undefined) throw this.#failure;
     const correlationId = ++this.#correlation;
     const acknowledge = v1.ShareAcknowledge.create({ correlationId, topic, partition, offsets, type });
-    const answered = new Promise<v1.ShareAcknowledged | BarnabasError>((resolve) => {
+    const responded = new Promise<v1.ShareAcknowledged | BarnabasError>((resolve) => {
       this.#open.set(correlationId, resolve);
     });
     this.#stream.write({ request: { $case: 'acknowledge', acknowledge } });
-    const outcome = await answered;
+    const outcome = await responded;
     if (outcome instanceof BarnabasError) throw outcome;
     const { refusedOffsets, error } = outcome;
     if (error !== undefined && refusedOffsets.length === 0) throw errorFromProto(error);
@@ -158,9 +158,9 @@ export class ShareStream {
   }
 
   #hasRecords(): boolean {
-    const least = this.ports.clock.monotonic() + this.#lockMs * LEAST_LOCK_SHARE;
+    const minLockedUntilMs = this.ports.clock.monotonic() + this.#lockMs * MIN_LOCK_FRACTION;
     // Other consumers receive these records when their locks expire.
-    while (this.#held[0] !== undefined && this.#held[0].lockedUntilMs < least) this.#held.shift();
+    while (this.#held[0] !== undefined && this.#held[0].lockedUntilMs < minLockedUntilMs) this.#held.shift();
     return this.#held.length > 0;
   }
 
@@ -189,7 +189,7 @@ export class ShareStream {
         break;
       default:
     }
-    this.#news();
+    this.#notifyWaiters();
   }
 
   #closed(error: BarnabasError): void {
@@ -197,18 +197,18 @@ export class ShareStream {
     this.#held.length = 0;
     for (const resolve of this.#open.values()) resolve(error);
     this.#open.clear();
-    this.#news();
+    this.#notifyWaiters();
   }
 
   #next(): Promise<void> {
     return new Promise((resolve) => void this.#waiting.push(resolve));
   }
 
-  #news(): void {
+  #notifyWaiters(): void {
     for (const resolve of this.#waiting.splice(0)) resolve();
   }
 }
 
-function gone(): BarnabasError {
+function streamClosed(): BarnabasError {
   return new BarnabasError('NETWORK_EXCEPTION', "The share consumer's stream has closed. Retry the request.");
 }

@@ -30,7 +30,7 @@ export interface OpenTransaction extends v1.ProducerIdAndEpoch {
 
 /** What the coordinator said at some moment after `askedAtMs`. */
 interface Lookup {
-  readonly askedAtMs: number;
+  readonly startedAtMs: number;
   readonly found: Promise<Found>;
 }
 
@@ -153,8 +153,8 @@ export class KeptProducers {
   /** Shares a lookup that began after `sinceMs`. */
   #lookUp(coordinator: Coordinator, producer: ClaimedProducer, sinceMs: number): Promise<Found> {
     const known = this.#of(producer);
-    if (known.lookup !== undefined && known.lookup.askedAtMs > sinceMs) return known.lookup.found;
-    const askedAtMs = this.now();
+    if (known.lookup !== undefined && known.lookup.startedAtMs > sinceMs) return known.lookup.found;
+    const startedAtMs = this.now();
     const found = this.#describe(coordinator, producer).then((described) => {
       if (
         described.isKept ||
@@ -164,7 +164,7 @@ export class KeptProducers {
       if (known.lookup?.found === found) known.open = described.state === State.ONGOING ? described : undefined;
       return described;
     });
-    known.lookup = { askedAtMs, found };
+    known.lookup = { startedAtMs, found };
     return found;
   }
 

@@ -38,9 +38,9 @@ interface Run {
 }
 
 /** Produce: from this version on, a client knows its transaction's epoch, and starts each at sequence 0. */
-const WITH_TRUE_EPOCH = 12;
+const FIRST_VERSION_WITH_TRANSACTION_EPOCH = 12;
 /** Beyond this limit the oldest entry is evicted, and looked up again when needed. */
-const MAX_KEPT = 100_000;
+const MAX_ENTRIES = 100_000;
 
 /** The sequences seen on all connections of a node, by user, producer and partition. */
 export class SeenSequences {
@@ -66,16 +66,21 @@ export class MovedProducers {
     produce: () => Promise<Response | undefined>,
   ): Promise<Response | undefined> {
     const { transactionalId } = request;
-    if (transactionalId === null || version >= WITH_TRUE_EPOCH) return await produce();
+    if (transactionalId === null || version >= FIRST_VERSION_WITH_TRANSACTION_EPOCH) return await produce();
     const checked = this.#turn
       .then(() => this.#check(transactionalId, batchesOf(this.principal, request)))
       .catch(numbered);
     this.#turn = checked;
-    const refusal = await checked;
-    if (refusal === undefined) return await produce();
-    const refused = { errorCode: refusal.code, errorMessage: refusal.message, baseOffset: -1, logAppendTimeMs: -1 };
+    const rejection = await checked;
+    if (rejection === undefined) return await produce();
+    const rejected = {
+      errorCode: rejection.code,
+      errorMessage: rejection.message,
+      baseOffset: -1,
+      logAppendTimeMs: -1,
+    };
     const responses = request.topicData.map(({ name, partitionData }) => {
-      return { name, partitionResponses: partitionData.map(({ index }) => ({ index, ...refused })) };
+      return { name, partitionResponses: partitionData.map(({ index }) => ({ index, ...rejected })) };
     });
     return request.acks === 0 ? undefined : { responses };
   }
@@ -86,7 +91,7 @@ export class MovedProducers {
     for (const batch of batches) {
       const { baseSequence, lastOffsetDelta } = batch.header;
       const { from, next } = this.#runOf(batch) ?? { from: baseSequence, next: 0 };
-      keep(this.seen.runs, batch.key, { from, next: Math.max(next, baseSequence + lastOffsetDelta + 1) });
+      putBounded(this.seen.runs, batch.key, { from, next: Math.max(next, baseSequence + lastOffsetDelta + 1) });
     }
     return undefined;
   }
@@ -100,18 +105,18 @@ export class MovedProducers {
   async #checkUnwritten(transactionalId: string, batches: readonly Batch[]): Promise<void> {
     const service = this.transactions();
     const [found] = (await service.describeTransactions({ transactionalIds: [transactionalId] })).transactions;
-    if (found === undefined || isFinal(found.error) || found.keptProducer !== undefined) return;
+    if (found === undefined || isPermanentError(found.error) || found.keptProducer !== undefined) return;
     const { producerId, producerEpoch: epoch, beganEpoch } = found;
-    const doubted = batches.filter(({ key, header }) => {
-      const refused = this.seen.refused.get(key);
+    const suspects = batches.filter(({ key, header }) => {
+      const rejected = this.seen.refused.get(key);
       // The client has aborted, and has not written to the partition since.
-      if (refused?.sequence === header.baseSequence && refused.epoch < epoch) return false;
+      if (rejected?.sequence === header.baseSequence && rejected.epoch < epoch) return false;
       // Other producers are fenced. The first transaction starts at sequence 0, as its client does.
       return header.producerId === producerId && header.producerEpoch === beganEpoch && epoch > beganEpoch;
     });
-    if (doubted.length === 0) return;
-    const written = await writtenOf(service, found, doubted);
-    for (const { key, header } of written) keep(this.seen.refused, key, { sequence: header.baseSequence, epoch });
+    if (suspects.length === 0) return;
+    const written = await alreadyWritten(service, found, suspects);
+    for (const { key, header } of written) putBounded(this.seen.refused, key, { sequence: header.baseSequence, epoch });
     const [first] = written;
     if (first === undefined) return;
     throw new BarnabasError(
@@ -122,31 +127,31 @@ export class MovedProducers {
 }
 
 /** The batches for partitions to which the open transaction has already written. */
-async function writtenOf(
+async function alreadyWritten(
   service: Transactions,
   { producerId, producerEpoch, partitions: joined }: v1.DescribedTransaction,
   batches: readonly Batch[],
 ): Promise<readonly Batch[]> {
-  const asked = batches.map(({ topic, partition }) => ({ topic, partition }));
-  const { partitions } = await service.describeProducers({ partitions: asked }).catch((error: unknown) => {
+  const requested = batches.map(({ topic, partition }) => ({ topic, partition }));
+  const { partitions } = await service.describeProducers({ partitions: requested }).catch((error: unknown) => {
     if (numbered(error).code !== v1.ErrorCode.TOPIC_AUTHORIZATION_FAILED) throw error;
     return { partitions: [] };
   });
   return batches.filter(({ topic, partition }, index) => {
-    const told = partitions[index];
+    const described = partitions[index];
     // The fallback for a producer that may not read the topic. The coordinator also lists partitions of the previous
     // transaction.
-    if (told === undefined || isFinal(told.error)) {
+    if (described === undefined || isPermanentError(described.error)) {
       return joined.some((one) => one.topic === topic && one.partition === partition);
     }
-    return told.producers.some(
+    return described.producers.some(
       (one) => one.producerId === producerId && one.producerEpoch === producerEpoch && one.transactionStartOffset >= 0,
     );
   });
 }
 
 /** Whether there is a permanent error. Throws a transient one, as an error that producers retry. */
-function isFinal(error: v1.Error | undefined): boolean {
+function isPermanentError(error: v1.Error | undefined): boolean {
   if (error === undefined) return false;
   if (!errorFromProto(error).retriable) return true;
   throw new BarnabasError('REQUEST_TIMED_OUT', `No records were written; retry the request. Cause: ${error.message}`);
@@ -167,9 +172,9 @@ function batchesOf(principal: string, { topicData }: Request): readonly Batch[] 
   );
 }
 
-function keep<Value>(kept: Map<string, Value>, key: string, value: Value): void {
+function putBounded<Value>(kept: Map<string, Value>, key: string, value: Value): void {
   kept.delete(key);
   kept.set(key, value);
   const [oldest] = kept.keys();
-  if (kept.size > MAX_KEPT && oldest !== undefined) kept.delete(oldest);
+  if (kept.size > MAX_ENTRIES && oldest !== undefined) kept.delete(oldest);
 }

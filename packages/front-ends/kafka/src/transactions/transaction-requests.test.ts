@@ -3,12 +3,12 @@ import { VirtualTime } from '@barnabas/common';
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import { GroupMembers } from '../groups/group-members.js';
-import { GroupOffsets } from '../groups/offsets.js';
-import { CLIENT_REQUESTS } from '../listener/client-requests.js';
+import { GroupOffsets } from '../groups/group-offsets.js';
+import { CLIENT_HANDLERS } from '../listener/client-requests.js';
 import type { ClientPorts } from '../listener/client-requests.js';
 import { KeptProducers } from './kept-producers.js';
 import { KEYS } from '../messages/table.js';
-import { ask } from '../test-kit/asking.js';
+import { sendRequest } from '../test-kit/send-request.js';
 import { KafkaTransactions } from './transactions.js';
 
 const offset = { partitionIndex: 0, committedOffset: 7, committedLeaderEpoch: -1, committedMetadata: null };
@@ -26,12 +26,12 @@ const WITH_LEADER_EPOCH = 2;
 
 /** `open` is the epoch of the open transaction, and `began` the epoch at which the producer was initialized. */
 async function commit({ open, began }: { readonly open: number; readonly began: number }, leaderEpoch = -1) {
-  const heard: (number | undefined)[] = [];
+  const received: (number | undefined)[] = [];
   const leaderEpochs: (number | undefined)[] = [];
   const error = errorToProto(new BarnabasError('PRODUCER_FENCED', 'over'));
   const services = {
     async commitOffsets({ transaction, offsets }: v1.CommitOffsetsRequest) {
-      heard.push(transaction?.producerEpoch);
+      received.push(transaction?.producerEpoch);
       leaderEpochs.push(...offsets.map((one) => one.leaderEpoch));
       const isOpen = transaction?.producerEpoch === open;
       return v1.CommitOffsetsResponse.create(isOpen ? { results: [{ error: undefined }] } : { error });
@@ -53,27 +53,33 @@ async function commit({ open, began }: { readonly open: number; readonly began: 
     ),
   };
   const partitions = [{ ...offset, committedLeaderEpoch: leaderEpoch }];
-  const asked = { ...request, topics: [{ name: 'orders', topicId: '', partitions }] };
+  const requested = { ...request, topics: [{ name: 'orders', topicId: '', partitions }] };
   const version = leaderEpoch < 0 ? 0 : WITH_LEADER_EPOCH;
-  const { topics } = await ask(CLIENT_REQUESTS, ports as unknown as ClientPorts, KEYS.txnOffsetCommit, asked, version);
+  const { topics } = await sendRequest(
+    CLIENT_HANDLERS,
+    ports as unknown as ClientPorts,
+    KEYS.txnOffsetCommit,
+    requested,
+    version,
+  );
   return {
-    heard,
+    received,
     leaderEpochs,
     codes: topics.flatMap(({ partitions }) => partitions.map(({ errorCode }) => errorCode)),
   };
 }
 
 test('TxnOffsetCommit looks up the current epoch and retries when its epoch is stale', async () => {
-  expect(await commit({ open: 3, began: 0 })).toMatchObject({ heard: [0, 3], codes: [0] });
+  expect(await commit({ open: 3, began: 0 })).toMatchObject({ received: [0, 3], codes: [0] });
 });
 
 test('TxnOffsetCommit rejects a fenced producer with INVALID_PRODUCER_EPOCH', async () => {
   const codes = [v1.ErrorCode.INVALID_PRODUCER_EPOCH];
-  expect(await commit({ open: 3, began: 3 })).toMatchObject({ heard: [0], codes });
+  expect(await commit({ open: 3, began: 3 })).toMatchObject({ received: [0], codes });
 });
 
 test('TxnOffsetCommit preserves the leader epoch of each offset', async () => {
-  expect(await commit({ open: 0, began: 0 }, 4)).toEqual({ heard: [0], leaderEpochs: [4], codes: [0] });
+  expect(await commit({ open: 0, began: 0 }, 4)).toEqual({ received: [0], leaderEpochs: [4], codes: [0] });
 });
 
 describe('a fenced producer gets the error that its protocol version expects', () => {
@@ -112,16 +118,28 @@ describe('a fenced producer gets the error that its protocol version expects', (
       v3AndBelowTopics: topics,
     };
     const ports = portsWith(replaced);
-    const added = await ask(CLIENT_REQUESTS, ports, KEYS.addPartitionsToTxn, request, version);
+    const added = await sendRequest(CLIENT_HANDLERS, ports, KEYS.addPartitionsToTxn, request, version);
     const results = added.resultsByTopicV3AndBelow.flatMap(({ resultsByPartition }) => resultsByPartition);
     expect(results.map(({ partitionErrorCode }) => partitionErrorCode)).toEqual([expected, expected]);
-    const offsets = await ask(CLIENT_REQUESTS, ports, KEYS.addOffsetsToTxn, { ...producer, groupId: 'g' }, version);
+    const offsets = await sendRequest(
+      CLIENT_HANDLERS,
+      ports,
+      KEYS.addOffsetsToTxn,
+      { ...producer, groupId: 'g' },
+      version,
+    );
     expect(offsets.errorCode).toBe(expected);
   });
 
   test('AddPartitionsToTxn v4 reports an unknown producer ID per transaction', async () => {
-    const asked = { transactions: [{ ...producer, producerId: 7, topics }] };
-    const { resultsByTransaction } = await ask(CLIENT_REQUESTS, portsWith(replaced), KEYS.addPartitionsToTxn, asked, 4);
+    const requested = { transactions: [{ ...producer, producerId: 7, topics }] };
+    const { resultsByTransaction } = await sendRequest(
+      CLIENT_HANDLERS,
+      portsWith(replaced),
+      KEYS.addPartitionsToTxn,
+      requested,
+      4,
+    );
     expect(resultsByTransaction[0]?.topicResults[0]?.resultsByPartition[0]).toEqual({
       partitionIndex: 0,
       partitionErrorCode: INVALID_PRODUCER_ID_MAPPING,
@@ -131,8 +149,8 @@ describe('a fenced producer gets the error that its protocol version expects', (
   test('InitProducerId returns PRODUCER_FENCED if another producer has taken the transactional ID', async () => {
     const ports = portsWith({});
     const begin = { transactionalId: 'pay', transactionTimeoutMs: 1_000 };
-    await ask(CLIENT_REQUESTS, ports, KEYS.initProducerId, { ...begin, producerId: -1, producerEpoch: -1 });
-    const { errorCode } = await ask(CLIENT_REQUESTS, ports, KEYS.initProducerId, { ...begin, ...producer });
+    await sendRequest(CLIENT_HANDLERS, ports, KEYS.initProducerId, { ...begin, producerId: -1, producerEpoch: -1 });
+    const { errorCode } = await sendRequest(CLIENT_HANDLERS, ports, KEYS.initProducerId, { ...begin, ...producer });
     expect(errorCode).toBe(PRODUCER_FENCED);
   });
 });

@@ -1,15 +1,15 @@
 /** The requests with which Kafka producers begin and end transactions, and commit consumer offsets in them. */
 import { toBarnabasError, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
-import { inOrder } from '../listener/answering.js';
-import type { Answer } from '../listener/answering.js';
+import { inOrder } from '../listener/request-handler.js';
+import type { RequestHandler } from '../listener/request-handler.js';
 import { numbered } from '../listener/apis.js';
 import type { GroupMembers } from '../groups/group-members.js';
 import { notAdded, placeOf } from './kept-producers.js';
 import type { KeptProducers } from './kept-producers.js';
 import type { KEYS } from '../messages/table.js';
 import { committedWith, committerOf } from '../groups/offset-requests.js';
-import type { GroupOffsets } from '../groups/offsets.js';
+import type { GroupOffsets } from '../groups/group-offsets.js';
 import { isStale } from './transactions.js';
 import type { ClaimedProducer, KafkaTransactions } from './transactions.js';
 
@@ -26,16 +26,16 @@ const { ErrorCode } = v1;
 const serviceOf = ({ channel }: TransactionPorts) => channel.client(v1.TransactionServiceDefinition);
 
 /** From these versions on, clients know PRODUCER_FENCED. Older ones treat INVALID_PRODUCER_EPOCH as fatal. */
-const KNOWS_FENCED = { initProducerId: 4, addPartitions: 2, addOffsets: 2, endTxn: 2 } as const;
+const FIRST_VERSION_WITH_PRODUCER_FENCED = { initProducerId: 4, addPartitions: 2, addOffsets: 2, endTxn: 2 } as const;
 /** AddPartitionsToTxn: from this version on, a request can contain several transactions. */
-const WITH_TRANSACTIONS = 4;
+const FIRST_BATCHED_VERSION = 4;
 /** TxnOffsetCommit: from this version on a client knows the epoch of its transaction. */
-const WITH_TRUE_EPOCH = 5;
+const FIRST_VERSION_WITH_TRANSACTION_EPOCH = 5;
 /** TxnOffsetCommit: before this version, clients do not know COORDINATOR_LOAD_IN_PROGRESS. */
-const KNOWS_LOADING = 2;
+const FIRST_VERSION_WITH_LOAD_IN_PROGRESS = 2;
 
 /** The transient errors that all clients retry in the responses of these requests. */
-const RETRIED: ReadonlySet<number> = new Set([
+const RETRIED_ERRORS: ReadonlySet<number> = new Set([
   ErrorCode.CONCURRENT_TRANSACTIONS,
   ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
   ErrorCode.NOT_COORDINATOR,
@@ -45,28 +45,32 @@ const RETRIED: ReadonlySet<number> = new Set([
 /** Clients treat other transient errors, such as those of a call between nodes, as fatal. */
 function codeOf(error: unknown): number {
   const { code } = numbered(error);
-  return toBarnabasError(error).retriable && !RETRIED.has(code) ? ErrorCode.COORDINATOR_NOT_AVAILABLE : code;
+  return toBarnabasError(error).retriable && !RETRIED_ERRORS.has(code) ? ErrorCode.COORDINATOR_NOT_AVAILABLE : code;
 }
 
-const coded = (work: () => Promise<void>): Promise<number> => work().then(() => 0, codeOf);
+const errorCodeOf = (work: () => Promise<void>): Promise<number> => work().then(() => 0, codeOf);
 
-const fencedIn = (version: number, knowsFenced: number, code: number): number =>
-  code === ErrorCode.PRODUCER_FENCED && version < knowsFenced ? ErrorCode.INVALID_PRODUCER_EPOCH : code;
+const fencedCodeFor = (version: number, minVersion: number, code: number): number =>
+  code === ErrorCode.PRODUCER_FENCED && version < minVersion ? ErrorCode.INVALID_PRODUCER_EPOCH : code;
 
-export const initProducerId: Answer<typeof KEYS.initProducerId, TransactionPorts> = async (ports, request) => {
+export const initProducerId: RequestHandler<typeof KEYS.initProducerId, TransactionPorts> = async (ports, request) => {
   const { transactionalId, transactionTimeoutMs, producerId, producerEpoch } = request;
   const { channel, transactions, version } = ports;
   try {
     if (transactionalId === null) return await channel.client(v1.LogServiceDefinition).initProducerId({});
     // A producer that recovers from an error sends its current id, and is fenced if another producer has started.
     const before = producerId < 0 ? undefined : transactions.claimOf({ transactionalId, producerId, producerEpoch });
-    const begun = await transactions.init(serviceOf(ports), transactionalId, transactionTimeoutMs, before);
-    return { producerId: begun.clientId, producerEpoch: begun.clientEpoch };
+    const initialized = await transactions.init(serviceOf(ports), transactionalId, transactionTimeoutMs, before);
+    return { producerId: initialized.clientId, producerEpoch: initialized.clientEpoch };
   } catch (error) {
     const code = codeOf(error);
     // A recovering producer was initialized before, so another producer now holds the id.
     const isReplaced = code === ErrorCode.INVALID_PRODUCER_ID_MAPPING;
-    const errorCode = fencedIn(version, KNOWS_FENCED.initProducerId, isReplaced ? ErrorCode.PRODUCER_FENCED : code);
+    const errorCode = fencedCodeFor(
+      version,
+      FIRST_VERSION_WITH_PRODUCER_FENCED.initProducerId,
+      isReplaced ? ErrorCode.PRODUCER_FENCED : code,
+    );
     return { errorCode, producerId: -1, producerEpoch: -1 };
   }
 };
@@ -78,12 +82,12 @@ async function add(
   ports: TransactionPorts,
   { transactionalId, producerId, producerEpoch }: ClaimedProducer,
   { partitions, groups, verifyOnly = false }: Participants,
-  knowsFenced: number,
+  minVersion: number,
 ): Promise<number> {
   const { keptProducers, transactions } = ports;
   const producer = { transactionalId, producerId, producerEpoch };
   const arrivedAtMs = keptProducers.now();
-  const code = await coded(async () => {
+  const code = await errorCodeOf(async () => {
     const coordinator = serviceOf(ports);
     if (!(await keptProducers.isKept(coordinator, producer))) return transactions.check(coordinator, producer);
     if (!verifyOnly) return keptProducers.add(coordinator, producer, { partitions, groups });
@@ -91,21 +95,29 @@ async function add(
     if (partitions.every(({ topic, partition }) => open.partitions.has(placeOf(topic, partition)))) return;
     throw notAdded(producer, 'these partitions');
   });
-  return fencedIn(ports.version, knowsFenced, code);
+  return fencedCodeFor(ports.version, minVersion, code);
 }
 
 /** Kafka brokers send several transactions per request, and clients send one. */
-export const addPartitions: Answer<typeof KEYS.addPartitionsToTxn, TransactionPorts> = async (ports, request) => {
+export const addPartitions: RequestHandler<typeof KEYS.addPartitionsToTxn, TransactionPorts> = async (
+  ports,
+  request,
+) => {
   const added = async (producer: ClaimedProducer, topics: typeof request.v3AndBelowTopics, verifyOnly = false) => {
     const all = topics.flatMap(({ name: topic, partitions }) => partitions.map((partition) => ({ topic, partition })));
     const participants = { partitions: all, groups: [], verifyOnly };
-    const partitionErrorCode = await add(ports, producer, participants, KNOWS_FENCED.addPartitions);
+    const partitionErrorCode = await add(
+      ports,
+      producer,
+      participants,
+      FIRST_VERSION_WITH_PRODUCER_FENCED.addPartitions,
+    );
     return topics.map(({ name, partitions }) => {
       const results = partitions.map((partitionIndex) => ({ partitionIndex, partitionErrorCode }));
       return { name, resultsByPartition: results };
     });
   };
-  if (ports.version >= WITH_TRANSACTIONS) {
+  if (ports.version >= FIRST_BATCHED_VERSION) {
     const all = request.transactions.map(async (one) => {
       return { transactionalId: one.transactionalId, topicResults: await added(one, one.topics, one.verifyOnly) };
     });
@@ -116,39 +128,56 @@ export const addPartitions: Answer<typeof KEYS.addPartitionsToTxn, TransactionPo
   return { resultsByTopicV3AndBelow: await added({ transactionalId, producerId, producerEpoch }, topics) };
 };
 
-export const addOffsets: Answer<typeof KEYS.addOffsetsToTxn, TransactionPorts> = async (ports, request) => {
+export const addOffsets: RequestHandler<typeof KEYS.addOffsetsToTxn, TransactionPorts> = async (ports, request) => {
   return {
-    errorCode: await add(ports, request, { partitions: [], groups: [request.groupId] }, KNOWS_FENCED.addOffsets),
+    errorCode: await add(
+      ports,
+      request,
+      { partitions: [], groups: [request.groupId] },
+      FIRST_VERSION_WITH_PRODUCER_FENCED.addOffsets,
+    ),
   };
 };
 
 /** EndTxn: from this version on the client learns which epoch comes next. */
-const WITH_EPOCH = 5;
+const FIRST_VERSION_WITH_NEXT_EPOCH = 5;
 
-export const endTransaction: Answer<typeof KEYS.endTxn, TransactionPorts> = async (ports, request) => {
+export const endTransaction: RequestHandler<typeof KEYS.endTxn, TransactionPorts> = async (ports, request) => {
   const { transactionalId: id, producerId, producerEpoch, committed: commit } = request;
   const { transactions, keptProducers, version } = ports;
   const claimed = { transactionalId: id, producerId, producerEpoch };
   const arrivedAtMs = keptProducers.now();
   let isKept = false;
   try {
-    isKept = version < WITH_EPOCH && (await keptProducers.isKept(serviceOf(ports), claimed));
+    isKept = version < FIRST_VERSION_WITH_NEXT_EPOCH && (await keptProducers.isKept(serviceOf(ports), claimed));
     if (isKept) {
       await keptProducers.end(serviceOf(ports), claimed, commit, arrivedAtMs);
       return {};
     }
     const producer = transactions.get(id, producerId, producerEpoch);
-    const next = await transactions.end(serviceOf(ports), id, producer, { commit, learns: version >= WITH_EPOCH });
+    const next = await transactions.end(serviceOf(ports), id, producer, {
+      commit,
+      learns: version >= FIRST_VERSION_WITH_NEXT_EPOCH,
+    });
     return { producerId: next.clientId, producerEpoch: next.clientEpoch };
   } catch (error) {
     const code = codeOf(error);
     // Kafka fences the producer of a transaction that times out. Clients then continue as a new producer.
     const isAborted = !isKept && commit && code === ErrorCode.INVALID_TXN_STATE;
-    return { errorCode: fencedIn(version, KNOWS_FENCED.endTxn, isAborted ? ErrorCode.PRODUCER_FENCED : code) };
+    return {
+      errorCode: fencedCodeFor(
+        version,
+        FIRST_VERSION_WITH_PRODUCER_FENCED.endTxn,
+        isAborted ? ErrorCode.PRODUCER_FENCED : code,
+      ),
+    };
   }
 };
 
-export const commitInTransaction: Answer<typeof KEYS.txnOffsetCommit, TransactionPorts> = async (ports, request) => {
+export const commitInTransaction: RequestHandler<typeof KEYS.txnOffsetCommit, TransactionPorts> = async (
+  ports,
+  request,
+) => {
   const { transactionalId, groupId, memberId, generationIdOrMemberEpoch: generation, topics } = request;
   const all = topics.flatMap(({ name: topic, topicId, partitions }) =>
     partitions.map(({ partitionIndex: partition, committedOffset: offset, ...one }) => {
@@ -156,40 +185,44 @@ export const commitInTransaction: Answer<typeof KEYS.txnOffsetCommit, Transactio
     }),
   );
   let codes: readonly number[] = [];
-  const failure = await coded(async () => {
+  const failure = await errorCodeOf(async () => {
     const { transactions, keptProducers, members, offsets } = ports;
     const arrivedAtMs = keptProducers.now();
-    const asked = { groupId, memberId, generation, instanceId: request.groupInstanceId ?? '' };
-    const member = committerOf(members, asked);
+    const requested = { groupId, memberId, generation, instanceId: request.groupInstanceId ?? '' };
+    const member = committerOf(members, requested);
     // A transaction error is reported either for the whole commit or for each offset.
     const commit = async (id: number, producerEpoch: number): Promise<boolean> => {
       const transaction = { transactionalId, producerId: id, producerEpoch };
-      const refusal = await coded(async () => {
+      const rejection = await errorCodeOf(async () => {
         codes = await offsets.commit(groupId, member, all, transaction);
       });
-      if (refusal !== 0) codes = all.map(() => refusal);
+      if (rejection !== 0) codes = all.map(() => rejection);
       return codes.every(isStale);
     };
-    if (ports.version < WITH_TRUE_EPOCH && (await keptProducers.isKept(serviceOf(ports), request))) {
+    if (
+      ports.version < FIRST_VERSION_WITH_TRANSACTION_EPOCH &&
+      (await keptProducers.isKept(serviceOf(ports), request))
+    ) {
       const open = await keptProducers.open(serviceOf(ports), request, arrivedAtMs);
       if (!open.groups.includes(groupId)) throw notAdded(request, `group ${groupId}`);
       await commit(open.producerId, open.producerEpoch);
       return;
     }
     const { producerId, epoch } = transactions.get(transactionalId, request.producerId, request.producerEpoch);
-    const isRefused = await commit(producerId, epoch);
-    if (!isRefused || ports.version >= WITH_TRUE_EPOCH) return;
-    const refused = { clientId: request.producerId, clientEpoch: request.producerEpoch, epoch };
-    const renewed = await transactions.renewed(serviceOf(ports), transactionalId, refused);
+    const isRejected = await commit(producerId, epoch);
+    if (!isRejected || ports.version >= FIRST_VERSION_WITH_TRANSACTION_EPOCH) return;
+    const rejected = { clientId: request.producerId, clientEpoch: request.producerEpoch, epoch };
+    const renewed = await transactions.renewed(serviceOf(ports), transactionalId, rejected);
     if (renewed !== undefined) await commit(renewed.producerId, renewed.epoch);
   });
   const next = inOrder(codes);
-  const told = (code: number): number => {
+  const clientCodeOf = (code: number): number => {
     // The error with which the offsets log rejects a stale producer.
     if (isStale(code)) return ErrorCode.INVALID_PRODUCER_EPOCH;
-    if (code === ErrorCode.CONCURRENT_TRANSACTIONS && ports.version < WITH_TRUE_EPOCH)
+    if (code === ErrorCode.CONCURRENT_TRANSACTIONS && ports.version < FIRST_VERSION_WITH_TRANSACTION_EPOCH)
       return ErrorCode.COORDINATOR_NOT_AVAILABLE;
-    const isLoading = code === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS && ports.version < KNOWS_LOADING;
+    const isLoading =
+      code === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS && ports.version < FIRST_VERSION_WITH_LOAD_IN_PROGRESS;
     return isLoading ? ErrorCode.COORDINATOR_NOT_AVAILABLE : code;
   };
   return {
@@ -198,7 +231,7 @@ export const commitInTransaction: Answer<typeof KEYS.txnOffsetCommit, Transactio
       topicId,
       partitions: partitions.map(({ partitionIndex }) => ({
         partitionIndex,
-        errorCode: told(failure || (next() ?? 0)),
+        errorCode: clientCodeOf(failure || (next() ?? 0)),
       })),
     })),
   };

@@ -2,7 +2,7 @@
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import type { ServiceClient } from '@barnabas/rpc';
-import { coded } from '../listener/apis.js';
+import { errorCodeOf } from '../listener/apis.js';
 import { KafkaTransactions } from './transactions.js';
 
 /** Increments the epoch after each transaction, until the epochs are exhausted. */
@@ -52,7 +52,7 @@ describe('checking a producer with the coordinator', () => {
     const transactions = [v1.DescribedTransaction.create({ transactionalId: 'pay', ...found })];
     const coordinator = { describeTransactions: async () => v1.DescribeTransactionsResponse.create({ transactions }) };
     const producer = { transactionalId: 'pay', producerId: 8, producerEpoch };
-    return await coded(() => new KafkaTransactions().check(coordinator, producer));
+    return await errorCodeOf(() => new KafkaTransactions().check(coordinator, producer));
   };
   const ending = { producerId: 8, producerEpoch: 3, beganEpoch: 0 };
   const failed = (name: ErrorName) => ({ error: errorToProto(new BarnabasError(name, 'so')) });
@@ -112,7 +112,7 @@ test('rejects an abort of a transaction that has already committed', async () =>
       transactions.end(coordinator, 'pay', transactions.get('pay', 8, 0), { commit, learns: false });
     await end(true);
     await between(transactions);
-    return coded(async () => void (await end(false)));
+    return errorCodeOf(async () => void (await end(false)));
   };
   expect(await abortAfter(() => {})).toBe(v1.ErrorCode.INVALID_TXN_STATE);
   const producer = { transactionalId: 'pay', producerId: 8, producerEpoch: 0 };

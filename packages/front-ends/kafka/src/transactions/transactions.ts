@@ -48,14 +48,14 @@ export interface Producer {
 
 const { ErrorCode, TransactionState } = v1;
 /** The errors for a producer with a stale epoch. The last one occurs after an abort. */
-const STALE: ReadonlySet<number> = new Set([
+const STALE_EPOCH_ERRORS: ReadonlySet<number> = new Set([
   ErrorCode.INVALID_PRODUCER_EPOCH,
   ErrorCode.PRODUCER_FENCED,
   ErrorCode.INVALID_TXN_STATE,
 ]);
-export const isStale = (errorCode: number): boolean => STALE.has(errorCode);
+export const isStale = (errorCode: number): boolean => STALE_EPOCH_ERRORS.has(errorCode);
 
-const SEQUENCES = 2 ** 31;
+const SEQUENCE_RANGE = 2 ** 31;
 /** Beyond this limit the oldest producer is evicted, and its client starts over. */
 const MAX_PRODUCERS = 10_000;
 /** Kafka's transaction.timeout.ms, for a producer that was initialized on another node. */
@@ -81,12 +81,12 @@ export class KafkaTransactions {
     transactionTimeoutMs: number,
     before?: Pick<Producer, 'producerId' | 'epoch'>,
   ): Promise<Producer> {
-    const who = before && { producerId: before.producerId, producerEpoch: before.epoch };
+    const identity = before && { producerId: before.producerId, producerEpoch: before.epoch };
     const found = await transactions.initTransactions({
       transactionalId,
       transactionTimeoutMs,
       keepsEpoch: true,
-      ...who,
+      ...identity,
     });
     if (found.error !== undefined) throw errorFromProto(found.error);
     return this.#keep(transactionalId, producerOf(found.producerId, found.producerEpoch, transactionTimeoutMs));
@@ -111,7 +111,7 @@ export class KafkaTransactions {
       (producerId === known.producerId && clientEpoch > known.epoch);
     if (isNewer) {
       const key = claimKey(transactionalId, producerId, clientEpoch);
-      return this.#claims.get(key) ?? keep(this.#claims, key, producer);
+      return this.#claims.get(key) ?? putBounded(this.#claims, key, producer);
     }
     // The client missed the response that ended its transaction, and is retrying.
     if (known.countsFromZero && producerId === known.producerId && clientEpoch === known.epoch - 1) {
@@ -153,15 +153,16 @@ export class KafkaTransactions {
   async renewed(
     transactions: Pick<Transactions, 'describeTransactions'>,
     transactionalId: string,
-    refused: Pick<Producer, 'clientId' | 'clientEpoch' | 'epoch'>,
+    rejected: Pick<Producer, 'clientId' | 'clientEpoch' | 'epoch'>,
   ): Promise<Producer | undefined> {
-    const { clientId, clientEpoch, epoch } = refused;
+    const { clientId, clientEpoch, epoch } = rejected;
     const known = this.#known(transactionalId, clientId, clientEpoch);
     // Another batch has already refreshed the epoch.
     if (known !== undefined && known.epoch > epoch) return known;
     const [found] = (await transactions.describeTransactions({ transactionalIds: [transactionalId] })).transactions;
-    const isIts = found?.error === undefined && found?.producerId === clientId && found.beganEpoch === clientEpoch;
-    if (!isIts || found.producerEpoch <= epoch) return undefined;
+    const isSameProducer =
+      found?.error === undefined && found?.producerId === clientId && found.beganEpoch === clientEpoch;
+    if (!isSameProducer || found.producerEpoch <= epoch) return undefined;
     const current = this.#known(transactionalId, clientId, clientEpoch);
     if (current !== undefined && current.epoch >= found.producerEpoch) return current;
     const producer = producerOf(clientId, clientEpoch, found.timeoutMs);
@@ -186,7 +187,7 @@ export class KafkaTransactions {
       producer.firsts.get(place) ?? (producer.countsFromZero || producerEpoch === clientEpoch ? 0 : baseSequence);
     producer.firsts.set(place, first);
     const stamped = Buffer.from(batch);
-    const sequence = (baseSequence - first + SEQUENCES) % SEQUENCES;
+    const sequence = (baseSequence - first + SEQUENCE_RANGE) % SEQUENCE_RANGE;
     setProducerState(stamped, 0, { producerId, producerEpoch, baseSequence: sequence });
     return { batch: stamped, producer: { ...producer } };
   }
@@ -238,7 +239,7 @@ export class KafkaTransactions {
 
   #keep(transactionalId: string, producer: Producer): Producer {
     this.#claims.delete(claimKey(transactionalId, producer.clientId, producer.clientEpoch));
-    return keep(this.#producers, transactionalId, producer);
+    return putBounded(this.#producers, transactionalId, producer);
   }
 }
 
@@ -255,7 +256,7 @@ const isClient = (producer: Producer, producerId: number, clientEpoch: number): 
 const claimKey = (transactionalId: string, producerId: number, clientEpoch: number): string =>
   `${producerId}/${clientEpoch}/${transactionalId}`;
 
-function keep(producers: Map<string, Producer>, key: string, producer: Producer): Producer {
+function putBounded(producers: Map<string, Producer>, key: string, producer: Producer): Producer {
   producers.delete(key);
   producers.set(key, producer);
   const [oldest] = producers.keys();

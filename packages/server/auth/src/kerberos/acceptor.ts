@@ -51,7 +51,7 @@ export class KerberosAcceptor {
       return this.#accept(token);
     } catch (error) {
       if (error instanceof BarnabasError) throw error;
-      throw refused('The client sent no readable Kerberos ticket');
+      throw authenticationFailed('The client sent no readable Kerberos ticket');
     }
   }
 
@@ -64,11 +64,11 @@ export class KerberosAcceptor {
     const authenticator = new DerFields(opened(sessionKey, USAGE.authenticator, sealed), 2);
     const [principal, realm] = [nameOf(ticket.raw(3)), ticket.text(2)];
     if (nameOf(authenticator.raw(2)) !== principal || authenticator.text(1) !== realm) {
-      throw refused('The Kerberos ticket belongs to another client');
+      throw authenticationFailed('The Kerberos ticket belongs to another client');
     }
     this.#checkTimes(ticket, authenticator);
-    checkWay(ticket, realm, ticketFields.text(1));
-    this.#checkNew(sealed, authenticator.time(5));
+    checkTransited(ticket, realm, ticketFields.text(1));
+    this.#checkNotReplayed(sealed, authenticator.time(5));
 
     const subkey = authenticator.has(6) ? keyOf(authenticator.raw(6)) : undefined;
     const sequence = authenticator.has(7) ? authenticator.integer(7) : 0;
@@ -85,43 +85,44 @@ export class KerberosAcceptor {
     const [type, version] = [sealed.integer(0), sealed.has(1) ? sealed.integer(1) : undefined];
     const own = keytab.entries().filter((entry) => entry.principal === service && entry.realm === realm);
     if (own.length === 0 || service.split('/')[0] !== serviceName) {
-      throw refused(
+      throw authenticationFailed(
         `This server has no key for ${service}@${realm}. Add it to the keytab, or check the service name and realm that the client uses.`,
       );
     }
     const ofType = own.filter((entry) => entry.type === type);
     if (ofType.length === 0) {
-      throw refused(
+      throw authenticationFailed(
         `The keytab has no key for ${service} with the ticket's encryption type ${type}. Supported types: ${ENCRYPTION_TYPES.join(', ')}`,
       );
     }
     // Old keytabs store only the low byte of the key version.
-    const fitting = ofType.filter((entry) => version === undefined || entry.version % 256 === version % 256);
-    for (const entry of fitting) {
+    const candidates = ofType.filter((entry) => version === undefined || entry.version % 256 === version % 256);
+    for (const entry of candidates) {
       try {
         return new DerFields(new KerberosKey(type, entry.key).decrypt(USAGE.ticket, sealed.octets(2)), 3);
       } catch {
         // This may be a key with the same version from another keytab. Try the next one.
       }
     }
-    throw refused(
+    throw authenticationFailed(
       `The ticket for ${service} was encrypted with a key that is not in the keytab. Renew the ticket or update the keytab.`,
     );
   }
 
   #checkTimes(ticket: DerFields, authenticator: DerFields): void {
     const now = this.options.now();
-    if (now > ticket.time(7) + SKEW_MS) throw refused('The Kerberos ticket has expired. Get a new one with kinit.');
+    if (now > ticket.time(7) + SKEW_MS)
+      throw authenticationFailed('The Kerberos ticket has expired. Get a new one with kinit.');
     const startsAt = ticket.time(ticket.has(6) ? 6 : 5);
     if (now < startsAt - SKEW_MS || (ticket.flags(0) & INVALID) !== 0) {
-      throw refused('The Kerberos ticket is not valid yet');
+      throw authenticationFailed('The Kerberos ticket is not valid yet');
     }
     if (Math.abs(now - authenticator.time(5)) > SKEW_MS) {
-      throw refused('Clock skew too great: the client and server clocks differ by more than five minutes');
+      throw authenticationFailed('Clock skew too great: the client and server clocks differ by more than five minutes');
     }
   }
 
-  #checkNew(sealed: Buffer, madeAt: number): void {
+  #checkNotReplayed(sealed: Buffer, madeAt: number): void {
     const now = this.options.now();
     for (const [old, endsAt] of this.#seen) {
       if (endsAt >= now) break;
@@ -129,7 +130,7 @@ export class KerberosAcceptor {
     }
     const id = createHash('sha256').update(sealed).digest('base64');
     if (this.#seen.has(id))
-      throw refused('The Kerberos ticket was replayed. Each authentication requires a new authenticator.');
+      throw authenticationFailed('The Kerberos ticket was replayed. Each authentication requires a new authenticator.');
     // After this time, the clock skew check rejects the authenticator anyway.
     this.#seen.set(id, Math.max(madeAt, now) + SKEW_MS);
   }
@@ -163,17 +164,17 @@ export class Wrapping {
     const length = this.key.checksumBytes;
     const isWrapped = message.length >= HEADER_BYTES + length && message.readUInt16BE(0) === 0x0504;
     if (!isWrapped || message.readUInt8(2) !== 0 || message.readUInt16BE(4) !== length) {
-      throw refused("The client's response is not signed with the key of its Kerberos ticket");
+      throw authenticationFailed("The client's response is not signed with the key of its Kerberos ticket");
     }
     const body = message.subarray(HEADER_BYTES);
     // Undo the rotation, which may have moved trailing bytes to the front.
-    const turned = message.readUInt16BE(6) % body.length;
-    const whole = Buffer.concat([body.subarray(turned), body.subarray(0, turned)]);
+    const rotation = message.readUInt16BE(6) % body.length;
+    const whole = Buffer.concat([body.subarray(rotation), body.subarray(0, rotation)]);
     const [text, signature] = [whole.subarray(0, -length), whole.subarray(-length)];
     const header = Buffer.from(message.subarray(0, HEADER_BYTES));
     header.fill(0, 4, 8);
     if (timingSafeEqual(this.key.checksum(USAGE.initiatorSeal, Buffer.concat([text, header])), signature)) return text;
-    throw refused("The client's response is not signed with the key of its Kerberos ticket");
+    throw authenticationFailed("The client's response is not signed with the key of its Kerberos ticket");
   }
 }
 
@@ -202,7 +203,7 @@ function opened(key: KerberosKey, usage: number, message: Buffer): Buffer {
   try {
     return key.decrypt(usage, message);
   } catch {
-    throw refused('The client does not have the session key of its Kerberos ticket');
+    throw authenticationFailed('The client does not have the session key of its Kerberos ticket');
   }
 }
 
@@ -212,10 +213,10 @@ function nameOf(bytes: Buffer): string {
   return parts.map(({ content }) => content.toString('utf8').replaceAll(/[\\/@]/g, '\\$&')).join('/');
 }
 
-function checkWay(ticket: DerFields, realm: string, ownRealm: string): void {
+function checkTransited(ticket: DerFields, realm: string, ownRealm: string): void {
   if (realm === ownRealm || (ticket.flags(0) & TRANSIT_CHECKED) !== 0) return;
   if (new DerFields(ticket.raw(4)).octets(1).length === 0) return;
-  throw refused(`No KDC has checked the transited realms between ${realm} and ${ownRealm}`);
+  throw authenticationFailed(`No KDC has checked the transited realms between ${realm} and ${ownRealm}`);
 }
 
 /** The GSSAPI flags are stored in the checksum field, after the channel binding hash (RFC 4121, section 4.1.1). */
@@ -246,4 +247,4 @@ function replyTo(authenticator: DerFields, sessionKey: KerberosKey): Buffer {
   return write(GSS_TOKEN, KERBEROS, REPLY, write(0x60 + 15, message));
 }
 
-const refused = (why: string): BarnabasError => new BarnabasError('SASL_AUTHENTICATION_FAILED', why);
+const authenticationFailed = (reason: string): BarnabasError => new BarnabasError('SASL_AUTHENTICATION_FAILED', reason);

@@ -90,8 +90,8 @@ export function write(tag: number, ...parts: readonly Buffer[]): Buffer {
   const length = Buffer.alloc(5);
   length.writeUInt8(0x84, 0);
   length.writeUInt32BE(content.length, 1);
-  const least = length.subarray(1).findIndex((byte) => byte !== 0) + 1;
-  return Buffer.concat([Buffer.from([tag, 0x80 + 5 - least]), length.subarray(least), content]);
+  const firstNonZero = length.subarray(1).findIndex((byte) => byte !== 0) + 1;
+  return Buffer.concat([Buffer.from([tag, 0x80 + 5 - firstNonZero]), length.subarray(firstNonZero), content]);
 }
 
 export function writeInteger(value: number): Buffer {

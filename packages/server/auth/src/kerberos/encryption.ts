@@ -109,8 +109,8 @@ export class KerberosKey {
 export function fold(text: Buffer): Buffer {
   const bits = text.length * 8;
   const bitOf = (at: number): number => {
-    const turned = ((((at % bits) - 13 * Math.floor(at / bits)) % bits) + bits) % bits;
-    return ((text[turned >> 3] ?? 0) >> (7 - (turned & 7))) & 1;
+    const rotated = ((((at % bits) - 13 * Math.floor(at / bits)) % bits) + bits) % bits;
+    return ((text[rotated >> 3] ?? 0) >> (7 - (rotated & 7))) & 1;
   };
   const length = leastCommonMultiple(text.length, BLOCK);
   const modulus = (1n << 128n) - 1n;

@@ -28,7 +28,7 @@ const sealed = (type: number, version: number, cipher: Buffer) =>
     [2, octets(cipher)],
   ]);
 
-interface Facts {
+interface TicketOptions {
   readonly client?: string;
   readonly claims?: string;
   readonly realm?: string;
@@ -38,20 +38,27 @@ interface Facts {
   readonly madeAt?: number;
   readonly wantsReply?: boolean;
   readonly ticketFlags?: number;
-  readonly way?: string;
+  readonly transitedRealms?: string;
   readonly type?: number;
 }
 
 /** Builds the first GSSAPI message of a client. */
-function ticket(facts: Facts = {}): Buffer {
-  const { client = 'ann', realm = REALM, service = 'kafka/gate', key = serviceKey.key, type = 18, way = '' } = facts;
+function ticket(facts: TicketOptions = {}): Buffer {
+  const {
+    client = 'ann',
+    realm = REALM,
+    service = 'kafka/gate',
+    key = serviceKey.key,
+    type = 18,
+    transitedRealms = '',
+  } = facts;
   const sessionOf = writeSequence([
     [0, writeInteger(18)],
     [1, octets(sessionBytes)],
   ]);
   const transited = writeSequence([
     [0, writeInteger(1)],
-    [1, octets(Buffer.from(way))],
+    [1, octets(Buffer.from(transitedRealms))],
   ]);
   const inner = writeSequence([
     [0, flags(facts.ticketFlags ?? 0)],
@@ -62,12 +69,12 @@ function ticket(facts: Facts = {}): Buffer {
     [5, time(NOW - MINUTE)],
     [7, time(facts.endsAt ?? NOW + 600 * MINUTE)],
   ]);
-  const hidden = new KerberosKey(18, key).encrypt(USAGE.ticket, write(0x60 + 3, inner));
+  const encryptedTicket = new KerberosKey(18, key).encrypt(USAGE.ticket, write(0x60 + 3, inner));
   const whole = writeSequence([
     [0, writeInteger(5)],
     [1, text(REALM)],
     [2, nameOf(service)],
-    [3, sealed(type, 2, hidden)],
+    [3, sealed(type, 2, encryptedTicket)],
   ]);
   const gssFlags = Buffer.alloc(24);
   gssFlags.writeUInt32LE(facts.wantsReply === true ? 2 : 0, 20);
@@ -148,9 +155,9 @@ test.each([
   ['a ticket with a legacy encryption type', { type: 23 }, 'encryption type 23'],
   ['a ticket encrypted with an unknown key', { key: Buffer.alloc(32, 9) }, 'key that is not in the keytab'],
   ['a ticket of another client', { claims: 'bob' }, 'belongs to another client'],
-  ['a ticket with unchecked transited realms', { realm: 'ABROAD', way: 'BETWEEN' }, 'transited realms'],
-])('rejects %s', async (_, facts, why) => {
-  const failure = { errorName: 'SASL_AUTHENTICATION_FAILED', message: expect.stringContaining(why) };
+  ['a ticket with unchecked transited realms', { realm: 'ABROAD', transitedRealms: 'BETWEEN' }, 'transited realms'],
+])('rejects %s', async (_, facts, reason) => {
+  const failure = { errorName: 'SASL_AUTHENTICATION_FAILED', message: expect.stringContaining(reason) };
   await expect(server().begin().answer(ticket(facts))).rejects.toMatchObject(failure);
 });
 
@@ -177,7 +184,7 @@ test('requires the client to sign with the session key, and rejects a security l
 });
 
 test('maps Kerberos principals to user names by default or with Kafka’s principal.to.local rules', async () => {
-  const nameBy = (rules?: string, facts?: Facts) => logIn(server(rules), ticket(facts));
+  const nameBy = (rules?: string, facts?: TicketOptions) => logIn(server(rules), ticket(facts));
   expect(await nameBy(undefined, { client: 'ann/admin' })).toBe('User:ann/admin');
   expect(await nameBy(undefined, { realm: 'ABROAD' })).toBe('User:ann@ABROAD');
   expect(await nameBy('DEFAULT', { client: 'ann/admin' })).toBe('User:ann');

@@ -14,7 +14,7 @@ import type { SaslResponse, SaslExchange, SaslMechanism } from '@barnabas/rpc';
 import type { AcceptedTicket, KerberosAcceptor } from './acceptor.js';
 import type { KerberosNames } from './kerberos-names.js';
 
-const NOTHING = Buffer.alloc(0);
+const EMPTY = Buffer.alloc(0);
 /** Offers no security layer, and therefore a maximum message size of 0. */
 const LAYERS = Buffer.from([1, 0, 0, 0]);
 
@@ -39,7 +39,7 @@ export function gssapiLogin(acceptor: KerberosAcceptor, names: KerberosNames): S
         );
       }
       const user = names.userOf(ticket.principal, ticket.realm);
-      return { message: NOTHING, isDone: true, identity: { principal: `User:${user}`, isValid: () => true } };
+      return { message: EMPTY, isDone: true, identity: { principal: `User:${user}`, isValid: () => true } };
     };
     return { answer };
   };

@@ -43,11 +43,13 @@ test('exchanges a ticket for an expiring token that every node with the same key
   const { token, lifetimeMs } = await service(file).accept('ann@CASTLE');
   const identity = await service(file, () => lifetimeMs - 1).authenticate(token);
   expect(identity.principal).toBe('User:ann');
-  const refused = { errorName: 'SASL_AUTHENTICATION_FAILED' };
-  await expect(service(file, () => lifetimeMs).authenticate(token)).rejects.toMatchObject(refused);
-  await expect(service(keytab('other', 'two')).authenticate(token)).rejects.toMatchObject(refused);
-  await expect(service(file).authenticate(token.replace('gssapi.', 'gssapi.e'))).rejects.toMatchObject(refused);
-  await expect(service(file).accept('forged')).rejects.toMatchObject(refused);
+  const AUTHENTICATION_FAILED = { errorName: 'SASL_AUTHENTICATION_FAILED' };
+  await expect(service(file, () => lifetimeMs).authenticate(token)).rejects.toMatchObject(AUTHENTICATION_FAILED);
+  await expect(service(keytab('other', 'two')).authenticate(token)).rejects.toMatchObject(AUTHENTICATION_FAILED);
+  await expect(service(file).authenticate(token.replace('gssapi.', 'gssapi.e'))).rejects.toMatchObject(
+    AUTHENTICATION_FAILED,
+  );
+  await expect(service(file).accept('forged')).rejects.toMatchObject(AUTHENTICATION_FAILED);
 });
 
 test('keeps a foreign realm or an instance component in the principal name', async () => {

@@ -65,8 +65,8 @@ export class KerberosService implements Mechanism {
 
   async authenticate(value: string): Promise<Identity> {
     const [, body = '', signature = ''] = value.split('.');
-    const [expected, given] = [Buffer.from(this.#sign(body)), Buffer.from(signature)];
-    if (expected.length !== given.length || !timingSafeEqual(expected, given)) throw notAuthenticated();
+    const [expected, actual] = [Buffer.from(this.#sign(body)), Buffer.from(signature)];
+    if (expected.length !== actual.length || !timingSafeEqual(expected, actual)) throw notAuthenticated();
     const { user, until } = JSON.parse(Buffer.from(body, 'base64url').toString('utf8')) as Token;
     const isValid = () => this.#now() < until;
     if (!isValid()) throw notAuthenticated();

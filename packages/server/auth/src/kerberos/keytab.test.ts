@@ -42,7 +42,7 @@ test.each([
   ['contains no key', () => save()],
   ['is damaged', () => save(entry('gate', 1).subarray(0, 30))],
   ['cannot be read', () => rmSync(file)],
-])('rejects a keytab that %s', (why, make) => {
+])('rejects a keytab that %s', (reason, make) => {
   make();
-  expect(() => new Keytab(file)).toThrow(why);
+  expect(() => new Keytab(file)).toThrow(reason);
 });

@@ -91,4 +91,4 @@ function readEntry(bytes: Buffer): KeytabEntry {
   return { principal: components.join('/'), realm, version: version || shortVersion, type, key };
 }
 
-const unusable = (why: string): BarnabasError => new BarnabasError('INVALID_CONFIG', `The keytab ${why}`);
+const unusable = (reason: string): BarnabasError => new BarnabasError('INVALID_CONFIG', `The keytab ${reason}`);

@@ -7,7 +7,7 @@ import { pathToFileURL } from 'node:url';
 import { OauthBearerMechanism } from './oauth-bearer.js';
 import type { OauthBearerOptions } from './oauth-bearer.js';
 
-const refused = { errorName: 'SASL_AUTHENTICATION_FAILED' };
+const AUTHENTICATION_FAILED = { errorName: 'SASL_AUTHENTICATION_FAILED' };
 const directory = mkdtempSync(path.join(tmpdir(), 'barnabas-oauth-'));
 afterAll(() => rmSync(directory, { recursive: true }));
 
@@ -55,7 +55,7 @@ describe('OAUTHBEARER', () => {
     writeKeys({ one: ec.publicKey });
     expect((await bearer.authenticate(rotated)).principal).toBe('User:surveyor');
     writeKeys({ one: rsa.publicKey });
-    await expect(bearer.authenticate(token(claims()))).rejects.toMatchObject(refused);
+    await expect(bearer.authenticate(token(claims()))).rejects.toMatchObject(AUTHENTICATION_FAILED);
     now += 10_001;
     expect((await bearer.authenticate(token(claims()))).principal).toBe('User:surveyor');
   });
@@ -86,7 +86,7 @@ describe('OAUTHBEARER', () => {
     ['uses the symmetric algorithm HS256', () => token(claims(), { alg: 'HS256' })],
     ['is not a valid JWT', () => 'x.y.z'],
   ])('rejects a token that %s', async (_, make) => {
-    await expect(mechanism().authenticate(make())).rejects.toMatchObject(refused);
+    await expect(mechanism().authenticate(make())).rejects.toMatchObject(AUTHENTICATION_FAILED);
   });
 
   test('skips unusable keys in a JWKS, and still uses the others', async () => {
@@ -104,7 +104,7 @@ describe('OAUTHBEARER', () => {
     const key = { ...rsa.publicKey.export({ format: 'jwk' }), kid: 'one' };
     for (const more of [{ alg: 'PS256' }, { use: 'enc' }, { key_ops: ['encrypt'] }]) {
       writeSet({ ...key, ...more }, { ...ec.publicKey.export({ format: 'jwk' }), kid: 'two' });
-      await expect(mechanism().authenticate(token(claims()))).rejects.toMatchObject(refused);
+      await expect(mechanism().authenticate(token(claims()))).rejects.toMatchObject(AUTHENTICATION_FAILED);
     }
   });
 
@@ -148,7 +148,7 @@ describe('OAUTHBEARER', () => {
     const checked = mechanism();
     for (const kid of ['', 'one']) expect(await checked.authenticate(token(claims(), { kid }))).toBeDefined();
     const rotated = token(claims({ exp: now / 1000 + 600 }), { kid: '', key: second.privateKey });
-    await expect(checked.authenticate(rotated)).rejects.toMatchObject(refused);
+    await expect(checked.authenticate(rotated)).rejects.toMatchObject(AUTHENTICATION_FAILED);
     writeSet(one ?? {}, second.publicKey.export({ format: 'jwk' }));
     now += 10_001;
     expect(await checked.authenticate(rotated)).toBeDefined();
@@ -157,7 +157,7 @@ describe('OAUTHBEARER', () => {
   test('rejects a token with a critical header extension', async () => {
     const text = `${encode({ alg: 'RS256', kid: 'one', crit: ['b64'], b64: false })}.${encode(claims())}`;
     const signature = sign('sha256', Buffer.from(text), rsa.privateKey).toString('base64url');
-    await expect(mechanism().authenticate(`${text}.${signature}`)).rejects.toMatchObject(refused);
+    await expect(mechanism().authenticate(`${text}.${signature}`)).rejects.toMatchObject(AUTHENTICATION_FAILED);
   });
 
   test('reloads the JWKS for an unknown kid, and keeps the old keys if the reload fails', async () => {
@@ -165,7 +165,7 @@ describe('OAUTHBEARER', () => {
     await checked.authenticate(token(claims()));
     writeKeys({ three: rsa.publicKey });
     const next = token(claims({ exp: now / 1000 + 600 }), { kid: 'three' });
-    await expect(checked.authenticate(next)).rejects.toMatchObject(refused);
+    await expect(checked.authenticate(next)).rejects.toMatchObject(AUTHENTICATION_FAILED);
     now += 10_001;
     await checked.authenticate(next);
     writeFileSync(jwks, 'gone');

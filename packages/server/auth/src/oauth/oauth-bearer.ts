@@ -44,7 +44,7 @@ export class OauthBearerMechanism {
   #keys: JwkSet | undefined;
   #readAt = -Infinity;
   /** When a known `kid` with a wrong signature last caused a reload. */
-  #doubtedAt = -Infinity;
+  #mismatchReloadAt = -Infinity;
   /** Why the keys could not be read. */
   #problem: unknown;
   #reading: Promise<void> | undefined;
@@ -61,10 +61,10 @@ export class OauthBearerMechanism {
     let claims = await this.#verify(jwt);
     if (claims === undefined) {
       // This has its own interval, so that a key which is replaced just after a regular load is picked up at once.
-      const isDoubted =
-        jwt.keyId !== undefined && this.#keys.has(jwt.keyId) && this.#now() - this.#doubtedAt > REFRESH_MS;
-      if (isDoubted) this.#doubtedAt = this.#now();
-      await this.#refresh(isDoubted ? -Infinity : REFRESH_MS, true);
+      const hasSignatureMismatch =
+        jwt.keyId !== undefined && this.#keys.has(jwt.keyId) && this.#now() - this.#mismatchReloadAt > REFRESH_MS;
+      if (hasSignatureMismatch) this.#mismatchReloadAt = this.#now();
+      await this.#refresh(hasSignatureMismatch ? -Infinity : REFRESH_MS, true);
       claims = await this.#verify(jwt);
     }
     if (claims === undefined) throw notAuthenticated();
@@ -96,11 +96,11 @@ export class OauthBearerMechanism {
     return { principal: `User:${name}`, expiresAtMs, isValid, ...(groups.length > 0 && { groups }) };
   }
 
-  /** Reloads the keys if they are older than `maxAgeMs`. With `joins`, also waits for a reload already in progress. */
-  async #refresh(maxAgeMs: number, joins: boolean): Promise<void> {
+  /** Reloads the keys if they are older than `maxAgeMs`. `waitsForReload` also waits for a reload in progress. */
+  async #refresh(maxAgeMs: number, waitsForReload: boolean): Promise<void> {
     const isDue = this.#now() - this.#readAt > maxAgeMs;
     if (isDue) this.#reading ??= this.#read().finally(() => (this.#reading = undefined));
-    if (isDue || joins) await this.#reading;
+    if (isDue || waitsForReload) await this.#reading;
   }
 
   /** If loading fails, the previous keys stay in use. */

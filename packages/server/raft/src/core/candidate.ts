@@ -25,7 +25,7 @@ export class PreCandidate implements Role {
     this.node.leaderId = undefined;
     this.node.resetElectionTimer();
     this.#votes.set(this.node.id, true);
-    this.#ask();
+    this.#requestVotes();
     return this.#result();
   }
 
@@ -34,7 +34,7 @@ export class PreCandidate implements Role {
     if (this.node.electionElapsed >= this.node.electionTimeout) return 'preCandidate';
     // Voters that still trusted the old leader did not respond, but their timeouts may have expired since. Retrying at
     // the heartbeat interval avoids waiting for a full election timeout.
-    if (this.node.electionElapsed % this.node.options.heartbeatTicks === 0) this.#ask();
+    if (this.node.electionElapsed % this.node.options.heartbeatTicks === 0) this.#requestVotes();
     return undefined;
   }
 
@@ -45,7 +45,7 @@ export class PreCandidate implements Role {
     return this.#result();
   }
 
-  #ask(): void {
+  #requestVotes(): void {
     const { node } = this;
     for (const voter of node.voters.others(node)) {
       if (this.#votes.has(voter.id)) continue;

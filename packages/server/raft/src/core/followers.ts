@@ -108,8 +108,8 @@ export class Followers {
 
   #sendAppends(follower: Progress): void {
     const { log } = this.node;
-    const force = follower.nudge;
-    follower.nudge = false;
+    const force = follower.needsProbe;
+    follower.needsProbe = false;
     if (follower.state.kind !== 'replicate') {
       if (!follower.isPaused(this.#window)) this.#sendAppend(follower);
       return;

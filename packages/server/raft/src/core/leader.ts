@@ -76,7 +76,7 @@ export class Leader implements Role {
     }
     if (message.type === 'heartbeatResponse') {
       follower.recordContact();
-      follower.nudge = follower.matchIndex < this.node.log.lastIndex;
+      follower.needsProbe = follower.matchIndex < this.node.log.lastIndex;
       follower.confirmedRound = Math.max(follower.confirmedRound, message.round);
       this.#confirmBarriers();
       if (message.lacksEntries === true) this.followers.reset(follower);
@@ -126,9 +126,9 @@ export class Leader implements Role {
   }
 
   takeConfirmed(): Ready['reads'] {
-    const proven = this.#confirmed;
+    const confirmedReads = this.#confirmed;
     this.#confirmed = [];
-    return proven;
+    return confirmedReads;
   }
 
   /** Called on stepping down. Returns the read barriers that can no longer be confirmed. */

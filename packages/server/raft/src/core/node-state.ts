@@ -79,7 +79,7 @@ export class NodeState implements ReplicaId {
     this.#term = recovered.hardState.term;
     this.#votedFor = recovered.hardState.votedFor;
     this.#votersOf = this.log.configuration;
-    this.#voters = this.#votersNow();
+    this.#voters = this.#currentVoters();
     assert(this.log.lastTerm <= this.#term, 'no stored entry may have a later term than the stored term', {
       term: this.#term,
       lastTerm: this.log.lastTerm,
@@ -97,7 +97,7 @@ export class NodeState implements ReplicaId {
   get voters(): Voters {
     if (this.#votersOf !== this.log.configuration) {
       this.#votersOf = this.log.configuration;
-      this.#voters = this.#votersNow();
+      this.#voters = this.#currentVoters();
     }
     return this.#voters;
   }
@@ -144,8 +144,8 @@ export class NodeState implements ReplicaId {
   /** Shortens the current election timeout, so that a split vote is retried soon. */
   shortenElectionTimeout(): void {
     const { heartbeatTicks, electionTicks, random } = this.options;
-    const soon = this.electionElapsed + heartbeatTicks + random.below(Math.ceil(electionTicks / 4));
-    this.electionTimeout = Math.min(this.electionTimeout, soon);
+    const earlyTimeout = this.electionElapsed + heartbeatTicks + random.below(Math.ceil(electionTicks / 4));
+    this.electionTimeout = Math.min(this.electionTimeout, earlyTimeout);
   }
 
   /** Whether this node has heard from a leader recently. If so, it grants no vote that would depose that leader. */
@@ -159,7 +159,7 @@ export class NodeState implements ReplicaId {
     this.persistence.send({ term: this.#term, ...message, ...envelope } as Message);
   }
 
-  #votersNow(): Voters {
+  #currentVoters(): Voters {
     const { voters } = this.log.configuration;
     return new Voters(voters, this.rules.majorityOf(voters.length));
   }

@@ -70,7 +70,7 @@ export class Progress {
   /** The last read barrier round in which the follower confirmed this leader. */
   confirmedRound = 0;
   /** The follower may have missed appends: send one, even an empty one, to find out. */
-  nudge = false;
+  needsProbe = false;
   #inflightBytes = 0;
   readonly #catchUp: CatchUp;
 

@@ -23,10 +23,10 @@ function makeCore(overrides: Partial<CoreOptions> = {}, recovered: Partial<Recov
   return new RaftCore(options, { ...EMPTY_STATE, configuration: votersNamed(1, 2, 3), ...recovered });
 }
 
-type Said<M> = M extends Message ? Omit<M, 'fromDirectory' | 'toDirectory'> : never;
+type WithoutDirectories<M> = M extends Message ? Omit<M, 'fromDirectory' | 'toDirectory'> : never;
 
 /** Adds the directory IDs of the nodes' original disks to a message. */
-const said = (message: Said<Message>): Message =>
+const withDirectories = (message: WithoutDirectories<Message>): Message =>
   ({
     ...message,
     fromDirectory: memberNamed(message.from).directoryId,
@@ -48,16 +48,16 @@ function settle(core: RaftCore): Message[] {
 }
 
 const heartbeat = (term: number, from = 2, commitIndex = 0): Message =>
-  said({ type: 'heartbeat', from, to: 1, term, commitIndex, round: 0 });
+  withDirectories({ type: 'heartbeat', from, to: 1, term, commitIndex, round: 0 });
 const vote = (term: number, from = 3): Message =>
-  said({ type: 'vote', from, to: 1, term, lastIndex: 99, lastTerm: 99, force: false });
+  withDirectories({ type: 'vote', from, to: 1, term, lastIndex: 99, lastTerm: 99, force: false });
 
 function makeLeader(core: RaftCore): void {
   while (core.status.role === 'follower') core.tick();
   const term = core.status.term + 1;
-  core.step(said({ type: 'preVoteResponse', from: 2, to: 1, term, granted: true }));
+  core.step(withDirectories({ type: 'preVoteResponse', from: 2, to: 1, term, granted: true }));
   settle(core);
-  core.step(said({ type: 'voteResponse', from: 2, to: 1, term, granted: true }));
+  core.step(withDirectories({ type: 'voteResponse', from: 2, to: 1, term, granted: true }));
   settle(core);
   expect(core.status).toMatchObject({ role: 'leader', term });
 }
@@ -68,12 +68,14 @@ describe('a follower with a live leader', () => {
     core.step(heartbeat(1));
     settle(core);
     core.step(vote(5));
-    core.step(said({ type: 'preVote', from: 3, to: 1, term: 5, lastIndex: 99, lastTerm: 99 }));
+    core.step(withDirectories({ type: 'preVote', from: 3, to: 1, term: 5, lastIndex: 99, lastTerm: 99 }));
     expect(settle(core)).toEqual([]);
     expect(core.status).toMatchObject({ term: 1, leaderId: 2 });
     for (let tick = 1; tick <= ELECTION_TICKS; tick++) core.tick();
     core.step(vote(5));
-    expect(settle(core)).toContainEqual(said({ type: 'voteResponse', from: 1, to: 3, term: 5, granted: true }));
+    expect(settle(core)).toContainEqual(
+      withDirectories({ type: 'voteResponse', from: 1, to: 3, term: 5, granted: true }),
+    );
   });
 
   it('throws if a second leader appears in the same term', () => {
@@ -104,7 +106,7 @@ describe('a leader', () => {
   it('steps down when a response has a higher term', () => {
     const core = makeCore();
     makeLeader(core);
-    core.step(said({ type: 'heartbeatResponse', from: 3, to: 1, term: 7, round: 0 }));
+    core.step(withDirectories({ type: 'heartbeatResponse', from: 3, to: 1, term: 7, round: 0 }));
     expect(core.status).toMatchObject({ role: 'follower', term: 7, leaderId: undefined });
     expect(core.propose([new Uint8Array(1)])).toBeUndefined();
     expect(core.read(1)).toBe(false);
@@ -119,16 +121,22 @@ describe('a leader', () => {
   it('ignores append responses from an earlier term', () => {
     const core = makeCore({}, { hardState: { term: 4, votedFor: undefined }, entries: entries(1, 4) });
     makeLeader(core);
-    core.step(said({ type: 'appendResponse', from: 2, to: 1, term: 4, result: { ok: true, matchIndex: 3 } }));
+    core.step(
+      withDirectories({ type: 'appendResponse', from: 2, to: 1, term: 4, result: { ok: true, matchIndex: 3 } }),
+    );
     expect(core.status.commitIndex).toBe(0);
-    core.step(said({ type: 'appendResponse', from: 2, to: 1, term: 5, result: { ok: true, matchIndex: 3 } }));
+    core.step(
+      withDirectories({ type: 'appendResponse', from: 2, to: 1, term: 5, result: { ok: true, matchIndex: 3 } }),
+    );
     expect(core.status.commitIndex).toBe(3);
   });
 
   it('never sends a follower a commit index beyond that follower’s match index', () => {
     const core = makeCore();
     makeLeader(core);
-    core.step(said({ type: 'appendResponse', from: 2, to: 1, term: 1, result: { ok: true, matchIndex: 1 } }));
+    core.step(
+      withDirectories({ type: 'appendResponse', from: 2, to: 1, term: 1, result: { ok: true, matchIndex: 1 } }),
+    );
     core.tick();
     const commits = settle(core).flatMap((message) =>
       message.type === 'heartbeat' ? [[message.to, message.commitIndex]] : [],
@@ -144,7 +152,7 @@ describe('a leader', () => {
     makeLeader(core);
     for (let period = 0; period < 10; period++) {
       const from = period % 2 === 0 ? 2 : 3;
-      core.step(said({ type: 'heartbeatResponse', from, to: 1, term: 1, round: 0 }));
+      core.step(withDirectories({ type: 'heartbeatResponse', from, to: 1, term: 1, round: 0 }));
       for (let tick = 0; tick < ELECTION_TICKS; tick++) core.tick();
     }
     expect(core.status.role).toBe('leader');
@@ -162,7 +170,7 @@ describe('any node', () => {
   it('does not count a vote that comes from a different directory ID than the voter’s', () => {
     const core = makeCore();
     while (core.status.role === 'follower') core.tick();
-    const granted = said({ type: 'preVoteResponse', from: 2, to: 1, term: 1, granted: true });
+    const granted = withDirectories({ type: 'preVoteResponse', from: 2, to: 1, term: 1, granted: true });
     core.step({ ...granted, fromDirectory: memberNamed(2, 2).directoryId });
     expect(core.status.role).toBe('preCandidate');
     core.step(granted);
@@ -176,7 +184,7 @@ describe('any node', () => {
     expect(first.messages).toEqual([]);
     expect(first.persist).toMatchObject({ hardState: { term: 3, votedFor: 3 }, messages: [{ type: 'voteResponse' }] });
     // The next response waits for the next write group, which waits for the first.
-    core.step(said({ type: 'heartbeat', from: 3, to: 1, term: 3, commitIndex: 0, round: 0 }));
+    core.step(withDirectories({ type: 'heartbeat', from: 3, to: 1, term: 3, commitIndex: 0, round: 0 }));
     expect(core.ready()).toMatchObject({ messages: [], persist: undefined });
     core.advance();
     expect(core.ready().persist?.messages).toMatchObject([{ type: 'heartbeatResponse' }]);
@@ -203,7 +211,7 @@ describe('any node', () => {
 describe('a snapshot from the leader', () => {
   const configuration = votersNamed(1, 2, 3);
   const install = (index: number, term: number): Message =>
-    said({ type: 'installSnapshot', from: 2, to: 1, term: 5, snapshot: { index, term }, configuration });
+    withDirectories({ type: 'installSnapshot', from: 2, to: 1, term: 5, snapshot: { index, term }, configuration });
   const recovered = { hardState: { term: 5, votedFor: undefined }, entries: entries(1, 1, 2) };
   const appendResponse = (matchIndex: number) => ({ type: 'appendResponse', result: { ok: true, matchIndex } });
 

@@ -37,13 +37,13 @@ export class ReadBarriers {
 
   /** Removes and returns the barriers of the confirmed rounds, which are always the oldest. */
   confirm(isConfirmed: (round: number) => boolean): { id: number; index: number }[] {
-    const proven: Ready['reads'][number][] = [];
+    const confirmedReads: Ready['reads'][number][] = [];
     for (let first = this.#rounds[0]; first !== undefined && isConfirmed(first.round); first = this.#rounds[0]) {
       const { index } = first;
-      for (const id of first.ids) proven.push({ id, index });
+      for (const id of first.ids) confirmedReads.push({ id, index });
       this.#rounds.shift();
     }
-    return proven;
+    return confirmedReads;
   }
 
   /** Removes and returns all unconfirmed barriers. */

@@ -64,7 +64,7 @@ class ReadsWithoutProof extends Rules {
 }
 
 /** Returns the first seed that violates an invariant, and the error message. */
-function found(rules: Rules, likelySeed: number): { readonly seed: number; readonly text: string } | undefined {
+function findViolation(rules: Rules, likelySeed: number): { readonly seed: number; readonly text: string } | undefined {
   const first = SEEDS === undefined ? likelySeed : 1;
   for (let seed = first; seed < first + Number(SEEDS ?? 100); seed++) {
     try {
@@ -96,10 +96,10 @@ describe('an injected bug in a Raft rule', () => {
     ['a read is served without a majority', 13, new ReadsWithoutProof(), 'linearizable'],
   ])(
     'the checker detects that %s',
-    (_, seed, rules, says) => {
-      const result = found(rules, seed);
+    (_, seed, rules, expectedMessage) => {
+      const result = findViolation(rules, seed);
       if (process.env.RAFT_BUG_SEEDS !== undefined) console.log(result);
-      expect(result?.text).toMatch(new RegExp(says));
+      expect(result?.text).toMatch(new RegExp(expectedMessage));
     },
     600_000,
   );

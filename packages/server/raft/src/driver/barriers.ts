@@ -8,11 +8,11 @@ export class Barriers {
   readonly #unconfirmed = new Map<number, Deferred<number>>();
   #unapplied: { readonly index: number; readonly done: Deferred<number> }[] = [];
 
-  add(): { readonly id: number; readonly answer: Promise<number> } {
+  add(): { readonly id: number; readonly result: Promise<number> } {
     const id = this.#nextId++;
     const done = deferred<number>();
     this.#unconfirmed.set(id, done);
-    return { id, answer: done.promise };
+    return { id, result: done.promise };
   }
 
   confirmed(id: number, index: number): void {

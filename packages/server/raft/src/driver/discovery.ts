@@ -72,14 +72,14 @@ export class Discovery {
   }
 
   #connect(): void {
-    const targets = this.#wanted();
+    const targets = this.#dialTargets();
     const asText = JSON.stringify(targets);
     if (asText === this.#targets) return;
     this.#targets = asText;
     this.ports.connect(targets);
   }
 
-  #wanted(): DialTarget[] {
+  #dialTargets(): DialTarget[] {
     const { self, bootstrapServers } = this.ports;
     const others = (members: readonly Member[]): Member[] =>
       members.filter(({ id, endpoint }) => id !== self.id && endpoint !== self.endpoint);
@@ -101,7 +101,7 @@ export class Discovery {
     this.#intervalsWithoutLeader = knowsLeader() ? 0 : this.#intervalsWithoutLeader + 1;
     this.#connect();
     if (this.#isActiveVoter) return;
-    for (const { endpoint: toEndpoint } of this.#wanted()) {
+    for (const { endpoint: toEndpoint } of this.#dialTargets()) {
       const sender = { from: self.id, fromDirectory: self.directoryId, endpoint: self.endpoint };
       send({ type: 'announce', ...sender, term: term(), toEndpoint });
     }

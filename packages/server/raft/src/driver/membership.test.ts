@@ -4,7 +4,7 @@ import type { QuorumNode } from '../test-kit/test-quorum.js';
 
 const bytes = (...texts: string[]): Buffer[] => texts.map((text) => Buffer.from(text));
 const texts = (count: number, prefix = 'c'): string[] => Array.from({ length: count }, (_, at) => `${prefix}${at}`);
-const PATIENCE = { timeoutMs: 10_000 };
+const TIMEOUT = { timeoutMs: 10_000 };
 
 const idsOf = (list: readonly { readonly id: number }[]): number[] => list.map(({ id }) => id).sort();
 const votersOf = ({ node }: QuorumNode): number[] => idsOf(node.status.voters);
@@ -29,7 +29,7 @@ describe('a node that joins', () => {
     const follower = leader.id === 1 ? 2 : 1;
     const joiner = await quorum.join(9, [follower]);
     expect(joiner.node.status).toMatchObject({ voters: [], role: 'follower' });
-    await quorum.until('it follows', () => joiner.journal.commands.length === 1);
+    await quorum.until('it follows', () => joiner.stateMachine.commands.length === 1);
     expect(observersOf(leader)).toEqual([9]);
     const [observer] = leader.node.status.observers;
     expect(observer).toMatchObject({ endpoint: 'host-9:7800', directoryId: joiner.node.status.directoryId });
@@ -49,7 +49,7 @@ describe('a node that joins', () => {
     await quorum.until('it follows', () => joiner.node.status.leaderId === first.id);
     await quorum.crash(first.id);
     await propose('a');
-    await quorum.until('it follows', () => joiner.journal.commands.length === 1);
+    await quorum.until('it follows', () => joiner.stateMachine.commands.length === 1);
   });
 });
 
@@ -61,7 +61,7 @@ describe('adding a voter', () => {
       await quorum.join(id, [1]);
       await untilObserved(id);
       const leader = await quorum.untilLeader();
-      const adding = quorum.settled(leader.node.addVoter({ id }, PATIENCE));
+      const adding = quorum.settled(leader.node.addVoter({ id }, TIMEOUT));
       await propose(`while ${id} is added`);
       await adding;
     }
@@ -73,9 +73,9 @@ describe('adding a voter', () => {
     await quorum.crash(leader.id === 1 ? 2 : 3);
     await propose('after');
     const expected = [...texts(100), ...[2, 3, 4, 5].map((id) => `while ${id} is added`), 'after'];
-    for (const { journal } of quorum.nodes.values()) {
-      await quorum.until('all agree', () => journal.commands.length === expected.length);
-      expect(journal.commands).toEqual(expected);
+    for (const { stateMachine } of quorum.nodes.values()) {
+      await quorum.until('all agree', () => stateMachine.commands.length === expected.length);
+      expect(stateMachine.commands).toEqual(expected);
     }
   });
 
@@ -83,21 +83,24 @@ describe('adding a voter', () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
     const other = quorum.get(leader.id === 1 ? 2 : 1);
-    const refused = async (call: Promise<unknown>, errorName: string): Promise<void> =>
+    const expectRejected = async (call: Promise<unknown>, errorName: string): Promise<void> =>
       expect(await quorum.settled(call.catch((error: unknown) => error))).toMatchObject({ errorName });
-    await refused(leader.node.addVoter({ id: other.id }, PATIENCE), 'DUPLICATE_VOTER');
-    await refused(leader.node.addVoter({ id: 9 }, PATIENCE), 'VOTER_NOT_FOUND');
-    await refused(other.node.addVoter({ id: 9 }, PATIENCE), 'NOT_CONTROLLER');
-    await refused(other.node.removeVoter({ id: 1 }, PATIENCE), 'NOT_CONTROLLER');
-    await refused(other.node.transferLeadership(1, PATIENCE), 'NOT_CONTROLLER');
-    await refused(leader.node.removeVoter({ id: 9 }, PATIENCE), 'VOTER_NOT_FOUND');
-    await refused(leader.node.removeVoter({ id: other.id, directoryId: 'other-disk' }, PATIENCE), 'VOTER_NOT_FOUND');
+    await expectRejected(leader.node.addVoter({ id: other.id }, TIMEOUT), 'DUPLICATE_VOTER');
+    await expectRejected(leader.node.addVoter({ id: 9 }, TIMEOUT), 'VOTER_NOT_FOUND');
+    await expectRejected(other.node.addVoter({ id: 9 }, TIMEOUT), 'NOT_CONTROLLER');
+    await expectRejected(other.node.removeVoter({ id: 1 }, TIMEOUT), 'NOT_CONTROLLER');
+    await expectRejected(other.node.transferLeadership(1, TIMEOUT), 'NOT_CONTROLLER');
+    await expectRejected(leader.node.removeVoter({ id: 9 }, TIMEOUT), 'VOTER_NOT_FOUND');
+    await expectRejected(
+      leader.node.removeVoter({ id: other.id, directoryId: 'other-disk' }, TIMEOUT),
+      'VOTER_NOT_FOUND',
+    );
     await quorum.join(9, [leader.id]);
     await untilObserved(9);
-    await refused(leader.node.addVoter({ id: 9, directoryId: 'other-disk' }, PATIENCE), 'VOTER_NOT_FOUND');
-    const adding = leader.node.addVoter({ id: 9 }, PATIENCE);
-    await refused(leader.node.removeVoter({ id: 9 }, PATIENCE), 'INVALID_REQUEST');
-    await refused(leader.node.transferLeadership(other.id, PATIENCE), 'INVALID_REQUEST');
+    await expectRejected(leader.node.addVoter({ id: 9, directoryId: 'other-disk' }, TIMEOUT), 'VOTER_NOT_FOUND');
+    const adding = leader.node.addVoter({ id: 9 }, TIMEOUT);
+    await expectRejected(leader.node.removeVoter({ id: 9 }, TIMEOUT), 'INVALID_REQUEST');
+    await expectRejected(leader.node.transferLeadership(other.id, TIMEOUT), 'INVALID_REQUEST');
     await quorum.settled(adding);
     expect(votersOf(leader)).toEqual([1, 2, 3, 9]);
   });
@@ -115,14 +118,14 @@ describe('adding a voter', () => {
     expect(votersOf(leader)).toEqual([1, 2, 3]);
     expect(observersOf(leader)).toEqual([9]);
     quorum.network.join();
-    await quorum.settled(leader.node.addVoter({ id: 9 }, PATIENCE));
+    await quorum.settled(leader.node.addVoter({ id: 9 }, TIMEOUT));
     expect(votersOf(leader)).toEqual([1, 2, 3, 9]);
   });
 
   it('updates the endpoint of an existing voter', async () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
-    await quorum.settled(leader.node.addVoter({ id: 2, endpoint: 'elsewhere:1' }, PATIENCE));
+    await quorum.settled(leader.node.addVoter({ id: 2, endpoint: 'elsewhere:1' }, TIMEOUT));
     const { voters } = leader.node.status;
     expect(voters.find(({ id }) => id === 2)).toMatchObject({ endpoint: 'elsewhere:1' });
   });
@@ -132,32 +135,32 @@ describe('removing a voter', () => {
   it('shrinks the quorum, and the removed node causes no election', async () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
-    const gone = leader.id === 3 ? 2 : 3;
-    await quorum.settled(leader.node.removeVoter({ id: gone }, PATIENCE));
-    expect(votersOf(leader)).not.toContain(gone);
-    const removed = quorum.get(gone);
-    await quorum.until('it knows', () => !votersOf(removed).includes(gone));
+    const removedId = leader.id === 3 ? 2 : 3;
+    await quorum.settled(leader.node.removeVoter({ id: removedId }, TIMEOUT));
+    expect(votersOf(leader)).not.toContain(removedId);
+    const removed = quorum.get(removedId);
+    await quorum.until('it knows', () => !votersOf(removed).includes(removedId));
     const { term } = leader.node.status;
     await quorum.run(10_000);
     expect(leader.node.status).toMatchObject({ role: 'leader', term });
     expect(removed.node.status.role).toBe('follower');
     // The removed node continues as an observer, and can be added again.
-    expect(observersOf(leader)).toEqual([gone]);
-    await quorum.settled(leader.node.addVoter({ id: gone }, PATIENCE));
-    expect(votersOf(leader)).toContain(gone);
+    expect(observersOf(leader)).toEqual([removedId]);
+    await quorum.settled(leader.node.addVoter({ id: removedId }, TIMEOUT));
+    expect(votersOf(leader)).toContain(removedId);
   });
 
   it('informs a voter that was down of its removal when it restarts', async () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
-    const gone = leader.id === 3 ? 2 : 3;
-    await quorum.crash(gone);
-    await quorum.settled(leader.node.removeVoter({ id: gone }, PATIENCE));
+    const removedId = leader.id === 3 ? 2 : 3;
+    await quorum.crash(removedId);
+    await quorum.settled(leader.node.removeVoter({ id: removedId }, TIMEOUT));
     await quorum.run(20_000);
     expect(observersOf(leader)).toEqual([]);
-    const back = await quorum.start(gone);
-    await quorum.until('it knows', () => !votersOf(back).includes(gone));
-    await quorum.until('it follows again', () => back.node.status.leaderId === leader.id);
+    const restarted = await quorum.start(removedId);
+    await quorum.until('it knows', () => !votersOf(restarted).includes(removedId));
+    await quorum.until('it follows again', () => restarted.node.status.leaderId === leader.id);
     expect(leader.node.status.role).toBe('leader');
   });
 
@@ -165,21 +168,23 @@ describe('removing a voter', () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
     const committing = leader.node.propose(bytes('a'));
-    await quorum.settled(leader.node.removeVoter({ id: leader.id }, PATIENCE));
+    await quorum.settled(leader.node.removeVoter({ id: leader.id }, TIMEOUT));
     await quorum.settled(committing);
     expect(leader.node.status.role).not.toBe('leader');
     const next = await quorum.until('another one leads', () =>
-      [...quorum.nodes.values()].find(({ id, journal }) => id !== leader.id && journal.leads !== undefined),
+      [...quorum.nodes.values()].find(
+        ({ id, stateMachine }) => id !== leader.id && stateMachine.leaderTerm !== undefined,
+      ),
     );
     expect(votersOf(next)).not.toContain(leader.id);
     await quorum.settled(next.node.propose(bytes('b')));
-    await quorum.until('it follows as an observer', () => leader.journal.commands.length === 2);
+    await quorum.until('it follows as an observer', () => leader.stateMachine.commands.length === 2);
   });
 
   it('rejects the removal of the last voter', async () => {
     quorum = await TestQuorum.started(1);
     const leader = await quorum.untilLeader();
-    const removing = quorum.settled(leader.node.removeVoter({ id: 1 }, PATIENCE));
+    const removing = quorum.settled(leader.node.removeVoter({ id: 1 }, TIMEOUT));
     await expect(removing).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
   });
 });
@@ -199,13 +204,13 @@ describe('a node whose disk is lost', () => {
     // While the old replica is a voter, the new one receives nothing and does not count toward a majority.
     await quorum.until('it is seen', () => leader.node.status.observers.some((one) => one.directoryId === directoryId));
     await propose('without it');
-    expect(fresh.journal.commands).toEqual([]);
+    expect(fresh.stateMachine.commands).toEqual([]);
     expect(leader.node.status.observers).toMatchObject([{ id: lost, directoryId, matchIndex: -1 }]);
-    const early = leader.node.addVoter({ id: lost, directoryId }, PATIENCE).catch((error: unknown) => error);
+    const early = leader.node.addVoter({ id: lost, directoryId }, TIMEOUT).catch((error: unknown) => error);
     expect(await quorum.settled(early)).toMatchObject({ errorName: 'DUPLICATE_VOTER' });
-    await quorum.settled(leader.node.removeVoter({ id: lost, directoryId: oldDirectory }, PATIENCE));
-    await quorum.until('it is sent the log', () => fresh.journal.commands.length === 21);
-    await quorum.settled(leader.node.addVoter({ id: lost, directoryId }, PATIENCE));
+    await quorum.settled(leader.node.removeVoter({ id: lost, directoryId: oldDirectory }, TIMEOUT));
+    await quorum.until('it is sent the log', () => fresh.stateMachine.commands.length === 21);
+    await quorum.settled(leader.node.addVoter({ id: lost, directoryId }, TIMEOUT));
     expect(leader.node.status.voters.find(({ id }) => id === lost)).toMatchObject({ directoryId });
   });
 });
@@ -216,7 +221,7 @@ describe('leadership transfer', () => {
     const leader = await quorum.untilLeader();
     const target = leader.id === 3 ? 1 : leader.id + 1;
     const before = leader.node.propose(bytes('before'));
-    const transferring = leader.node.transferLeadership(target, PATIENCE);
+    const transferring = leader.node.transferLeadership(target, TIMEOUT);
     await turn();
     const { nextIndex } = leader.node;
     const during = leader.node.propose(bytes('during')).catch((error: unknown) => error);
@@ -227,18 +232,20 @@ describe('leadership transfer', () => {
     expect(await quorum.settled(during)).toMatchObject({ errorName: 'NOT_CONTROLLER' });
     await propose('after');
     expect((await quorum.untilLeader()).id).toBe(target);
-    await quorum.until('all agree', () => [...quorum.nodes.values()].every((one) => one.journal.commands.length === 2));
-    for (const { journal } of quorum.nodes.values()) expect(journal.commands).toEqual(['before', 'after']);
+    await quorum.until('all agree', () =>
+      [...quorum.nodes.values()].every((one) => one.stateMachine.commands.length === 2),
+    );
+    for (const { stateMachine } of quorum.nodes.values()) expect(stateMachine.commands).toEqual(['before', 'after']);
   });
 
   it('chooses the most up-to-date voter if none is named', async () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
-    const behind = leader.id === 3 ? 2 : 3;
-    quorum.network.cut(behind);
+    const laggingId = leader.id === 3 ? 2 : 3;
+    quorum.network.cut(laggingId);
     await propose('a');
-    const next = await quorum.settled(leader.node.transferLeadership(undefined, PATIENCE));
-    expect([leader.id, behind]).not.toContain(next);
+    const next = await quorum.settled(leader.node.transferLeadership(undefined, TIMEOUT));
+    expect([leader.id, laggingId]).not.toContain(next);
   });
 
   it('times out if the target is down, and then appends the held proposals', async () => {
@@ -246,23 +253,23 @@ describe('leadership transfer', () => {
     const leader = await quorum.untilLeader();
     const target = leader.id === 3 ? 2 : 3;
     await quorum.crash(target);
-    const transferring = leader.node.transferLeadership(target, PATIENCE);
-    const refused = expect(quorum.settled(transferring)).rejects.toMatchObject({ errorName: 'REQUEST_TIMED_OUT' });
+    const transferring = leader.node.transferLeadership(target, TIMEOUT);
+    const rejection = expect(quorum.settled(transferring)).rejects.toMatchObject({ errorName: 'REQUEST_TIMED_OUT' });
     await turn();
     const during = leader.node.propose(bytes('during'));
-    await refused;
+    await rejection;
     expect(await quorum.settled(during)).toMatchObject({ term: leader.node.status.term });
-    expect(leader.journal.leadership).toHaveLength(1);
+    expect(leader.stateMachine.leadership).toHaveLength(1);
   });
 
   it('rejects an unknown target, and a transfer in a quorum of one', async () => {
     quorum = await TestQuorum.started(1);
     const leader = await quorum.untilLeader();
-    const toAnyOther = quorum.settled(leader.node.transferLeadership(undefined, PATIENCE));
+    const toAnyOther = quorum.settled(leader.node.transferLeadership(undefined, TIMEOUT));
     await expect(toAnyOther).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
-    const stranger = quorum.settled(leader.node.transferLeadership(7, PATIENCE));
-    await expect(stranger).rejects.toMatchObject({ errorName: 'VOTER_NOT_FOUND' });
-    expect(await quorum.settled(leader.node.transferLeadership(1, PATIENCE))).toBe(1);
+    const unknownNode = quorum.settled(leader.node.transferLeadership(7, TIMEOUT));
+    await expect(unknownNode).rejects.toMatchObject({ errorName: 'VOTER_NOT_FOUND' });
+    expect(await quorum.settled(leader.node.transferLeadership(1, TIMEOUT))).toBe(1);
   });
 });
 
@@ -277,21 +284,23 @@ describe('reads', () => {
     const frozen = quorum.freeze(leader.id);
     await quorum.run(5_000);
     const next = await quorum.until('another one leads', () =>
-      [...quorum.nodes.values()].find(({ id, journal }) => id !== leader.id && journal.leads !== undefined),
+      [...quorum.nodes.values()].find(
+        ({ id, stateMachine }) => id !== leader.id && stateMachine.leaderTerm !== undefined,
+      ),
     );
     await quorum.settled(next.node.propose(bytes('b')));
     expect(leader.node.status.role).toBe('leader');
-    let answered = false;
+    let resolved = false;
     const read = leader.node.readBarrier().then(
       () => {
-        answered = true;
+        resolved = true;
       },
       () => undefined,
     );
     await turn();
-    expect(answered).toBe(false);
+    expect(resolved).toBe(false);
     frozen();
     await quorum.settled(read);
-    expect(answered).toBe(false);
+    expect(resolved).toBe(false);
   });
 });

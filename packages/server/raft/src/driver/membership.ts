@@ -26,7 +26,7 @@ export interface MembershipPorts {
 
 interface Waiting {
   /** Checks the core's state. Returns undefined to keep waiting. May throw. */
-  readonly look: () => unknown;
+  readonly evaluate: () => unknown;
   readonly done: Deferred<unknown>;
 }
 
@@ -48,7 +48,7 @@ export class Membership {
         await this.#move(voter, known, term);
         return;
       }
-      if (known === undefined) await this.#carryOut({ kind: 'addLearner', member: this.#observer(voter) }, term);
+      if (known === undefined) await this.#applyChange({ kind: 'addLearner', member: this.#observer(voter) }, term);
       await this.#promote(voter.id, term);
     });
   }
@@ -58,7 +58,7 @@ export class Membership {
       const { term } = await this.#leading();
       const known = memberOf(this.ports.core.status.configuration, voter.id);
       if (known === undefined || !isTarget(voter, known)) throw notFound(voter);
-      await this.#carryOut({ kind: 'remove', id: voter.id }, term);
+      await this.#applyChange({ kind: 'remove', id: voter.id }, term);
     });
   }
 
@@ -86,12 +86,12 @@ export class Membership {
   }
 
   /** Re-evaluates the waiting conditions. Called after each pass. */
-  look(): void {
+  checkWaiters(): void {
     const all = this.#waiting;
     this.#waiting = [];
     for (const waiting of all) {
       try {
-        const result = waiting.look();
+        const result = waiting.evaluate();
         if (result === undefined) this.#waiting.push(waiting);
         else waiting.done.resolve(result);
       } catch (error) {
@@ -123,17 +123,17 @@ export class Membership {
   /** Resolves once this leader has committed an entry of its term and can start changes. */
   #leading(): Promise<{ readonly term: number }> {
     const { core } = this.ports;
-    const leads = (): boolean => core.status.role === 'leader';
-    if (!leads()) return Promise.reject(this.ports.notController());
+    const isLeader = (): boolean => core.status.role === 'leader';
+    if (!isLeader()) return Promise.reject(this.ports.notController());
     return this.#until(() => {
-      if (!leads()) throw this.ports.notController();
+      if (!isLeader()) throw this.ports.notController();
       const { termStartIndex = 0, commitIndex, term } = core.status;
       return commitIndex >= termStartIndex ? { term } : undefined;
     });
   }
 
   /** Makes one change, and waits until it is committed. */
-  async #carryOut(change: MembershipChange, term: number): Promise<void> {
+  async #applyChange(change: MembershipChange, term: number): Promise<void> {
     const { core, wake } = this.ports;
     if (core.status.term !== term) throw this.ports.notController();
     const placed = core.changeMembership(change);
@@ -184,7 +184,7 @@ export class Membership {
       );
     }
     checkEndpoint(endpoint);
-    await this.#carryOut({ kind: 'update', member: { ...known, endpoint } }, term);
+    await this.#applyChange({ kind: 'update', member: { ...known, endpoint } }, term);
   }
 
   #observer(voter: ReplicaKey & { readonly endpoint?: string }): Member {
@@ -195,10 +195,10 @@ export class Membership {
     return { ...found, endpoint };
   }
 
-  #until<T>(look: () => T | undefined): Promise<T> {
+  #until<T>(evaluate: () => T | undefined): Promise<T> {
     if (this.#isExpired) return Promise.reject(unknownOutcome());
     const done = deferred<unknown>();
-    this.#waiting.push({ look, done });
+    this.#waiting.push({ evaluate, done });
     this.ports.wake();
     return done.promise as Promise<T>;
   }

@@ -25,8 +25,8 @@ export class Observers {
 
   /** Milliseconds since the last contact, rounded, or -1 if there was none. */
   lastContactMs(replica: ReplicaId): number {
-    const heard = this.#lastContact.get(keyOf(replica));
-    return heard === undefined ? -1 : Math.max(0, Math.round(this.clock.monotonic() - heard));
+    const lastContact = this.#lastContact.get(keyOf(replica));
+    return lastContact === undefined ? -1 : Math.max(0, Math.round(this.clock.monotonic() - lastContact));
   }
 
   get announced(): readonly Member[] {

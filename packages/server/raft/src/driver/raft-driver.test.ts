@@ -1,5 +1,5 @@
 import { directoryIdOf } from '../storage/format.js';
-import { Journal } from '../test-kit/journal.js';
+import { RecordingStateMachine } from '../test-kit/recording-state-machine.js';
 import { TestQuorum, turn } from '../test-kit/test-quorum.js';
 
 const bytes = (...texts: string[]): Buffer[] => texts.map((text) => Buffer.from(text));
@@ -8,11 +8,11 @@ const texts = (count: number, prefix = 'c'): string[] => Array.from({ length: co
 describe('a quorum of one', () => {
   it('elects itself, commits, confirms reads, and recovers its log after a crash', async () => {
     const quorum = await TestQuorum.started(1);
-    const { node, journal } = await quorum.untilLeader();
+    const { node, stateMachine } = await quorum.untilLeader();
     expect(node.nextIndex).toBe(2);
     const placed = await node.propose(bytes('x', 'y'), { term: 1 });
     expect(placed).toEqual({ firstIndex: 2, lastIndex: 3, term: 1 });
-    expect(journal.commands).toEqual(['x', 'y']);
+    expect(stateMachine.commands).toEqual(['x', 'y']);
     expect(await node.readBarrier()).toBe(3);
     expect(node.status).toMatchObject({
       role: 'leader',
@@ -31,22 +31,22 @@ describe('a quorum of one', () => {
     await quorum.crash(1, { loseAll: true });
     const again = await quorum.start(1);
     await quorum.untilLeader();
-    expect(again.journal.leadership).toEqual([2]);
-    expect(again.journal.commands).toEqual(['x', 'y']);
+    expect(again.stateMachine.leadership).toEqual([2]);
+    expect(again.stateMachine.commands).toEqual(['x', 'y']);
     await quorum.stop();
   });
 
   it('does not call the state machine until the event loop turn after startRaft resolves', async () => {
     const quorum = new TestQuorum(1);
-    const { journal } = await quorum.start(1);
+    const { stateMachine } = await quorum.start(1);
     await turn();
-    expect(journal.leadership).toEqual([]);
+    expect(stateMachine.leadership).toEqual([]);
     await quorum.stop();
   });
 
   it('batches the proposals that arrive during a write into one next write', async () => {
     const quorum = await TestQuorum.started(1);
-    const { node, store, journal } = await quorum.untilLeader();
+    const { node, store, stateMachine } = await quorum.untilLeader();
     let writes = 0;
     const write = store.write.bind(store);
     store.write = (operations, options) => {
@@ -63,11 +63,11 @@ describe('a quorum of one', () => {
       others.push(node.propose(bytes(text)));
       if (others.length % 50 === 0) await turn();
     }
-    expect(journal.commands).toEqual([]);
+    expect(stateMachine.commands).toEqual([]);
     release();
     await Promise.all([first, ...others]);
     expect(writes).toBe(2);
-    expect(journal.commands).toEqual(['first', ...texts(200)]);
+    expect(stateMachine.commands).toEqual(['first', ...texts(200)]);
     await quorum.stop();
   });
 
@@ -76,7 +76,7 @@ describe('a quorum of one', () => {
     const early = quorum.get(1).node.propose(bytes('x'));
     await expect(early).rejects.toMatchObject({ errorName: 'NOT_CONTROLLER' });
     await expect(quorum.get(1).node.readBarrier()).rejects.toMatchObject({ errorName: 'NOT_CONTROLLER' });
-    const { node, journal, store } = await quorum.untilLeader();
+    const { node, stateMachine, store } = await quorum.untilLeader();
     await expect(node.propose([])).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
     await expect(node.propose(bytes('x'.repeat(11)))).rejects.toMatchObject({ errorName: 'MESSAGE_TOO_LARGE' });
     await expect(node.propose(bytes('x'), { term: 7 })).rejects.toMatchObject({ errorName: 'NOT_CONTROLLER' });
@@ -86,13 +86,13 @@ describe('a quorum of one', () => {
     release();
     await Promise.all(taken);
     await node.propose(bytes('x'));
-    expect(journal.commands).toEqual(['1234567890', '1234567890', 'x']);
+    expect(stateMachine.commands).toEqual(['1234567890', '1234567890', 'x']);
     await quorum.stop();
   });
 
   it('stops with a fatal error when the disk fails, and acknowledges nothing', async () => {
     const quorum = await TestQuorum.started(1);
-    const { node, store, journal } = await quorum.untilLeader();
+    const { node, store, stateMachine } = await quorum.untilLeader();
     store.failNextWrite({ applied: true });
     const proposal = node.propose(bytes('x'));
     const barrierAfter = proposal.catch(() => node.readBarrier());
@@ -100,14 +100,14 @@ describe('a quorum of one', () => {
     await expect(proposal).rejects.toMatchObject({ errorName: 'REQUEST_TIMED_OUT' });
     await expect(barrierAfter).rejects.toMatchObject({ errorName: 'NOT_CONTROLLER' });
     await expect(node.propose(bytes('y'))).rejects.toMatchObject({ errorName: 'NOT_CONTROLLER' });
-    expect(journal.commands).toEqual([]);
+    expect(stateMachine.commands).toEqual([]);
     await quorum.stop();
   });
 
   it('stops with a fatal error when the state machine throws', async () => {
     const quorum = await TestQuorum.started(1);
-    const { node, journal } = await quorum.untilLeader();
-    journal.poison = 'bad';
+    const { node, stateMachine } = await quorum.untilLeader();
+    stateMachine.poison = 'bad';
     const proposals = [node.propose(bytes('good')), node.propose(bytes('bad'))];
     await expect(node.failed).rejects.toThrow('cannot apply bad');
     for (const proposal of proposals) await expect(proposal).rejects.toMatchObject({ errorName: 'REQUEST_TIMED_OUT' });
@@ -116,20 +116,20 @@ describe('a quorum of one', () => {
 
   it('rejects pending proposals and resigns when stopped, and can be restarted', async () => {
     const quorum = await TestQuorum.started(1);
-    const { node, journal, store } = await quorum.untilLeader();
+    const { node, stateMachine, store } = await quorum.untilLeader();
     const release = store.stallWrites();
     const proposal = node.propose(bytes('x'));
     await turn();
     const stopping = node.stop();
     await expect(proposal).rejects.toMatchObject({ errorName: 'REQUEST_TIMED_OUT' });
-    expect(journal.leadership).toEqual([1, undefined]);
+    expect(stateMachine.leadership).toEqual([1, undefined]);
     release();
     await stopping;
     await store.close();
     // The caller saw an unknown outcome, but the write succeeded.
     await quorum.start(1);
     await quorum.untilLeader();
-    expect(quorum.get(1).journal.commands).toEqual(['x']);
+    expect(quorum.get(1).stateMachine.commands).toEqual(['x']);
     await quorum.stop();
   });
 });
@@ -139,7 +139,7 @@ describe('local snapshots', () => {
 
   it('keep the log short, and are restored on restart', async () => {
     const quorum = await TestQuorum.started(1, small);
-    const { node, journal, store } = await quorum.untilLeader();
+    const { node, stateMachine, store } = await quorum.untilLeader();
     for (const text of texts(300)) await node.propose(bytes(text));
     await quorum.until('a snapshot', () => node.status.snapshotIndex > 200);
     await turn();
@@ -147,10 +147,10 @@ describe('local snapshots', () => {
     expect(entries.length).toBeLessThan(100);
     await quorum.crash(1, { loseAll: true });
     const again = await quorum.start(1);
-    expect(again.journal.restores).toBe(1);
+    expect(again.stateMachine.restores).toBe(1);
     await quorum.untilLeader();
-    expect(again.journal.commands).toEqual(journal.commands);
-    expect(again.journal.commands).toEqual(texts(300));
+    expect(again.stateMachine.commands).toEqual(stateMachine.commands);
+    expect(again.stateMachine.commands).toEqual(texts(300));
     await quorum.stop();
   });
 
@@ -169,7 +169,7 @@ describe('local snapshots', () => {
       await quorum.crash(1);
       const again = await quorum.start(1);
       await quorum.untilLeader();
-      expect(again.journal.commands).toEqual(acknowledged);
+      expect(again.stateMachine.commands).toEqual(acknowledged);
       await quorum.stop();
     }
   });
@@ -181,14 +181,14 @@ describe('a quorum of three', () => {
     const leader = await quorum.untilLeader();
     const done = leader.node.propose(bytes('a', 'b'));
     await quorum.until('all have applied', () =>
-      [...quorum.nodes.values()].every((n) => n.journal.commands.length === 2),
+      [...quorum.nodes.values()].every((n) => n.stateMachine.commands.length === 2),
     );
     await done;
     const follower = quorum.get(leader.id === 1 ? 2 : 1);
-    expect(follower.journal.commands).toEqual(['a', 'b']);
-    const refused = follower.node.propose(bytes('c'));
-    await expect(refused).rejects.toMatchObject({ errorName: 'NOT_CONTROLLER', facts: { leaderId: leader.id } });
-    await expect(refused).rejects.toThrow(`host-${leader.id}:7800`);
+    expect(follower.stateMachine.commands).toEqual(['a', 'b']);
+    const rejection = follower.node.propose(bytes('c'));
+    await expect(rejection).rejects.toMatchObject({ errorName: 'NOT_CONTROLLER', facts: { leaderId: leader.id } });
+    await expect(rejection).rejects.toThrow(`host-${leader.id}:7800`);
     await expect(follower.node.readBarrier()).rejects.toMatchObject({ errorName: 'NOT_CONTROLLER' });
     expect(await quorum.settled(leader.node.readBarrier())).toBe(3);
     expect(leader.node.status.voters.map(({ matchIndex }) => matchIndex)).toEqual([3, 3, 3]);
@@ -203,7 +203,7 @@ describe('a quorum of three', () => {
     const lost = old.node.propose(bytes('lost'));
     const read = old.node.readBarrier();
     const outcomes = Promise.allSettled([lost, read]);
-    await quorum.until('the old leader gives up', () => old.journal.leads === undefined);
+    await quorum.until('the old leader gives up', () => old.stateMachine.leaderTerm === undefined);
     expect(await outcomes).toMatchObject([
       { reason: { errorName: 'REQUEST_TIMED_OUT' } },
       { reason: { errorName: 'NOT_CONTROLLER' } },
@@ -212,9 +212,11 @@ describe('a quorum of three', () => {
     expect(next.id).not.toBe(old.id);
     await quorum.settled(next.node.propose(bytes('kept')));
     quorum.network.join();
-    await quorum.until('all agree', () => [...quorum.nodes.values()].every((n) => n.journal.commands.length === 1));
-    expect(old.journal.commands).toEqual(['kept']);
-    expect(old.journal.leadership).toHaveLength(2);
+    await quorum.until('all agree', () =>
+      [...quorum.nodes.values()].every((n) => n.stateMachine.commands.length === 1),
+    );
+    expect(old.stateMachine.commands).toEqual(['kept']);
+    expect(old.stateMachine.leadership).toHaveLength(2);
     await quorum.stop();
   });
 
@@ -222,21 +224,21 @@ describe('a quorum of three', () => {
     const config = { snapshotAfterBytes: 3_000, keepBehindSnapshotBytes: 500, snapshotChunkBytes: 100 };
     const quorum = await TestQuorum.started(3, config);
     const leader = await quorum.untilLeader();
-    const away = leader.id === 3 ? 2 : 3;
-    await quorum.crash(away);
+    const laggingId = leader.id === 3 ? 2 : 3;
+    await quorum.crash(laggingId);
     for (const text of texts(200)) {
       await quorum.settled(leader.node.propose(bytes(text)));
     }
-    const back = await quorum.start(away);
-    await quorum.until('the node has caught up', () => back.journal.commands.length === 200);
-    expect(back.journal.restores).toBe(1);
-    expect(back.journal.commands).toEqual(texts(200));
+    const restarted = await quorum.start(laggingId);
+    await quorum.until('the node has caught up', () => restarted.stateMachine.commands.length === 200);
+    expect(restarted.stateMachine.restores).toBe(1);
+    expect(restarted.stateMachine.commands).toEqual(texts(200));
     expect(quorum.network.delivered.get('snapshotChunk')).toBeGreaterThan(3);
     // After a crash, the node starts from the received snapshot as it would from a local one.
-    await quorum.crash(away, { loseAll: true });
-    const again = await quorum.start(away);
-    expect(again.journal.restores).toBe(1);
-    await quorum.until('the node has caught up', () => again.journal.commands.length === 200);
+    await quorum.crash(laggingId, { loseAll: true });
+    const again = await quorum.start(laggingId);
+    expect(again.stateMachine.restores).toBe(1);
+    await quorum.until('the node has caught up', () => again.stateMachine.commands.length === 200);
     await quorum.stop();
   });
 
@@ -244,15 +246,15 @@ describe('a quorum of three', () => {
     const config = { snapshotAfterBytes: 2_000, keepBehindSnapshotBytes: 0, snapshotChunkBytes: 200 };
     const quorum = await TestQuorum.started(3, config);
     const leader = await quorum.untilLeader();
-    const away = leader.id === 3 ? 2 : 3;
-    await quorum.crash(away);
+    const laggingId = leader.id === 3 ? 2 : 3;
+    await quorum.crash(laggingId);
     for (const text of texts(100)) {
       await quorum.settled(leader.node.propose(bytes(text)));
     }
-    const back = await quorum.start(away);
+    const restarted = await quorum.start(laggingId);
     quorum.network.lossOneIn = 8;
-    await quorum.until('the node has caught up', () => back.journal.commands.length === 100, 120_000);
-    expect(back.journal.commands).toEqual(texts(100));
+    await quorum.until('the node has caught up', () => restarted.stateMachine.commands.length === 100, 120_000);
+    expect(restarted.stateMachine.commands).toEqual(texts(100));
     await quorum.stop();
   });
 });
@@ -262,29 +264,32 @@ describe('restoring the state machine', () => {
     const config = { snapshotAfterBytes: 2_000, keepBehindSnapshotBytes: 0, snapshotChunkBytes: 200 };
     const quorum = await TestQuorum.started(3, config);
     const leader = await quorum.untilLeader();
-    const away = leader.id === 3 ? 2 : 3;
-    await quorum.crash(away);
+    const laggingId = leader.id === 3 ? 2 : 3;
+    await quorum.crash(laggingId);
     for (const text of texts(100)) {
       await quorum.settled(leader.node.propose(bytes(text)));
     }
-    const restore = Journal.prototype.restore;
+    const restore = RecordingStateMachine.prototype.restore;
     let release: (() => void) | undefined;
-    jest.spyOn(Journal.prototype, 'restore').mockImplementation(async function (this: Journal, snapshot) {
+    jest.spyOn(RecordingStateMachine.prototype, 'restore').mockImplementation(async function (
+      this: RecordingStateMachine,
+      snapshot,
+    ) {
       await new Promise<void>((resolve) => {
         release = resolve;
       });
       await restore.call(this, snapshot);
     });
-    const back = await quorum.start(away);
+    const restarted = await quorum.start(laggingId);
     await quorum.until('the restore begins', () => release);
     await quorum.settled(leader.node.propose(bytes('more')));
     await quorum.run(500);
-    expect(back.journal.commands).toEqual([]);
-    expect(back.node.status.appliedIndex).toBeLessThan(back.node.status.commitIndex);
+    expect(restarted.stateMachine.commands).toEqual([]);
+    expect(restarted.node.status.appliedIndex).toBeLessThan(restarted.node.status.commitIndex);
     release?.();
     jest.restoreAllMocks();
-    await quorum.until('the node has caught up', () => back.journal.commands.length === 101);
-    expect(back.journal.commands).toEqual([...texts(100), 'more']);
+    await quorum.until('the node has caught up', () => restarted.stateMachine.commands.length === 101);
+    expect(restarted.stateMachine.commands).toEqual([...texts(100), 'more']);
     await quorum.stop();
   });
 });

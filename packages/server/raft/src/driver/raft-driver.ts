@@ -93,8 +93,8 @@ export class RaftDriver implements RaftNode {
       () => this.#wake(),
       onFault,
     );
-    const onMade = this.#input((mark: SnapshotMark) => core.compact(mark));
-    this.#snapshotter = new Snapshotter(storage, this.#writeQueue, config, onMade, onFault);
+    const onSnapshotCreated = this.#input((mark: SnapshotMark) => core.compact(mark));
+    this.#snapshotter = new Snapshotter(storage, this.#writeQueue, config, onSnapshotCreated, onFault);
     this.#sender = new SnapshotSender({
       storage,
       timers,
@@ -168,11 +168,11 @@ export class RaftDriver implements RaftNode {
 
   readBarrier(): Promise<number> {
     if (this.#state !== 'running') return Promise.reject(this.#notController());
-    const { id, answer } = this.#barriers.add();
+    const { id, result } = this.#barriers.add();
     const isAccepted = this.parts.core.read(id);
     if (!isAccepted) this.#barriers.lost(id, this.#notController());
     this.#wake();
-    return answer;
+    return result;
   }
 
   addVoter(voter: ReplicaKey & { readonly endpoint?: string }, options: MembershipOptions): Promise<void> {
@@ -377,7 +377,7 @@ export class RaftDriver implements RaftNode {
     }
     this.#discovery.follow(core.status.configuration);
     this.#releaseHeld();
-    this.#membership.look();
+    this.#membership.checkWaiters();
   }
 
   /** Releases the held proposals once the transfer has succeeded or failed. */
@@ -385,9 +385,9 @@ export class RaftDriver implements RaftNode {
     if (this.#held.commands === 0) return;
     const { role, term, transferringTo } = this.parts.core.status;
     if (transferringTo !== undefined) return;
-    for (const { commands, bytes, term: heldIn, done } of this.#held.take()) {
-      const isOurs = role === 'leader' && term === heldIn;
-      if (isOurs) this.#append(commands, bytes).then(done.resolve, done.reject);
+    for (const { commands, bytes, term: heldTerm, done } of this.#held.take()) {
+      const isSameLeadership = role === 'leader' && term === heldTerm;
+      if (isSameLeadership) this.#append(commands, bytes).then(done.resolve, done.reject);
       else done.reject(this.#notController());
     }
   }
@@ -410,20 +410,21 @@ export class RaftDriver implements RaftNode {
   #settle(ready: Ready): void {
     const { core } = this.parts;
     const { role, term, termStartIndex } = core.status;
-    const leads = role === 'leader' ? term : undefined;
+    const leaderTerm = role === 'leader' ? term : undefined;
     // Report lost leadership first, so the state machine drops its speculative state before it applies entries.
-    if (this.#announcedTerm !== undefined && this.#announcedTerm !== leads) this.#announce(undefined);
+    if (this.#announcedTerm !== undefined && this.#announcedTerm !== leaderTerm) this.#announce(undefined);
     if (ready.restore !== undefined) this.#applier.restore(ready.restore);
     this.#applier.apply(ready.committed);
     this.#applier.run();
     this.#snapshotter.applied(ready.committed);
     const applied = this.#applier.applied.index;
     this.#proposals.applied(applied, (index) => core.termAt(index));
-    this.#proposals.dropOthers(leads);
+    this.#proposals.dropOthers(leaderTerm);
     for (const { id, index } of ready.reads) this.#barriers.confirmed(id, index);
     for (const id of ready.readsLost) this.#barriers.lost(id, this.#notController());
     this.#barriers.applied(applied);
-    if (leads !== undefined && termStartIndex !== undefined && applied >= termStartIndex) this.#announce(leads);
+    if (leaderTerm !== undefined && termStartIndex !== undefined && applied >= termStartIndex)
+      this.#announce(leaderTerm);
     this.#logChange();
   }
 

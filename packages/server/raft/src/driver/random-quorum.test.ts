@@ -21,16 +21,16 @@ interface Tally {
 
 /** Three nodes start as voters, and the others join later. */
 const NODES = 5;
-const PATIENCE = { timeoutMs: 5_000 };
+const TIMEOUT = { timeoutMs: 5_000 };
 
 /** Counts a successful call. Failures are expected in this test. */
 const count = (call: Promise<unknown>, success: () => void): Promise<void> => call.then(success, () => undefined);
 
 async function runWithFaults(seed: number, tally: Tally): Promise<void> {
-  const dice = new SeededRandom(seed);
-  const config = { snapshotAfterBytes: 1_500, keepBehindSnapshotBytes: dice.below(2) * 500, snapshotChunkBytes: 100 };
+  const random = new SeededRandom(seed);
+  const config = { snapshotAfterBytes: 1_500, keepBehindSnapshotBytes: random.below(2) * 500, snapshotChunkBytes: 100 };
   const quorum = await TestQuorum.started(3, config, seed);
-  quorum.network.lossOneIn = dice.below(2) * (5 + dice.below(50));
+  quorum.network.lossOneIn = random.below(2) * (5 + random.below(50));
   const start = (id: number): Promise<unknown> => (id <= 3 ? quorum.start(id) : quorum.join(id, [1, 2, 3]));
   for (const id of [4, 5]) await start(id);
   const acknowledged: string[] = [];
@@ -41,12 +41,12 @@ async function runWithFaults(seed: number, tally: Tally): Promise<void> {
   let restores = 0;
 
   for (let round = 0; round < ROUNDS; round++) {
-    const event = dice.below(100);
-    const id = 1 + dice.below(NODES);
+    const event = random.below(100);
+    const id = 1 + random.below(NODES);
     const running = quorum.nodes.get(id);
     if (event < 50) {
       const leader = quorum.leader;
-      for (let left = 1 + dice.below(5); leader !== undefined && left > 0; left--) {
+      for (let left = 1 + random.below(5); leader !== undefined && left > 0; left--) {
         const text = `p${++proposals}`;
         acknowledgedBefore.set(text, acknowledged.length);
         const done = leader.node.propose([Buffer.from(text)]).then(
@@ -56,7 +56,7 @@ async function runWithFaults(seed: number, tally: Tally): Promise<void> {
         uncertain.push(done);
       }
     } else if (event < 58 && running !== undefined) {
-      restores += running.journal.restores;
+      restores += running.stateMachine.restores;
       tally.crashes++;
       await quorum.crash(id);
     } else if (event < 75 && running === undefined) {
@@ -68,13 +68,13 @@ async function runWithFaults(seed: number, tally: Tally): Promise<void> {
     } else if (event < 97) {
       const node = quorum.leader?.node;
       const votes = node?.status.voters.some((voter) => voter.id === id) === true;
-      const change = votes ? node?.removeVoter({ id }, PATIENCE) : node?.addVoter({ id }, PATIENCE);
+      const change = votes ? node?.removeVoter({ id }, TIMEOUT) : node?.addVoter({ id }, TIMEOUT);
       if (change !== undefined) uncertain.push(count(change, () => tally.changes++));
     } else {
-      const transfer = quorum.leader?.node.transferLeadership(dice.below(2) === 0 ? id : undefined, PATIENCE);
+      const transfer = quorum.leader?.node.transferLeadership(random.below(2) === 0 ? id : undefined, TIMEOUT);
       if (transfer !== undefined) uncertain.push(count(transfer, () => tally.transfers++));
     }
-    await quorum.run(5 * dice.below(60));
+    await quorum.run(5 * random.below(60));
   }
 
   quorum.network.join();
@@ -96,10 +96,12 @@ async function runWithFaults(seed: number, tally: Tally): Promise<void> {
     if (last === undefined) await quorum.run(100);
   }
   const lastText = last;
-  await quorum.until('all have caught up', () => nodes.every(({ journal }) => journal.commands.includes(lastText)));
+  await quorum.until('all have caught up', () =>
+    nodes.every(({ stateMachine }) => stateMachine.commands.includes(lastText)),
+  );
   await quorum.settled(Promise.all(uncertain));
 
-  const [first, ...others] = nodes.map(({ journal }) => journal.commands);
+  const [first, ...others] = nodes.map(({ stateMachine }) => stateMachine.commands);
   for (const other of others) expect(other).toEqual(first);
   // Each acknowledged proposal appears once, after all those that were acknowledged before it was made.
   const places = new Map(first?.map((text, at) => [text, at]));
@@ -113,7 +115,7 @@ async function runWithFaults(seed: number, tally: Tally): Promise<void> {
   }
   expect(new Set(first).size).toBe(first?.length);
   tally.acknowledged += acknowledged.length;
-  tally.restores += restores + nodes.reduce((sum, { journal }) => sum + journal.restores, 0);
+  tally.restores += restores + nodes.reduce((sum, { stateMachine }) => sum + stateMachine.restores, 0);
   for (const { node } of nodes) await expectNoFault(node.failed);
   await quorum.stop();
 }

@@ -107,8 +107,13 @@ export class SnapshotReceiver {
 
   #respond(chunk: SnapshotChunk, nextSequence: number): void {
     const { term, snapshot } = chunk;
-    const back = { from: chunk.to, fromDirectory: chunk.toDirectory, to: chunk.from, toDirectory: chunk.fromDirectory };
-    this.ports.send({ type: 'snapshotChunkResponse', ...back, term, snapshot, nextSequence });
+    const restarted = {
+      from: chunk.to,
+      fromDirectory: chunk.toDirectory,
+      to: chunk.from,
+      toDirectory: chunk.fromDirectory,
+    };
+    this.ports.send({ type: 'snapshotChunkResponse', ...restarted, term, snapshot, nextSequence });
   }
 }
 

@@ -37,29 +37,29 @@ async function open(disks: MemoryStoreFactory, nodeId: number): Promise<RaftStor
 class Transfer {
   readonly time = new VirtualTime();
   readonly chunks: SnapshotChunk[] = [];
-  readonly answers: SnapshotChunkResponse[] = [];
+  readonly responses: SnapshotChunkResponse[] = [];
   readonly installed: InstallSnapshot[] = [];
   ended = 0;
 
   private constructor(
-    readonly there: RaftStorage,
+    readonly receiverStorage: RaftStorage,
     readonly sender: SnapshotSender,
     readonly receiver: SnapshotReceiver,
   ) {}
 
   static async begin(): Promise<Transfer> {
     const disks = new MemoryStoreFactory();
-    const [here, there] = [await open(disks, 1), await open(disks, 2)];
-    const writer = here.stage(MARK, CONFIGURATION, 9);
+    const [senderStorage, receiverStorage] = [await open(disks, 1), await open(disks, 2)];
+    const writer = senderStorage.stage(MARK, CONFIGURATION, 9);
     for (const record of RECORDS) await writer.add(Buffer.from(record));
-    await here.adopt(await writer.finish());
+    await senderStorage.adopt(await writer.finish());
     const onFault = (error: unknown): never => {
       throw error;
     };
     const parts: { transfer?: Transfer } = {};
     const transfer = (): Transfer => present(parts.transfer, 'transfer');
     const sender = new SnapshotSender({
-      storage: here,
+      storage: senderStorage,
       silenceMs: SILENCE_MS,
       windowChunks: WINDOW,
       awaitedBy: () => MARK.index,
@@ -69,14 +69,14 @@ class Transfer {
       onEnd: () => transfer().ended++,
     });
     const receiver = new SnapshotReceiver({
-      storage: there,
+      storage: receiverStorage,
       chunkBytes: 9,
       windowChunks: WINDOW,
       onFault,
-      send: (answer) => transfer().answers.push(answer),
+      send: (response) => transfer().responses.push(response),
       onComplete: (install) => transfer().installed.push(install),
     });
-    parts.transfer = new Transfer(there, sender, receiver);
+    parts.transfer = new Transfer(receiverStorage, sender, receiver);
     transfer().sender.begin(INSTALL);
     await turns();
     return transfer();
@@ -86,7 +86,7 @@ class Transfer {
   async exchange(passes: (chunk: SnapshotChunk) => boolean = () => true): Promise<void> {
     for (const chunk of this.chunks.splice(0)) if (passes(chunk)) this.receiver.onChunk(chunk);
     await turns();
-    for (const answer of this.answers.splice(0)) this.sender.onResponse(answer);
+    for (const response of this.responses.splice(0)) this.sender.onResponse(response);
     await turns();
   }
 
@@ -95,9 +95,9 @@ class Transfer {
     expect(this.installed).toEqual([INSTALL]);
     const pointer = present(this.receiver.take(MARK), 'content');
     expect(pointer.configuration).toEqual(CONFIGURATION);
-    await this.there.adopt(pointer);
+    await this.receiverStorage.adopt(pointer);
     const records: string[] = [];
-    for await (const piece of this.there.readSnapshot().records) records.push(...piece.map(String));
+    for await (const piece of this.receiverStorage.readSnapshot().records) records.push(...piece.map(String));
     expect(records).toEqual(RECORDS);
   }
 }
@@ -110,7 +110,7 @@ describe('a snapshot transfer', () => {
     expect(sequences(transfer.chunks)).toEqual([0, 1, 2, 3]);
     transfer.receiver.onChunk(present(transfer.chunks.shift(), 'piece'));
     await turns();
-    transfer.sender.onResponse(present(transfer.answers.shift(), 'answer'));
+    transfer.sender.onResponse(present(transfer.responses.shift(), 'answer'));
     await turns();
     expect(sequences(transfer.chunks)).toEqual([1, 2, 3, 4]);
     await transfer.finish();
@@ -176,12 +176,12 @@ describe('a snapshot transfer', () => {
     transfer.receiver.onChunk(newer);
     await turns();
     expect(transfer.installed.map(({ snapshot }) => snapshot.index)).toEqual([60]);
-    transfer.answers.length = 0;
+    transfer.responses.length = 0;
     transfer.receiver.onChunk({ ...newer, snapshot: { index: 70, term: 3 }, last: false });
     await turns();
     transfer.receiver.onChunk(present(old[0], 'piece'));
     await turns();
-    expect(transfer.answers.map(({ snapshot, nextSequence }) => [snapshot.index, nextSequence])).toEqual([
+    expect(transfer.responses.map(({ snapshot, nextSequence }) => [snapshot.index, nextSequence])).toEqual([
       [70, 1],
       [50, 0],
     ]);

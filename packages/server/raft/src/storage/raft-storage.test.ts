@@ -121,7 +121,7 @@ describe('RaftStorage', () => {
 
     it('rejects a non-empty store, and an invalid cluster ID or voter list', async () => {
       await expect(formatStore(store, FORMAT)).rejects.toMatchObject({ errorName: 'KAFKA_STORAGE_ERROR' });
-      const refused: Partial<Parameters<typeof formatStore>[1]>[] = [
+      const invalidOptions: Partial<Parameters<typeof formatStore>[1]>[] = [
         { clusterId: '' },
         { initialVoters: [...VOTERS, ...VOTERS] },
         { initialVoters: [{ id: -1, endpoint: 'a:1' }] },
@@ -129,7 +129,8 @@ describe('RaftStorage', () => {
         { initialVoters: [{ id: 7, endpoint: 'hö:1' }] },
         { directoryId: 'another-disk' },
       ];
-      for (const parts of refused) await expect(format(parts)).rejects.toMatchObject({ errorName: 'INVALID_CONFIG' });
+      for (const parts of invalidOptions)
+        await expect(format(parts)).rejects.toMatchObject({ errorName: 'INVALID_CONFIG' });
     });
   });
 
@@ -186,8 +187,8 @@ describe('RaftStorage', () => {
     });
     await expect(open()).rejects.toThrow('power failure');
     // The crash loses the oldest unsynced write. The first random draw is the number of writes to keep.
-    const answers = [0, 1];
-    store.crash({ below: () => answers.shift() ?? 0, float: () => 0 }, { holes: true });
+    const draws = [0, 1];
+    store.crash({ below: () => draws.shift() ?? 0, float: () => 0 }, { holes: true });
     store = await disks.open('disk');
     const { recovered } = await open();
     expect(recovered.snapshot).toEqual({ index: 2, term: 1 });

@@ -18,7 +18,7 @@ export type StoredPart =
   /** A torn last entry, which is truncated at startup. */
   | { readonly kind: 'unfinished'; readonly index: number }
   /** `index` is the corrupt entry's index, or undefined for the snapshot. */
-  | { readonly kind: 'damage'; readonly index: number | undefined; readonly why: string };
+  | { readonly kind: 'damage'; readonly index: number | undefined; readonly reason: string };
 
 const READ_BYTES = 1 << 20;
 const AFTER_ENTRIES = Buffer.from('f');
@@ -27,7 +27,7 @@ export async function* readStoredLog(store: KeyValueStore): AsyncGenerator<Store
   const value = await store.get(layout.SNAPSHOT_KEY);
   const pointer = value === undefined ? 'missing' : layout.decodeSnapshotPointer(value);
   if (typeof pointer === 'string') {
-    yield { kind: 'damage', index: undefined, why: `the snapshot pointer is ${pointer}` };
+    yield { kind: 'damage', index: undefined, reason: `the snapshot pointer is ${pointer}` };
     yield* readEntries(store, undefined);
     return;
   }
@@ -44,11 +44,11 @@ async function* readContent(store: KeyValueStore, pointer: SnapshotPointer): Asy
       const records = key.equals(layout.chunkKey(pointer.id, count)) ? layout.decodeChunk(value) : 'missing';
       count += 1;
       if (typeof records !== 'string') yield { kind: 'pieces', pieces: records };
-      else yield { kind: 'damage', index: undefined, why: `chunk ${count} of the snapshot is ${records}` };
+      else yield { kind: 'damage', index: undefined, reason: `chunk ${count} of the snapshot is ${records}` };
     }
   }
   if (count < pointer.chunks) {
-    yield { kind: 'damage', index: undefined, why: `the snapshot ends after ${count} of ${pointer.chunks} chunks` };
+    yield { kind: 'damage', index: undefined, reason: `the snapshot ends after ${count} of ${pointer.chunks} chunks` };
   }
 }
 
@@ -60,10 +60,10 @@ async function* readEntries(store: KeyValueStore, snapshot: SnapshotMark | undef
     for (const { key, value } of chunk) {
       const index = layout.indexOfEntryKey(key);
       if (unfinished !== undefined) {
-        yield { kind: 'damage', index: unfinished, why: 'the entry is truncated, and more entries follow' };
+        yield { kind: 'damage', index: unfinished, reason: 'the entry is truncated, and more entries follow' };
       }
       if (next !== undefined && index !== next) {
-        yield { kind: 'damage', index: next, why: `the entries from this index up to ${index} are missing` };
+        yield { kind: 'damage', index: next, reason: `the entries from this index up to ${index} are missing` };
       }
       next = index + 1;
       const entry = layout.decodeEntry(value);
@@ -75,8 +75,8 @@ async function* readEntries(store: KeyValueStore, snapshot: SnapshotMark | undef
 }
 
 function entryPart(index: number, entry: Entry | 'corrupt'): StoredPart {
-  if (entry === 'corrupt') return { kind: 'damage', index, why: 'the entry fails its checksum' };
-  if (entry.index !== index) return { kind: 'damage', index, why: `entry ${entry.index} is stored at this index` };
+  if (entry === 'corrupt') return { kind: 'damage', index, reason: 'the entry fails its checksum' };
+  if (entry.index !== index) return { kind: 'damage', index, reason: `entry ${entry.index} is stored at this index` };
   const configuration = isMembershipChange(entry.kind) ? decodeConfiguration(entry.command) : undefined;
   return { kind: 'entry', entry, configuration };
 }

@@ -5,13 +5,13 @@ import { MemoryStoreFactory } from '@barnabas/store';
 import type { MemoryStore } from '@barnabas/store';
 import { startRaft } from '../start-raft.js';
 import type { RaftConfig, RaftNode, RaftOptions } from '../types.js';
-import { Journal } from './journal.js';
+import { RecordingStateMachine } from './recording-state-machine.js';
 import { MemoryNetwork } from './memory-network.js';
 
 export interface QuorumNode {
   readonly id: number;
   readonly node: RaftNode;
-  readonly journal: Journal;
+  readonly stateMachine: RecordingStateMachine;
   readonly store: MemoryStore;
   readonly timers: FreezingTimers;
 }
@@ -82,7 +82,7 @@ export class TestQuorum {
 
   async #start(id: number, options: Pick<RaftOptions, 'initialVoters' | 'bootstrapServers'>): Promise<QuorumNode> {
     const store = await this.disks.open(`node-${id}`);
-    const journal = new Journal();
+    const stateMachine = new RecordingStateMachine();
     const timers = new FreezingTimers(this.time);
     const node = await startRaft({
       nodeId: id,
@@ -94,11 +94,11 @@ export class TestQuorum {
       timers,
       random: this.random,
       logger: silentLogger,
-      stateMachine: journal,
+      stateMachine,
       config: this.config,
       ...options,
     });
-    const started = { id, node, journal, store, timers };
+    const started = { id, node, stateMachine, store, timers };
     this.nodes.set(id, started);
     return started;
   }
@@ -121,7 +121,7 @@ export class TestQuorum {
   }
 
   get leader(): QuorumNode | undefined {
-    return [...this.nodes.values()].find(({ journal }) => journal.leads !== undefined);
+    return [...this.nodes.values()].find(({ stateMachine }) => stateMachine.leaderTerm !== undefined);
   }
 
   /** Advances time. */

@@ -8,7 +8,7 @@ import { MemoryStoreFactory } from '@barnabas/store';
 import { until } from '../../../../../test/support/until.js';
 import { startRaft } from '../start-raft.js';
 import { directoryIdOf } from '../storage/format.js';
-import { Journal } from '../test-kit/journal.js';
+import { RecordingStateMachine } from '../test-kit/recording-state-machine.js';
 import type { RaftNode, RaftOptions, Voter } from '../types.js';
 import { createGrpcTransport } from './grpc-transport.js';
 
@@ -19,7 +19,7 @@ const HOST = '127.0.0.1';
 interface Running {
   readonly id: number;
   readonly node: RaftNode;
-  readonly journal: Journal;
+  readonly stateMachine: RecordingStateMachine;
   stop(): Promise<void>;
 }
 
@@ -62,9 +62,9 @@ class GrpcQuorum {
     const port = Number(place.endpoint.split(':')[1]);
     const server = await serve({ listen: { host: HOST, port }, services: [service], logger: silentLogger });
     const store = await this.disks.open(`${clusterId}-${id}`);
-    const journal = new Journal();
+    const stateMachine = new RecordingStateMachine();
     const quorum = { nodeId: id, clusterId, ...place };
-    const options = { ...environment, ...quorum, store, transport, stateMachine: journal, config: CONFIG };
+    const options = { ...environment, ...quorum, store, transport, stateMachine, config: CONFIG };
     const node = await startRaft(options);
     const stop = async () => {
       this.running.delete(id);
@@ -73,18 +73,20 @@ class GrpcQuorum {
       await server.stop(0);
       await store.close();
     };
-    const running = { id, node, journal, stop };
+    const running = { id, node, stateMachine, stop };
     this.running.set(id, running);
     return running;
   }
 
   leader(): Promise<Running> {
-    return until(() => [...this.running.values()].find(({ journal }) => journal.leads !== undefined));
+    return until(() => [...this.running.values()].find(({ stateMachine }) => stateMachine.leaderTerm !== undefined));
   }
 
   async agree(commands: readonly string[]): Promise<void> {
-    await until(() => [...this.running.values()].every(({ journal }) => journal.commands.length === commands.length));
-    for (const { journal } of this.running.values()) expect(journal.commands).toEqual(commands);
+    await until(() =>
+      [...this.running.values()].every(({ stateMachine }) => stateMachine.commands.length === commands.length),
+    );
+    for (const { stateMachine } of this.running.values()) expect(stateMachine.commands).toEqual(commands);
   }
 
   async stop(): Promise<void> {
@@ -139,7 +141,7 @@ describe('a quorum over gRPC', () => {
       const { leaderId } = running.node.status;
       return leaderId !== undefined && leaderId !== leader.id && quorum.running.get(leaderId);
     });
-    await until(() => next.journal.leads !== undefined);
+    await until(() => next.stateMachine.leaderTerm !== undefined);
     await next.node.propose([Buffer.from('b')]);
     // The removed node keeps replicating as an observer.
     await quorum.agree(['a', 'b']);
@@ -149,15 +151,15 @@ describe('a quorum over gRPC', () => {
   it('exchanges nothing with a node of another cluster at a voter’s address', async () => {
     quorum = await GrpcQuorum.started(3);
     const leader = await quorum.leader();
-    const stranger = leader.id === 3 ? 2 : 3;
-    await present(quorum.running.get(stranger), 'node').stop();
-    const { node, journal } = await quorum.start(stranger, 'village');
+    const unknownNode = leader.id === 3 ? 2 : 3;
+    await present(quorum.running.get(unknownNode), 'node').stop();
+    const { node, stateMachine } = await quorum.start(unknownNode, 'village');
     await leader.node.propose([Buffer.from('a')]);
     await until(() => node.status.role === 'preCandidate');
-    expect(journal.commands).toEqual([]);
-    expect(node.status.voters.filter(({ id }) => id !== stranger).map(({ lastContactMs }) => lastContactMs)).toEqual([
-      -1, -1,
-    ]);
+    expect(stateMachine.commands).toEqual([]);
+    expect(node.status.voters.filter(({ id }) => id !== unknownNode).map(({ lastContactMs }) => lastContactMs)).toEqual(
+      [-1, -1],
+    );
     expect((await quorum.leader()).id).toBe(leader.id);
   });
 
@@ -166,19 +168,19 @@ describe('a quorum over gRPC', () => {
     await quorum.leader();
     const connector = createConnector();
     const endpoint = present(quorum.voters[1], 'voter').endpoint;
-    const answerTo = (hello: Partial<internal.RaftHello>): Promise<BarnabasError | undefined> =>
+    const responseTo = (hello: Partial<internal.RaftHello>): Promise<BarnabasError | undefined> =>
       new Promise((resolve) => {
         const stream = connector.channel(endpoint).client(internal.RaftServiceDefinition).connect();
         stream.handle({ onMessage: () => stream.end(), onClose: resolve });
         const complete = { clusterId: 'castle', from: 1, to: 2, fromDirectory: 'a-disk', ...hello };
         stream.write({ part: { $case: 'hello', hello: complete } });
       });
-    expect(await answerTo({ clusterId: 'village' })).toMatchObject({ errorName: 'INCONSISTENT_CLUSTER_ID' });
-    expect(await answerTo({ to: 3 })).toMatchObject({ errorName: 'INVALID_REQUEST' });
+    expect(await responseTo({ clusterId: 'village' })).toMatchObject({ errorName: 'INCONSISTENT_CLUSTER_ID' });
+    expect(await responseTo({ to: 3 })).toMatchObject({ errorName: 'INVALID_REQUEST' });
     const itself = { from: 2, fromDirectory: directoryIdOf('castle', 2) };
-    expect(await answerTo(itself)).toMatchObject({ errorName: 'INVALID_REQUEST' });
+    expect(await responseTo(itself)).toMatchObject({ errorName: 'INVALID_REQUEST' });
     // A node that connects to a bootstrap address does not know the ID of the node there, and sends -1.
-    expect(await answerTo({ from: 9, to: -1 })).toBeUndefined();
+    expect(await responseTo({ from: 9, to: -1 })).toBeUndefined();
     connector.close();
   });
 

@@ -18,10 +18,10 @@ class FakeStream implements LinkStream {
 
 const SELF = { id: 1, directoryId: 'one' };
 const PEER = { id: 2, directoryId: 'two' };
-const there = { from: 1, fromDirectory: 'one', to: 2, toDirectory: 'two', term: 3 };
-const back = { from: 2, fromDirectory: 'two', to: 1, toDirectory: 'one', term: 3 };
-const message = { type: 'heartbeat', ...there, commitIndex: 4, round: 5 } as const;
-const answer: internal.RaftMessage = {
+const outbound = { from: 1, fromDirectory: 'one', to: 2, toDirectory: 'two', term: 3 };
+const inbound = { from: 2, fromDirectory: 'two', to: 1, toDirectory: 'one', term: 3 };
+const message = { type: 'heartbeat', ...outbound, commitIndex: 4, round: 5 } as const;
+const response: internal.RaftMessage = {
   term: 3,
   body: { $case: 'heartbeatResponse', heartbeatResponse: { round: 5 } },
 };
@@ -36,23 +36,23 @@ describe('Link', () => {
   it('sends on the newest stream, receives on all, and drops messages while it has none', () => {
     const { link, received } = setUp();
     const [old, recent] = [new FakeStream(), new FakeStream()];
-    const heard = { type: 'heartbeatResponse', ...back, round: 5 };
+    const expected = { type: 'heartbeatResponse', ...inbound, round: 5 };
     link.send(message);
-    link.onMessage(old, answer);
+    link.onMessage(old, response);
     link.attach(old);
     link.send(message);
     link.attach(recent);
     link.send(message);
     expect([old.written.length, recent.written.length]).toEqual([1, 1]);
-    link.onMessage(old, answer);
-    link.onMessage(recent, answer);
-    expect(received).toEqual([heard, heard]);
+    link.onMessage(old, response);
+    link.onMessage(recent, response);
+    expect(received).toEqual([expected, expected]);
     link.detach(recent);
     link.send(message);
     expect([old.written.length, recent.written.length, link.isEmpty]).toEqual([2, 1, false]);
     link.detach(old);
     link.send(message);
-    link.onMessage(old, answer);
+    link.onMessage(old, response);
     expect([old.written.length, received.length, link.isEmpty]).toEqual([2, 2, true]);
   });
 
@@ -84,7 +84,7 @@ describe('Link', () => {
     for (let second = 0; second < 20; second++) {
       link.send(message);
       time.advance(1_000);
-      if (second < 10) link.onMessage(stream, answer);
+      if (second < 10) link.onMessage(stream, response);
       if (second === 14) expect(stream.cancelled).toBe(false);
     }
     expect(stream.cancelled).toBe(true);

@@ -4,8 +4,8 @@ import { encodeConfiguration } from '../core/index.js';
 import type { CarriedMessage } from '../peer-message.js';
 import { fromProto, toProto } from './wire.js';
 
-const THERE = { id: 3, directoryId: 'three' };
-const HERE = { id: 5, directoryId: 'five' };
+const REMOTE = { id: 3, directoryId: 'three' };
+const LOCAL = { id: 5, directoryId: 'five' };
 const sender = { from: 3, fromDirectory: 'three' };
 const ends = { ...sender, to: 5, toDirectory: 'five' };
 
@@ -75,7 +75,7 @@ describe('messages between voters', () => {
     fc.assert(
       fc.property(message, (sent) => {
         const encoded = internal.RaftMessage.encode(toProto(sent)).finish();
-        expect(fromProto(internal.RaftMessage.decode(encoded), THERE, HERE)).toEqual(sent);
+        expect(fromProto(internal.RaftMessage.decode(encoded), REMOTE, LOCAL)).toEqual(sent);
       }),
       { numRuns: 500 },
     );
@@ -93,28 +93,28 @@ describe('messages between voters', () => {
       entries: [entry],
     };
     const encoded = internal.RaftMessage.encode(toProto(sent)).finish();
-    const received = fromProto(internal.RaftMessage.decode(encoded), THERE, HERE);
+    const received = fromProto(internal.RaftMessage.decode(encoded), REMOTE, LOCAL);
     encoded.fill(0);
     expect(received).toEqual(sent);
   });
 
   it('are ignored if their type is unknown', () => {
-    expect(fromProto({ term: 1, body: undefined }, THERE, HERE)).toBeUndefined();
+    expect(fromProto({ term: 1, body: undefined }, REMOTE, LOCAL)).toBeUndefined();
     const response = { $case: 'appendResponse', appendResponse: { result: undefined } } as const;
-    expect(fromProto({ term: 1, body: response }, THERE, HERE)).toBeUndefined();
+    expect(fromProto({ term: 1, body: response }, REMOTE, LOCAL)).toBeUndefined();
   });
 
   it('are ignored entirely if they contain an unknown or invalid entry', () => {
     const entry = { term: 1, kind: internal.RaftEntryKind.COMMAND, command: Buffer.alloc(0) };
     const append = { prevIndex: 0, prevTerm: 0, commitIndex: 0, entries: [entry, { ...entry, kind: 99 }] };
-    expect(fromProto({ term: 1, body: { $case: 'append', append } }, THERE, HERE)).toBeUndefined();
+    expect(fromProto({ term: 1, body: { $case: 'append', append } }, REMOTE, LOCAL)).toBeUndefined();
     const nonsense = { ...entry, kind: internal.RaftEntryKind.PROMOTE, command: Buffer.from('nonsense') };
     append.entries = [nonsense];
-    expect(fromProto({ term: 1, body: { $case: 'append', append } }, THERE, HERE)).toBeUndefined();
+    expect(fromProto({ term: 1, body: { $case: 'append', append } }, REMOTE, LOCAL)).toBeUndefined();
   });
 
   it('carry the sender’s endpoint in an announcement', () => {
     const sent = { type: 'announce', ...sender, term: 4, toEndpoint: 'b:1', endpoint: 'a:1' } as const;
-    expect(fromProto(toProto(sent), THERE, HERE)).toEqual({ ...sent, toEndpoint: '' });
+    expect(fromProto(toProto(sent), REMOTE, LOCAL)).toEqual({ ...sent, toEndpoint: '' });
   });
 });

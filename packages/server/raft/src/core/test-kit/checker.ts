@@ -16,7 +16,7 @@
 import { assert, present } from '@barnabas/common';
 import { decodeConfiguration, isMembershipChange, isSame, majorityOf } from '../index.js';
 import type { Configuration, Entry, Message, NodeId, PersistGroup, Ready } from '../index.js';
-import { describeEntry } from './describe.js';
+import { describeEntry } from './format.js';
 import { holds } from './test-node.js';
 import type { Disk, TestNode } from './test-node.js';
 
@@ -52,7 +52,7 @@ export class Checker {
     this.restarted(node);
   }
 
-  asked(readId: number): void {
+  readRequested(readId: number): void {
     this.#reads.set(readId, this.committedIndex);
   }
 
@@ -60,7 +60,7 @@ export class Checker {
   sent(node: TestNode, messages: readonly Message[]): void {
     for (const message of messages) {
       if (message.type === 'voteResponse' && message.granted) this.#voted(message, message.to);
-      else if (message.type === 'preVote' || message.type === 'vote') this.#checkStands(node);
+      else if (message.type === 'preVote' || message.type === 'vote') this.#checkCampaign(node);
     }
   }
 
@@ -102,7 +102,7 @@ export class Checker {
     this.#votes.set(key, candidate);
   }
 
-  #checkStands(node: TestNode): void {
+  #checkCampaign(node: TestNode): void {
     if (!node.running) return;
     const { configuration, configurationIndex, snapshot } = node.core.status;
     const before =

@@ -11,7 +11,7 @@ import { assert, InvariantError, present, SeededRandom } from '@barnabas/common'
 import { changed, isSame, majorityOf, NO_MEMBERS } from '../index.js';
 import type { Configuration, CoreOptions, MembershipChange, Message, NodeId } from '../index.js';
 import { Checker } from './checker.js';
-import { describeConfiguration, describeMessage, describeReady } from './describe.js';
+import { describeConfiguration, describeMessage, describeReady } from './format.js';
 import { bytesOf, memberNamed, TestNode, votersNamed } from './test-node.js';
 import type { Packet } from './test-node.js';
 
@@ -61,7 +61,7 @@ type EventKind =
   | ('announce' | 'change' | 'transfer' | 'loseDisk');
 
 /** Picks the frequency of each event kind per seed, so some runs have many crashes and others a slow disk. */
-function weather(random: SeededRandom): EventKind[] {
+function eventWeights(random: SeededRandom): EventKind[] {
   const upTo = (most: number): number => 1 + random.below(most);
   const counts: Readonly<Record<EventKind, number>> = {
     deliver: 400 + upTo(800),
@@ -97,7 +97,7 @@ class RandomRun {
   readonly #kinds: readonly EventKind[];
   readonly #lossOneIn: number;
   #network: Packet[] = [];
-  #calm = false;
+  #isHealed = false;
   #proposals = 0;
   #reads = 0;
   #restores = 0;
@@ -111,7 +111,7 @@ class RandomRun {
 
   constructor(readonly options: RandomRunOptions) {
     this.#random = new SeededRandom(options.seed);
-    this.#kinds = weather(this.#random);
+    this.#kinds = eventWeights(this.#random);
     this.#lossOneIn = 5 + this.#random.below(200);
     const ids = Array.from({ length: options.nodes + JOINERS }, (_, at) => at + 1);
     const first = votersNamed(...ids.slice(0, options.nodes));
@@ -191,7 +191,7 @@ class RandomRun {
     if ((votes && leaderId !== undefined) || this.#cut.has(node.id)) return;
     for (const other of this.#nodes) {
       if (other === node || !other.running || this.#cut.has(other.id)) continue;
-      if (this.#calm || this.#random.below(2) === 0) other.core.observe(node.member);
+      if (this.#isHealed || this.#random.below(2) === 0) other.core.observe(node.member);
     }
   }
 
@@ -202,7 +202,7 @@ class RandomRun {
     const [observer, learner] = [pick(node.core.observers), pick(configuration.learners)];
     // Remove a member that lost its disk first, because its replacement cannot join until then.
     const members = [...configuration.voters, ...configuration.learners];
-    const dead = members.find((member) => !this.#isThere(member));
+    const dead = members.find((member) => !this.#hasDisk(member));
     const leaving = dead ?? pick(members);
     const choices: (MembershipChange | undefined)[] = [
       observer && { kind: 'addLearner', member: observer },
@@ -214,20 +214,20 @@ class RandomRun {
     const change = pick(choices);
     if (change === undefined) return;
     const next = changed(configuration, change);
-    if (typeof next === 'string' || !this.#canDecide(next)) return;
+    if (typeof next === 'string' || !this.#hasMajority(next)) return;
     if (typeof node.core.changeMembership(change) === 'string') return;
     this.#changes++;
     this.#note(() => [`${node.id} begins to ${change.kind}`]);
     this.#pass(node);
   }
 
-  #isThere(member: { readonly id: NodeId; readonly directoryId: string }): boolean {
+  #hasDisk(member: { readonly id: NodeId; readonly directoryId: string }): boolean {
     return this.#nodes.some((node) => isSame(node.member, member));
   }
 
   /** Whether a majority of the configuration's voters still have their disks. */
-  #canDecide({ voters }: Configuration): boolean {
-    return voters.filter((voter) => this.#isThere(voter)).length >= majorityOf(voters.length);
+  #hasMajority({ voters }: Configuration): boolean {
+    return voters.filter((voter) => this.#hasDisk(voter)).length >= majorityOf(voters.length);
   }
 
   #transfer(node: TestNode): void {
@@ -245,7 +245,7 @@ class RandomRun {
       ...(other.running ? [other.core.status.configuration] : []),
     ]);
     const survives = known.every(({ voters }) => {
-      const left = voters.filter((voter) => this.#isThere(voter) && !isSame(voter, node.member));
+      const left = voters.filter((voter) => this.#hasDisk(voter) && !isSame(voter, node.member));
       return voters.length === 0 || left.length >= majorityOf(voters.length);
     });
     if (!survives) return;
@@ -262,7 +262,7 @@ class RandomRun {
 
   #read(node: TestNode): void {
     const id = ++this.#reads;
-    this.#checker.asked(id);
+    this.#checker.readRequested(id);
     if (node.core.read(id)) this.#pass(node);
   }
 
@@ -333,8 +333,8 @@ class RandomRun {
   #deliverOne(): void {
     if (this.#network.length === 0) return;
     // Deliver mostly in order, and drop or duplicate a few messages.
-    const at = this.#calm || this.#random.below(4) > 0 ? 0 : this.#random.below(this.#network.length);
-    const fate = this.#calm ? 99 : this.#random.below(this.#lossOneIn);
+    const at = this.#isHealed || this.#random.below(4) > 0 ? 0 : this.#random.below(this.#network.length);
+    const fate = this.#isHealed ? 99 : this.#random.below(this.#lossOneIn);
     const packet = present(this.#network[at], 'packet');
     if (fate !== 0) this.#network.splice(at, 1);
     if (packet.message.type === 'installSnapshot' && this.#random.below(2) === 0) this.#late.push(packet);
@@ -348,7 +348,7 @@ class RandomRun {
 
   /** Heals all faults. A leader must then be elected and commit, and all nodes must catch up. */
   #heal(): void {
-    this.#calm = true;
+    this.#isHealed = true;
     this.#join();
     for (const node of this.#nodes) this.#start(node);
     let target: { readonly term: number; readonly index: number } | undefined;

@@ -42,14 +42,14 @@ import { assert, present } from '@barnabas/common';
 import type { Random } from '@barnabas/common';
 import { NO_MEMBERS } from '../index.js';
 import type { MembershipChange, Message, NodeId, RaftCore } from '../index.js';
-import { describeConfiguration, describeEntry, describeMessage, describeReady } from './describe.js';
+import { describeConfiguration, describeEntry, describeMessage, describeReady } from './format.js';
 import { bytesOf, memberNamed, TestNode, votersNamed } from './test-node.js';
 import type { Packet } from './test-node.js';
 
 const ELECTION_TICKS = 10;
 
 /** Fixed, distinct election timeouts: 10 ticks for node 1, and 2 more for each further node. */
-const patienceOf = (id: NodeId): Random => ({ below: () => 2 * (id - 1), float: () => 0 });
+const electionTimeoutOf = (id: NodeId): Random => ({ below: () => 2 * (id - 1), float: () => 0 });
 
 /** Runs a transcript and returns it with the actual outputs. */
 export function runTranscript(text: string): string {
@@ -182,7 +182,7 @@ export class TranscriptRun {
         directoryId: memberNamed(id).directoryId,
         electionTicks: ELECTION_TICKS,
         heartbeatTicks: 1,
-        random: patienceOf(id),
+        random: electionTimeoutOf(id),
         maxInflightBytes: setting('bytes', 1e9),
         keepBehindSnapshotBytes: setting('keep', 0),
         maxAppendBytes: setting('append', 1000),

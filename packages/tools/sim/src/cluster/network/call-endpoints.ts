@@ -82,7 +82,7 @@ abstract class SimulatedEnd extends StreamEnd<unknown, unknown> {
 
   /** Stops reading. The listener is notified asynchronously. */
   protected leave(error: BarnabasError | undefined): void {
-    this.mute();
+    this.suppressEvents();
     this.parts.incoming.close();
     queueMicrotask(() => this.conclude(error));
   }
@@ -102,16 +102,16 @@ export class ClientEnd extends SimulatedEnd {
 
   end(error?: BarnabasError): void {
     if (!this.markEnded()) return;
-    if (error !== undefined) this.breakOff(error);
+    if (error !== undefined) this.abortStream(error);
     else this.parts.out.push({ kind: 'half' });
   }
 
   cancel(): void {
-    this.breakOff(cancelledByCaller());
+    this.abortStream(cancelledByCaller());
   }
 
-  breakOff(error: BarnabasError): void {
-    if (this.over || this.muted) return;
+  abortStream(error: BarnabasError): void {
+    if (this.over || this.eventsSuppressed) return;
     this.parts.out.abort('gone');
     this.leave(error);
   }
@@ -140,13 +140,13 @@ export class ServerEnd extends SimulatedEnd {
   }
 
   cancel(): void {
-    if (this.over || this.muted) return;
+    if (this.over || this.eventsSuppressed) return;
     this.markEnded();
     this.parts.out.abort('gone');
     this.leave(abortedByServer());
   }
 
-  breakOff(error: BarnabasError): void {
+  abortStream(error: BarnabasError): void {
     this.end(error);
   }
 

@@ -81,11 +81,11 @@ export class Call {
     const { call, parts } = this;
     const { scope } = parts.client;
     const { method, timeoutMs, signal } = call;
-    const onAbort = (): void => end.breakOff(cancelledByCaller());
+    const onAbort = (): void => end.abortStream(cancelledByCaller());
     const deadline =
       timeoutMs === undefined
         ? undefined
-        : scope.after(timeoutMs, () => end.breakOff(deadlineExceeded()), `${method.name} deadline`);
+        : scope.after(timeoutMs, () => end.abortStream(deadlineExceeded()), `${method.name} deadline`);
     signal?.addEventListener('abort', onAbort, { once: true });
     const end: ClientEnd = new ClientEnd({
       classify: call.classify,

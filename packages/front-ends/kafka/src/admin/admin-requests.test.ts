@@ -5,36 +5,36 @@ import type { Channel } from '@barnabas/rpc';
 import { SeenCluster } from '../cluster/seen-cluster.js';
 import type { KafkaMetadata } from '../cluster/seen-cluster.js';
 import { pbkdf2Sync } from 'node:crypto';
-import { ADMINISTRATION } from './administration.js';
-import type { RequestKey } from '../listener/answering.js';
+import { ADMIN_HANDLERS } from './administration.js';
+import type { RequestKey } from '../listener/request-handler.js';
 import { API, writeApiVersions } from '../listener/apis.js';
 import { readResponse } from '../messages/codec.js';
 import type { Given } from '../messages/codec.js';
 import { KEYS } from '../messages/table.js';
 import type { Requests } from '../messages/types.js';
-import { ask as askFor } from '../test-kit/asking.js';
+import { sendRequest as sendRequestTo } from '../test-kit/send-request.js';
 
-let heard: unknown[];
-let answer: object;
+let received: unknown[];
+let reply: object;
 let forbidden: ReadonlySet<string>;
-const NOTHING_KNOWN = { topicName: () => undefined, leaderOf: () => undefined, partitionsOf: () => 0 };
+const EMPTY_METADATA = { topicName: () => undefined, leaderOf: () => undefined, partitionsOf: () => 0 };
 let known: KafkaMetadata;
 const service = new Proxy(
   {},
   {
     get: () => (request: unknown) => {
-      heard.push(request);
-      return Promise.resolve(answer);
+      received.push(request);
+      return Promise.resolve(reply);
     },
   },
 );
 const channel = { client: () => service } as unknown as Channel;
 
-function ask<Key extends RequestKey>(key: Key, request: Given<Requests[Key]>, version?: number) {
+function send<Key extends RequestKey>(key: Key, request: Given<Requests[Key]>, version?: number) {
   const permits = ({ operation }: Access) => !forbidden.has(operation);
   const client = { software: { name: 'apache-kafka-java', version: '4.4.0' }, permits, nowMs: () => 0 };
   const ports = { channel, cluster: new SeenCluster({ host: 'here', port: 1 }, known), ...client };
-  return askFor(ADMINISTRATION, ports, key, request, version);
+  return sendRequestTo(ADMIN_HANDLERS, ports, key, request, version);
 }
 
 /** Encodes a length-delimited Protobuf field. */
@@ -58,8 +58,8 @@ function metric(name: string, kind: number, points: readonly (readonly [value: n
 }
 
 beforeEach(() => {
-  heard = [];
-  known = NOTHING_KNOWN;
+  received = [];
+  known = EMPTY_METADATA;
   forbidden = new Set();
 });
 
@@ -67,99 +67,99 @@ test('share group state requests require the CLUSTER_ACTION permission', async (
   forbidden = new Set(['CLUSTER_ACTION']);
   const request = { groupId: 'jobs', topics: [{ topicId: 'QgCigXAeQ6CwUtSqFhh1Sg', partitions: [{ partition: 0 }] }] };
   for (const key of [83, 84, 85, 86, 87] as const) {
-    const { results } = await ask(key, request);
+    const { results } = await send(key, request);
     expect(results[0]?.partitions[0]?.errorCode).toBe(v1.ErrorCode.CLUSTER_AUTHORIZATION_FAILED);
   }
-  expect(heard).toEqual([]);
+  expect(received).toEqual([]);
 });
 
 test('translates AlterClientQuotas to an entity path, and DescribeClientQuotas to filters', async () => {
-  answer = { results: [{}] };
+  reply = { results: [{}] };
   // The order of the components does not matter. A null name means the default entity.
   const entity = [
     { entityType: 'client-id', entityName: null },
     { entityType: 'user', entityName: 'a/b' },
   ];
   const entries = [{ entity, ops: [{ key: 'producer_byte_rate', value: 1.5 }] }];
-  expect(await ask(KEYS.alterClientQuotas, { entries, validateOnly: true })).toMatchObject({ entries: [{ entity }] });
+  expect(await send(KEYS.alterClientQuotas, { entries, validateOnly: true })).toMatchObject({ entries: [{ entity }] });
   const name = 'users/a%2Fb/clients/<default>';
   const ops = [{ type: v1.AlterConfigOpType.SET, key: 'producer_byte_rate', value: '1.5' }];
   const resource = { type: v1.ConfigResourceType.CLIENT_QUOTA, name };
-  expect(heard).toEqual([{ resources: [{ resource, ops }], validateOnly: true }]);
+  expect(received).toEqual([{ resources: [{ resource, ops }], validateOnly: true }]);
 
-  answer = { quotas: [{ entity: [{ entityType: 'user' }], values: { request_percentage: 50 } }] };
+  reply = { quotas: [{ entity: [{ entityType: 'user' }], values: { request_percentage: 50 } }] };
   const components = [0, 1, 2].map((matchType) => ({ entityType: 'user', matchType, match: 'ann' }));
-  const found = await ask(KEYS.describeClientQuotas, { components, strict: true });
+  const found = await send(KEYS.describeClientQuotas, { components, strict: true });
   const matches = [{ $case: 'name', name: 'ann' }, { $case: 'default', default: true }, undefined];
-  expect(heard[1]).toMatchObject({ filters: matches.map((match) => ({ entityType: 'user', match })), strict: true });
+  expect(received[1]).toMatchObject({ filters: matches.map((match) => ({ entityType: 'user', match })), strict: true });
   expect(found.entries).toEqual([
     { entity: [{ entityType: 'user', entityName: null }], values: [{ key: 'request_percentage', value: 50 }] },
   ]);
 });
 
 test('alters share group settings separately from other group settings, and keeps unchanged ones', async () => {
-  answer = { results: [{}], groups: [{ config: { deliveryCountLimit: 3, deadLetterTopic: 'dead' } }] };
+  reply = { results: [{}], groups: [{ config: { deliveryCountLimit: 3, deadLetterTopic: 'dead' } }] };
   const alter = async (settings: Readonly<Record<string, string | null>>) => {
     const [SET, DELETE, GROUP] = [0, 1, 32];
     const configs = Object.entries(settings).map(([name, value]) => {
       return { name, value, configOperation: value === null ? DELETE : SET };
     });
     const resources = [{ resourceType: GROUP, resourceName: 'workers', configs }];
-    return (await ask(KEYS.incrementalAlterConfigs, { resources })).responses[0]?.errorCode;
+    return (await send(KEYS.incrementalAlterConfigs, { resources })).responses[0]?.errorCode;
   };
   const changes = { 'share.auto.offset.reset': 'latest', 'errors.deadletterqueue.topic.name': null };
   expect(await alter({ ...changes, 'consumer.session.timeout.ms': '9000' })).toBe(0);
   const config = { deliveryCountLimit: 3, deadLetterTopic: '', autoOffsetReset: v1.ShareOffsetReset.LATEST };
-  expect(heard.slice(1)).toMatchObject([
+  expect(received.slice(1)).toMatchObject([
     { groupId: 'workers', config },
     { resources: [{ ops: [{ key: 'consumer.session.timeout.ms' }] }] },
   ]);
   expect(await alter({ 'share.delivery.count.limit': 'many' })).toBe(v1.ErrorCode.INVALID_CONFIG);
-  expect(heard).toHaveLength(4);
+  expect(received).toHaveLength(4);
 });
 
 test('WriteTxnMarkers aborts a hanging transaction, and rejects a commit', async () => {
-  answer = {};
+  reply = {};
   const topics = [{ name: 'paid', partitionIndexes: [2] }];
   const markers = [false, true].map((transactionResult) => ({ producerId: 7, transactionResult, topics }));
-  const told = (errorCode: number) => [{ name: 'paid', partitions: [{ partitionIndex: 2, errorCode }] }];
-  expect((await ask(KEYS.writeTxnMarkers, { markers })).markers).toEqual([
-    { producerId: 7, topics: told(0) },
-    { producerId: 7, topics: told(v1.ErrorCode.INVALID_REQUEST) },
+  const expectedTopics = (errorCode: number) => [{ name: 'paid', partitions: [{ partitionIndex: 2, errorCode }] }];
+  expect((await send(KEYS.writeTxnMarkers, { markers })).markers).toEqual([
+    { producerId: 7, topics: expectedTopics(0) },
+    { producerId: 7, topics: expectedTopics(v1.ErrorCode.INVALID_REQUEST) },
   ]);
-  expect(heard).toEqual([{ transactionalId: '', partition: { topic: 'paid', partition: 2 }, producerId: 7 }]);
+  expect(received).toEqual([{ transactionalId: '', partition: { topic: 'paid', partition: 2 }, producerId: 7 }]);
 });
 
 test('CreateTopics returns the topic ID, partition count and configs in versions that have them', async () => {
   const topic = { name: 'a', topicId: 'A'.repeat(21) + 'Q', partitions: 3, replicationFactor: 2 };
   const entry = { key: 'retention.ms', value: '7', source: v1.ConfigSource.DYNAMIC_TOPIC_CONFIG, type: 'LONG' };
-  answer = { results: [{ ...topic, entries: [entry] }] };
+  reply = { results: [{ ...topic, entries: [entry] }] };
   const request = { topics: [{ name: 'a', numPartitions: -1, replicationFactor: -1 }] };
-  const [made] = (await ask(KEYS.createTopics, request)).topics;
-  expect(made).toMatchObject({ topicId: topic.topicId, errorCode: 0, numPartitions: 3, replicationFactor: 2 });
-  expect(made?.configs).toMatchObject([{ name: 'retention.ms', value: '7', configSource: 1 }]);
-  const [old] = (await ask(KEYS.createTopics, request, 2)).topics;
+  const [created] = (await send(KEYS.createTopics, request)).topics;
+  expect(created).toMatchObject({ topicId: topic.topicId, errorCode: 0, numPartitions: 3, replicationFactor: 2 });
+  expect(created?.configs).toMatchObject([{ name: 'retention.ms', value: '7', configSource: 1 }]);
+  const [old] = (await send(KEYS.createTopics, request, 2)).topics;
   expect(old).toMatchObject({ name: 'a', topicId: '', numPartitions: -1 });
-  expect(heard).toHaveLength(3);
+  expect(received).toHaveLength(3);
 });
 
 test('CreateTopics rejects a gap in the replica assignments, and a null config value', async () => {
-  answer = { results: [] };
+  reply = { results: [] };
   const assignments = [0, 2].map((partitionIndex) => ({ partitionIndex, brokerIds: [1] }));
   const topics = [
     { name: 'a', assignments },
     { name: 'b', configs: [{ name: 'cleanup.policy', value: null }] },
   ];
   const brokers = { own: { id: 1, rack: '' }, all: () => [], isComplete: () => true };
-  known = { ...NOTHING_KNOWN, brokers };
-  expect((await ask(KEYS.createTopics, { topics })).topics).toMatchObject([
+  known = { ...EMPTY_METADATA, brokers };
+  expect((await send(KEYS.createTopics, { topics })).topics).toMatchObject([
     {
       errorCode: v1.ErrorCode.INVALID_REPLICA_ASSIGNMENT,
       errorMessage: expect.stringContaining('Partition 1') as string,
     },
     { errorCode: v1.ErrorCode.INVALID_CONFIG },
   ]);
-  expect(heard).toMatchObject([{ topics: [] }]);
+  expect(received).toMatchObject([{ topics: [] }]);
 });
 
 test('DescribeConfigs returns null for an unset number, and derives hours from milliseconds', async () => {
@@ -169,27 +169,27 @@ test('DescribeConfigs returns null for an unset number, and derives hours from m
     { key: 'log.retention.hours', value: '', type: 'INT' },
     { key: 'cordoned.log.dirs', value: '', type: 'LIST' },
   ];
-  answer = { results: [{ entries }] };
+  reply = { results: [{ entries }] };
   const configurationKeys = entries.slice(1).map(({ key }) => key);
   const resources = [{ resourceType: 4, resourceName: '2', configurationKeys }];
-  const { results } = await ask(KEYS.describeConfigs, { resources });
+  const { results } = await send(KEYS.describeConfigs, { resources });
   expect(results[0]?.configs.map(({ value }) => value)).toEqual([null, '168', '']);
-  expect(heard).toMatchObject([{ keys: expect.arrayContaining(['log.retention.ms']) as string[] }]);
+  expect(received).toMatchObject([{ keys: expect.arrayContaining(['log.retention.ms']) as string[] }]);
 });
 
 test('ignores the unsupported throttle key that kafka-reassign-partitions deletes with the others', async () => {
-  answer = { results: [{}] };
+  reply = { results: [{}] };
   const names = ['leader.replication.throttled.rate', 'replica.alter.log.dirs.io.max.bytes.per.second'];
   const configs = names.map((name) => ({ name, configOperation: 1, value: null }));
-  await ask(KEYS.incrementalAlterConfigs, { resources: [{ resourceType: 4, resourceName: '1', configs }] });
-  expect(heard).toMatchObject([{ resources: [{ ops: [{ key: names[0], type: v1.AlterConfigOpType.DELETE }] }] }]);
+  await send(KEYS.incrementalAlterConfigs, { resources: [{ resourceType: 4, resourceName: '1', configs }] });
+  expect(received).toMatchObject([{ resources: [{ ops: [{ key: names[0], type: v1.AlterConfigOpType.DELETE }] }] }]);
 });
 
 test('reports an exceeded controller mutation quota as a timeout to older clients', async () => {
   const message = 'too many changes';
-  answer = { throttleTimeMs: 9, results: [{ error: { code: v1.ErrorCode.THROTTLING_QUOTA_EXCEEDED, message } }] };
+  reply = { throttleTimeMs: 9, results: [{ error: { code: v1.ErrorCode.THROTTLING_QUOTA_EXCEEDED, message } }] };
   const codeIn = async (version: number) => {
-    const { topics, throttleTimeMs } = await ask(KEYS.createTopics, { topics: [{ name: 'a' }] }, version);
+    const { topics, throttleTimeMs } = await send(KEYS.createTopics, { topics: [{ name: 'a' }] }, version);
     expect(throttleTimeMs).toBe(9);
     return topics[0]?.errorCode;
   };
@@ -201,58 +201,60 @@ test('reports an exceeded controller mutation quota as a timeout to older client
 
 test('DeleteTopics deletes topics by ID', async () => {
   const [one, other] = ['A'.repeat(21) + 'Q', 'A'.repeat(21) + 'g'];
-  answer = { topics: [{ name: 'a', topicId: one }], results: [{ name: 'a', topicId: one }] };
+  reply = { topics: [{ name: 'a', topicId: one }], results: [{ name: 'a', topicId: one }] };
   const topics = [one, other].map((topicId) => ({ name: null, topicId }));
-  expect((await ask(KEYS.deleteTopics, { topics })).responses).toMatchObject([
+  expect((await send(KEYS.deleteTopics, { topics })).responses).toMatchObject([
     { name: 'a', topicId: one, errorCode: 0 },
     { name: null, topicId: other, errorCode: v1.ErrorCode.UNKNOWN_TOPIC_ID },
   ]);
-  expect(heard[1]).toEqual({ names: ['a'], timeoutMs: 0 });
+  expect(received[1]).toEqual({ names: ['a'], timeoutMs: 0 });
 });
 
 test('DescribeGroups returns the authorized operations when the client requests them', async () => {
-  answer = { groups: [{ groupId: 'g', members: [], protocolType: '' }] };
-  const tell = async (includeAuthorizedOperations: boolean) =>
-    (await ask(KEYS.describeGroups, { groups: ['g'], includeAuthorizedOperations })).groups[0]?.authorizedOperations;
+  reply = { groups: [{ groupId: 'g', members: [], protocolType: '' }] };
+  const authorizedOperationsOf = async (includeAuthorizedOperations: boolean) =>
+    (await send(KEYS.describeGroups, { groups: ['g'], includeAuthorizedOperations })).groups[0]?.authorizedOperations;
   const [READ, DELETE, DESCRIBE, CONFIGS] = [1 << 3, 1 << 6, 1 << 8, (1 << 10) | (1 << 11)];
-  expect(await tell(true)).toBe(READ | DELETE | DESCRIBE | CONFIGS);
+  expect(await authorizedOperationsOf(true)).toBe(READ | DELETE | DESCRIBE | CONFIGS);
   forbidden = new Set(['DELETE', 'ALTER_CONFIGS', 'DESCRIBE_CONFIGS']);
-  expect(await tell(true)).toBe(READ | DESCRIBE);
-  expect(await tell(false)).toBe(-(2 ** 31));
+  expect(await authorizedOperationsOf(true)).toBe(READ | DESCRIBE);
+  expect(await authorizedOperationsOf(false)).toBe(-(2 ** 31));
 });
 
 test('AddRaftVoter rejects a request with another cluster ID', async () => {
-  answer = { clusterId: 'this' };
+  reply = { clusterId: 'this' };
   const voter = { voterId: 4, voterDirectoryId: `${'A'.repeat(21)}Q` };
   const listeners = [{ name: 'CONTROLLER', host: 'here', port: 9093 }];
   const add = async (clusterId: string | null) =>
-    (await ask(KEYS.addRaftVoter, { ...voter, clusterId, listeners })).errorCode;
+    (await send(KEYS.addRaftVoter, { ...voter, clusterId, listeners })).errorCode;
   expect([await add('this'), await add('other'), await add(null)]).toEqual([0, 104, 0]);
-  expect(heard[1]).toMatchObject({ id: 4, directoryId: voter.voterDirectoryId, host: 'here', port: 9093 });
-  expect(heard).toHaveLength(4);
+  expect(received[1]).toMatchObject({ id: 4, directoryId: voter.voterDirectoryId, host: 'here', port: 9093 });
+  expect(received).toHaveLength(4);
 });
 
 test('ListTransactions filters transactional IDs by a regular expression', async () => {
-  answer = { transactions: ['orders-1', 'bills-1'].map((transactionalId) => ({ transactionalId })), errors: [] };
-  const found = await ask(KEYS.listTransactions, { transactionalIdPattern: 'orders-.*' });
+  reply = { transactions: ['orders-1', 'bills-1'].map((transactionalId) => ({ transactionalId })), errors: [] };
+  const found = await send(KEYS.listTransactions, { transactionalIdPattern: 'orders-.*' });
   expect(found.transactionStates).toMatchObject([{ transactionalId: 'orders-1' }]);
-  const refused = await ask(KEYS.listTransactions, { transactionalIdPattern: '(' });
-  expect(refused.errorCode).toBe(v1.ErrorCode.INVALID_REGULAR_EXPRESSION);
+  const rejected = await send(KEYS.listTransactions, { transactionalIdPattern: '(' });
+  expect(rejected.errorCode).toBe(v1.ErrorCode.INVALID_REGULAR_EXPRESSION);
 });
 
 test('AlterUserScramCredentials derives the stored keys from a salted password', async () => {
-  answer = { results: [{}] };
+  reply = { results: [{}] };
   // The example of RFC 7677.
   const salt = Buffer.from('W22ZaJ0SNY7soEsUEjb6gQ==', 'base64');
   const saltedPassword = pbkdf2Sync('pencil', salt, 4096, 32, 'sha256');
   const upsertions = ['ann', 'bob'].map((name) => {
     return { name, mechanism: name === 'ann' ? 1 : 7, iterations: 4096, salt, saltedPassword };
   });
-  const { results } = await ask(KEYS.alterUserScramCredentials, { upsertions });
+  const { results } = await send(KEYS.alterUserScramCredentials, { upsertions });
   const keys =
     'stored_key=WG5d8oPm3OtcPnkdi4Uo7BkeZkBFzpcXkuLmtbsT4qY=,server_key=wfPLwcE6nTWhTAmQ7tl2KeoiWGPlZqQxSrmfPwDl2dU=';
   const value = `salt=${salt.toString('base64')},${keys},iterations=4096`;
-  expect(heard).toMatchObject([{ resources: [{ resource: { name: 'ann' }, ops: [{ key: 'SCRAM-SHA-256', value }] }] }]);
+  expect(received).toMatchObject([
+    { resources: [{ resource: { name: 'ann' }, ops: [{ key: 'SCRAM-SHA-256', value }] }] },
+  ]);
   expect(results).toMatchObject([
     { user: 'ann', errorCode: 0 },
     { user: 'bob', errorCode: v1.ErrorCode.UNSUPPORTED_SASL_MECHANISM },
@@ -260,8 +262,8 @@ test('AlterUserScramCredentials derives the stored keys from a salted password',
 });
 
 test('PushTelemetry renames client metrics, and rejects a stale subscription or an invalid payload', async () => {
-  answer = { pushIntervalMs: 5_000, requestedMetrics: ['consumer.', '*'] };
-  const { errorCode, clientInstanceId: id, subscriptionId, ...wanted } = await ask(KEYS.getTelemetrySubscriptions, {});
+  reply = { pushIntervalMs: 5_000, requestedMetrics: ['consumer.', '*'] };
+  const { errorCode, clientInstanceId: id, subscriptionId, ...wanted } = await send(KEYS.getTelemetrySubscriptions, {});
   expect([errorCode, id.length]).toEqual([0, 22]);
   const requestedMetrics = ['org.apache.kafka.consumer.', '*'];
   expect(wanted).toMatchObject({ acceptedCompressionTypes: [], pushIntervalMs: 5_000, requestedMetrics });
@@ -282,10 +284,10 @@ test('PushTelemetry renames client metrics, and rejects a stale subscription or 
   );
   const push = async (subscription: number, compressionType = 0, metrics = data) => {
     const request = { clientInstanceId: id, subscriptionId: subscription, compressionType, metrics };
-    return (await ask(KEYS.pushTelemetry, request)).errorCode;
+    return (await send(KEYS.pushTelemetry, request)).errorCode;
   };
   expect(await push(subscriptionId)).toBe(0);
-  expect(heard.at(-1)).toMatchObject({
+  expect(received.at(-1)).toMatchObject({
     clientInstanceId: id,
     clientSoftwareName: 'apache-kafka-java',
     metrics: [
@@ -302,8 +304,8 @@ test.each([
   ['FEATURE_UPDATE_FAILED', 'INVALID_UPDATE_VERSION'],
   ['CLUSTER_AUTHORIZATION_FAILED', 'CLUSTER_AUTHORIZATION_FAILED'],
 ] as const)('a feature update that fails with %s returns %s, as in Kafka', async (thrown, returned) => {
-  answer = Promise.reject(new BarnabasError(thrown, 'Cannot update "other"'));
-  const response = await ask(KEYS.updateFeatures, { featureUpdates: [{ feature: 'other', maxVersionLevel: 1 }] });
+  reply = Promise.reject(new BarnabasError(thrown, 'Cannot update "other"'));
+  const response = await send(KEYS.updateFeatures, { featureUpdates: [{ feature: 'other', maxVersionLevel: 1 }] });
   expect(response).toMatchObject({ errorCode: v1.ErrorCode[returned], errorMessage: 'Cannot update "other"' });
 });
 
@@ -312,19 +314,19 @@ test('ApiVersions lists features only in newer versions, and level 0 only where 
     { name: 'metadata.version', level: 5, min: 1, max: 6 },
     { name: 'transaction.version', level: 2, min: 0, max: 2 },
   ];
-  const toldIn = (version: number) => {
+  const responseIn = (version: number) => {
     const writer = new KafkaWriter();
     writeApiVersions(writer, { error: 0, version, features });
     return readResponse(KEYS.apiVersions, version, new KafkaReader(writer.build()));
   };
   const { apiVersions: own } = API;
-  const told = toldIn(own.version);
-  expect(told.apiKeys).toContainEqual({ apiKey: own.key, minVersion: 0, maxVersion: own.version });
-  expect(told.supportedFeatures.map(({ name }) => name)).toEqual(features.map(({ name }) => name));
+  const response = responseIn(own.version);
+  expect(response.apiKeys).toContainEqual({ apiKey: own.key, minVersion: 0, maxVersion: own.version });
+  expect(response.supportedFeatures.map(({ name }) => name)).toEqual(features.map(({ name }) => name));
   const finalized = features.map(({ name, level }) => ({ name, maxVersionLevel: level, minVersionLevel: level }));
-  expect(told).toMatchObject({ finalizedFeaturesEpoch: 0, finalizedFeatures: finalized });
-  expect(toldIn(3).supportedFeatures).toEqual([{ name: 'metadata.version', minVersion: 1, maxVersion: 6 }]);
-  expect(toldIn(0)).toMatchObject({ apiKeys: told.apiKeys, finalizedFeatures: [] });
+  expect(response).toMatchObject({ finalizedFeaturesEpoch: 0, finalizedFeatures: finalized });
+  expect(responseIn(3).supportedFeatures).toEqual([{ name: 'metadata.version', minVersion: 1, maxVersion: 6 }]);
+  expect(responseIn(0)).toMatchObject({ apiKeys: response.apiKeys, finalizedFeatures: [] });
 });
 
 test('rejects a dynamic update of a static broker key with a remedy, instead of calling it unknown', async () => {
@@ -339,10 +341,10 @@ test('rejects a dynamic update of a static broker key with a remedy, instead of 
         return failures.pop();
       },
     };
-    answer = { results: [result], brokers: [{ id: 1 }] };
+    reply = { results: [result], brokers: [{ id: 1 }] };
     const configs = [{ name, configOperation: 0, value: '1' }];
     const resources = [{ resourceType: 4, resourceName: '', configs }];
-    return (await ask(KEYS.incrementalAlterConfigs, { resources })).responses[0]?.errorMessage;
+    return (await send(KEYS.incrementalAlterConfigs, { resources })).responses[0]?.errorMessage;
   };
   expect(await alter('log.retention.hours')).toBe(
     'Cannot update log.retention.hours dynamically. Set log.retention.ms instead.',

@@ -1,7 +1,7 @@
 /** Offset commits from a Kafka client, with a fake coordinator and a log that has offsets 100 to 102. */
 import { v1 } from '@barnabas/protocol';
 import type { ServiceClient } from '@barnabas/rpc';
-import { GroupOffsets } from './offsets.js';
+import { GroupOffsets } from './group-offsets.js';
 
 const committed: v1.OffsetToCommit[] = [];
 let stored = 0;

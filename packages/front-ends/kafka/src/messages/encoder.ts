@@ -1,8 +1,8 @@
 /** Builds the encoder for one version of a message from its field definitions (codec.ts). */
 import { KafkaWriter, writePlainString } from '@barnabas/protocol';
-import { emptyOf, initialOf, isIn } from './fields.js';
-import type { Form } from './fields.js';
-import type { FieldFacts, FieldType } from './facts.js';
+import { emptyOf, defaultOf, isInVersion } from './fields.js';
+import type { Encoding } from './fields.js';
+import type { FieldSchema, FieldType } from './schema.js';
 
 export type Write = (writer: KafkaWriter, value: unknown) => void;
 
@@ -23,62 +23,62 @@ const PLAIN: Readonly<Record<Exclude<FieldType, 'string' | 'bytes' | 'records' |
   uuid: (writer, value) => void writer.uuid(value as string),
 };
 
-export function writerOf(fields: readonly FieldFacts[], form: Form): Write {
-  const own = fields.filter((field) => isIn(field, form));
-  const plain = own.filter(([, , { tag } = {}]) => tag === undefined).map((field) => partOf(field, form));
+export function writerOf(fields: readonly FieldSchema[], encoding: Encoding): Write {
+  const own = fields.filter((field) => isInVersion(field, encoding));
+  const plain = own.filter(([, , { tag } = {}]) => tag === undefined).map((field) => partOf(field, encoding));
   const tagged = own
     .flatMap((field) => {
       const tag = field[2]?.tag;
-      return tag === undefined ? [] : [{ tag, field, ...partOf(field, form) }];
+      return tag === undefined ? [] : [{ tag, field, ...partOf(field, encoding) }];
     })
     .sort((one, other) => one.tag - other.tag);
   return (writer, value) => {
-    const given = value as Readonly<Record<string, unknown>>;
+    const values = value as Readonly<Record<string, unknown>>;
     for (const { name, initial, write } of plain) {
-      const one = given[name];
+      const one = values[name];
       write(writer, one === undefined ? initial : one);
     }
-    if (!form.isFlexible) return;
+    if (!encoding.isFlexible) return;
     if (tagged.length === 0) {
       writer.unsigned(0);
       return;
     }
-    const told = tagged.filter(({ name, field }) => !isInitial(field, given[name]));
-    writer.unsigned(told.length);
-    for (const { tag, name, write } of told) {
+    const present = tagged.filter(({ name, field }) => !isDefault(field, values[name]));
+    writer.unsigned(present.length);
+    for (const { tag, name, write } of present) {
       const inner = new KafkaWriter();
-      write(inner, given[name]);
+      write(inner, values[name]);
       const bytes = inner.build();
       writer.unsigned(tag).unsigned(bytes.length).raw(bytes);
     }
   };
 }
 
-const partOf = (field: FieldFacts, form: Form) => ({
+const partOf = (field: FieldSchema, encoding: Encoding) => ({
   name: field[0],
-  initial: initialOf(field),
-  write: fieldWriter(field, form),
+  initial: defaultOf(field),
+  write: fieldWriter(field, encoding),
 });
 
 /** A tagged field that has its default value is omitted. */
-function isInitial(field: FieldFacts, value: unknown): boolean {
+function isDefault(field: FieldSchema, value: unknown): boolean {
   if (value === undefined) return true;
   const [, type, , fields = []] = field;
-  const initial = initialOf(field);
+  const initial = defaultOf(field);
   if (value === null || initial === null) return value === initial;
   if (type === 'struct') {
-    const given = value as Readonly<Record<string, unknown>>;
-    return fields.every((one) => isInitial(one, given[one[0]]));
+    const values = value as Readonly<Record<string, unknown>>;
+    return fields.every((one) => isDefault(one, values[one[0]]));
   }
   if (typeof value === 'object') return (value as { readonly length: number }).length === 0;
   return value === initial;
 }
 
-function fieldWriter([, type, { nullable = Infinity } = {}, fields = []]: FieldFacts, form: Form): Write {
-  const isNullable = form.version >= nullable;
+function fieldWriter([, type, { nullable = Infinity } = {}, fields = []]: FieldSchema, encoding: Encoding): Write {
+  const isNullable = encoding.version >= nullable;
   const item = type.replace('[]', '') as FieldType;
   const empty = emptyOf([type, fields]);
-  const writeLength = lengths(item === type && item === 'string', form);
+  const writeLength = lengths(item === type && item === 'string', encoding);
   /** Calls `write` for non-null values. */
   const orNull =
     (write: Write): Write =>
@@ -88,7 +88,7 @@ function fieldWriter([, type, { nullable = Infinity } = {}, fields = []]: FieldF
       else write(writer, empty ?? NO_BYTES);
     };
   if (item !== type) {
-    const write = item === 'struct' ? writerOf(fields, form) : fieldWriter(['', item], form);
+    const write = item === 'struct' ? writerOf(fields, encoding) : fieldWriter(['', item], encoding);
     return orNull((writer, value) => {
       const items = value as readonly unknown[];
       writeLength(writer, items.length);
@@ -98,7 +98,7 @@ function fieldWriter([, type, { nullable = Infinity } = {}, fields = []]: FieldF
   switch (item) {
     case 'string':
       return orNull(
-        form.isFlexible
+        encoding.isFlexible
           ? (writer, value) => void writer.compactString(value as string)
           : (writer, value) => void writePlainString(writer, value as string),
       );
@@ -114,7 +114,7 @@ function fieldWriter([, type, { nullable = Infinity } = {}, fields = []]: FieldF
         for (const piece of pieces) writer.raw(piece);
       });
     case 'struct': {
-      const write = writerOf(fields, form);
+      const write = writerOf(fields, encoding);
       if (!isNullable) return (writer, value) => write(writer, value ?? empty);
       return (writer, value) => {
         writer.int8(value === null ? -1 : 1);
@@ -129,7 +129,7 @@ function fieldWriter([, type, { nullable = Infinity } = {}, fields = []]: FieldF
 const NO_BYTES = Buffer.alloc(0);
 
 /** Returns the writer for the length of a variable-size value. -1 means null. */
-function lengths(isString: boolean, { isFlexible }: Form): (writer: KafkaWriter, length: number) => void {
+function lengths(isString: boolean, { isFlexible }: Encoding): (writer: KafkaWriter, length: number) => void {
   if (isFlexible) return (writer, length) => void writer.unsigned(length + 1);
   return isString ? (writer, length) => void writer.int16(length) : (writer, length) => void writer.int32(length);
 }

@@ -1,10 +1,10 @@
 /** A client's authorized operations on a resource (KIP-430), as a bit field with one bit per Kafka operation. */
 import type { Access } from '@barnabas/metadata/acls';
 import { CLUSTER_NAME } from '@barnabas/protocol';
-import type { AdministrationPorts } from '../listener/apis.js';
+import type { AdminPorts } from '../listener/apis.js';
 
 type Operation = Access['operation'];
-type Ports = Pick<AdministrationPorts, 'permits'>;
+type Ports = Pick<AdminPorts, 'permits'>;
 
 /** Kafka's operation codes. */
 const BITS: Readonly<Record<Operation, number>> = {
@@ -22,20 +22,20 @@ const BITS: Readonly<Record<Operation, number>> = {
 const IDEMPOTENT_WRITE = 1 << 12;
 
 const CONFIGS = ['DESCRIBE_CONFIGS', 'ALTER_CONFIGS'] as const;
-const OF_TOPICS = ['READ', 'WRITE', 'CREATE', 'DELETE', 'ALTER', 'DESCRIBE', ...CONFIGS] as const;
-const OF_GROUPS = ['READ', 'DELETE', 'DESCRIBE', ...CONFIGS] as const;
-const OF_CLUSTER = ['CREATE', 'ALTER', 'DESCRIBE', 'CLUSTER_ACTION', ...CONFIGS] as const;
+const TOPIC_OPERATIONS = ['READ', 'WRITE', 'CREATE', 'DELETE', 'ALTER', 'DESCRIBE', ...CONFIGS] as const;
+const GROUP_OPERATIONS = ['READ', 'DELETE', 'DESCRIBE', ...CONFIGS] as const;
+const CLUSTER_OPERATIONS = ['CREATE', 'ALTER', 'DESCRIBE', 'CLUSTER_ACTION', ...CONFIGS] as const;
 
 const allowed = ({ permits }: Ports, operations: readonly Operation[], resource: Omit<Access, 'operation'>): number =>
   operations
     .filter((operation) => permits({ operation, ...resource }))
     .reduce((bits, operation) => bits | (1 << BITS[operation]), 0);
 
-export const allowedOnTopic = (ports: Ports, resourceName: string): number =>
-  allowed(ports, OF_TOPICS, { resourceType: 'TOPIC', resourceName });
+export const authorizedTopicOperations = (ports: Ports, resourceName: string): number =>
+  allowed(ports, TOPIC_OPERATIONS, { resourceType: 'TOPIC', resourceName });
 
-export const allowedOnGroup = (ports: Ports, resourceName: string): number =>
-  allowed(ports, OF_GROUPS, { resourceType: 'GROUP', resourceName });
+export const authorizedGroupOperations = (ports: Ports, resourceName: string): number =>
+  allowed(ports, GROUP_OPERATIONS, { resourceType: 'GROUP', resourceName });
 
-export const allowedOnCluster = (ports: Ports): number =>
-  allowed(ports, OF_CLUSTER, { resourceType: 'CLUSTER', resourceName: CLUSTER_NAME }) | IDEMPOTENT_WRITE;
+export const authorizedClusterOperations = (ports: Ports): number =>
+  allowed(ports, CLUSTER_OPERATIONS, { resourceType: 'CLUSTER', resourceName: CLUSTER_NAME }) | IDEMPOTENT_WRITE;

@@ -45,7 +45,7 @@ export class GroupOffsets {
     given: readonly PlacedOffset[],
     transaction?: v1.OffsetTransaction,
   ): Promise<readonly number[]> {
-    const placed = await Promise.all(given.map((place) => this.#found(groupId, place)));
+    const placed = await Promise.all(given.map((place) => this.#resolve(groupId, place)));
     const offsets = placed.map(({ offset, leaderEpoch, metadata, ...place }) =>
       v1.OffsetToCommit.create({ partition: place, offset, leaderEpoch, metadata, replaces: true }),
     );
@@ -53,16 +53,16 @@ export class GroupOffsets {
     const forAnyMember = (member === undefined && transaction !== undefined) || undefined;
     const request = v1.CommitOffsetsRequest.create({ groupId, ...member, offsets, transaction, forAnyMember });
     const { results, error } = await this.groups().commitOffsets(request);
-    const told = member === undefined || member.incarnation > 0 ? toClassic : (code: number) => code;
-    if (error !== undefined) throw errorFromProto({ ...error, code: told(error.code) });
+    const clientCodeOf = member === undefined || member.incarnation > 0 ? toClassic : (code: number) => code;
+    if (error !== undefined) throw errorFromProto({ ...error, code: clientCodeOf(error.code) });
     return placed.map((place, index) => {
-      const code = told(results[index]?.error?.code ?? 0);
+      const code = clientCodeOf(results[index]?.error?.code ?? 0);
       if (code === 0) this.#last.set(idOf(groupId, place), place.offset);
       return code;
     });
   }
 
-  async #found(groupId: string, place: PlacedOffset): Promise<PlacedOffset> {
+  async #resolve(groupId: string, place: PlacedOffset): Promise<PlacedOffset> {
     if (place.offset !== LATEST && place.offset !== EARLIEST) return place;
     const { topic, topicId, partition } = place;
     const entries = [EARLIEST, LATEST].map((at) =>
@@ -82,10 +82,10 @@ export class GroupOffsets {
   async fetch(
     groupId: string,
     partitions: readonly Place[],
-    asked: Partial<Pick<v1.FetchOffsetsRequest, 'memberId' | 'memberEpoch' | 'requireStable'>>,
+    requested: Partial<Pick<v1.FetchOffsetsRequest, 'memberId' | 'memberEpoch' | 'requireStable'>>,
   ) {
     const places = partitions.map((place) => v1.GroupPartition.create(place));
-    const request = v1.FetchOffsetsRequest.create({ groupId, partitions: places, ...asked });
+    const request = v1.FetchOffsetsRequest.create({ groupId, partitions: places, ...requested });
     const { offsets, error } = await this.groups().fetchOffsets(request);
     if (error !== undefined) throw errorFromProto(error);
     return offsets.map(({ partition: place, offset, leaderEpoch, metadata, error: failure }) => {

@@ -1,18 +1,18 @@
 /** The types of the message schemas that scripts/kafka-messages.mjs generates (table.ts). */
 
 /** The schema of a broker request and its response. */
-export interface MessageFacts {
+export interface MessageSchema {
   readonly key: number;
   readonly name: string;
   /** The range of versions that Kafka supports. */
   readonly versions: readonly [oldest: number, newest: number];
   /** The first version that uses the "flexible" encoding. */
   readonly flexible: number | undefined;
-  readonly request: readonly FieldFacts[];
-  readonly response: readonly FieldFacts[];
+  readonly request: readonly FieldSchema[];
+  readonly response: readonly FieldSchema[];
 }
 
-export type FieldFacts = readonly [
+export type FieldSchema = readonly [
   name: string,
   type: FieldType | `[]${FieldType}`,
   facts?: {
@@ -26,7 +26,7 @@ export type FieldFacts = readonly [
     /** If absent, the default is 0, false or the empty value. */
     readonly default?: string | number | boolean | null;
   },
-  fields?: readonly FieldFacts[],
+  fields?: readonly FieldSchema[],
 ];
 
 export type FieldType =

@@ -2,29 +2,29 @@
 import { SeededRandom } from '@barnabas/common';
 import { BarnabasError, KafkaReader, KafkaWriter } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
-import { ADMINISTRATION } from './administration.js';
+import { ADMIN_HANDLERS } from './administration.js';
 import { API } from '../listener/apis.js';
 import type { Api } from '../listener/apis.js';
 import { SeenCluster } from '../cluster/seen-cluster.js';
 
 /** Services that reject every call, as they do for an unauthorized caller. */
-const refusing: Channel = {
+const rejectingChannel: Channel = {
   client: () =>
     new Proxy({}, { get: () => () => Promise.reject(new BarnabasError('CLUSTER_AUTHORIZATION_FAILED', 'no')) }),
 } as unknown as Channel;
 
 const cases = Object.entries<Api>(API).flatMap(([name, { key, version, oldest = version, flexible = Infinity }]) => {
-  const answer = ADMINISTRATION.get(key);
-  if (answer === undefined) return [];
+  const handler = ADMIN_HANDLERS.get(key);
+  if (handler === undefined) return [];
   return Array.from({ length: version - oldest + 1 }, (_, at) => {
     const current = oldest + at;
-    return { name, version: current, answer, isFlexible: current >= flexible };
+    return { name, version: current, handler, isFlexible: current >= flexible };
   });
 });
 
 test.each(cases)(
   '$name v$version responds to random bytes or rejects them with a protocol error',
-  async ({ version, answer, isFlexible }) => {
+  async ({ version, handler, isFlexible }) => {
     const random = new SeededRandom(version + 1);
     const metadata = { topicName: () => undefined, leaderOf: () => undefined, partitionsOf: () => 0 };
     const cluster = new SeenCluster({ host: 'here', port: 1 }, metadata);
@@ -38,7 +38,7 @@ test.each(cases)(
         writer.flexible();
       }
       try {
-        const given = await answer({ channel: refusing, version, cluster, ...client }, reader, writer);
+        const given = await handler({ channel: rejectingChannel, version, cluster, ...client }, reader, writer);
         expect(given.build().length).toBeLessThan(20_000);
       } catch (error) {
         expect(error).toBeInstanceOf(BarnabasError);

@@ -2,12 +2,12 @@
 import { assert } from '@barnabas/common';
 import type { AppliedEntry, StateMachine, StoredSnapshot } from '../types.js';
 
-export class Journal implements StateMachine {
+export class RecordingStateMachine implements StateMachine {
   commands: string[] = [];
   lastIndex = 0;
   restores = 0;
   /** The last reported leadership term, or undefined if this node is not the leader. */
-  leads: number | undefined;
+  leaderTerm: number | undefined;
   readonly leadership: (number | undefined)[] = [];
   /** When set, apply throws. */
   poison: string | undefined;
@@ -41,8 +41,8 @@ export class Journal implements StateMachine {
   }
 
   onLeadership(term: number | undefined): void {
-    assert(term === undefined || this.leads === undefined, 'a leadership ends before the next begins');
-    this.leads = term;
+    assert(term === undefined || this.leaderTerm === undefined, 'a leadership ends before the next begins');
+    this.leaderTerm = term;
     this.leadership.push(term);
   }
 }

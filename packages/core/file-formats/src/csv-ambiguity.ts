@@ -84,7 +84,7 @@ export interface Guess {
 export const hasText = (line: string): boolean => /[^\s,;|]/.test(line);
 
 /** The index of a line above the header that may be the real header or a row, rather than a title or a comment. */
-function doubtfulLineOf({ lines, above, header, data, isProven }: Guess): number | undefined {
+function ambiguousLineOf({ lines, above, header, data, isProven }: Guess): number | undefined {
   const width = header.cells.length;
   const rowLike = above.find(({ cells }) => {
     const [first = '', filled] = [cells[0], cells.filter(Boolean).length];
@@ -100,13 +100,13 @@ function doubtfulLineOf({ lines, above, header, data, isProven }: Guess): number
   return (isProven || isSetApart) && titles.length <= MAX_TITLE_LINES ? undefined : titles[0];
 }
 
-export function headerDoubt(guess: Guess, { columns, headerLine }: DataOptions['optionNames']): string | undefined {
+export function headerAmbiguity(guess: Guess, { columns, headerLine }: DataOptions['optionNames']): string | undefined {
   const { lines, header, data, isProven } = guess;
   const value = dataCellOf(header, data, isProven);
   if (value !== undefined) {
     return `line ${header.first + 1} looks like data, not a header, because it contains ${quoted(value)}: name the columns with ${columns}, or set ${headerLine} to the line of the header`;
   }
-  const other = doubtfulLineOf(guess);
+  const other = ambiguousLineOf(guess);
   if (other === undefined) return undefined;
   return `the header may be line ${other + 1} (${quoted(lines[other] ?? '')}) or line ${header.first + 1} (${quoted(lines[header.first] ?? '')}): set ${headerLine} to the line of the header, or name the columns with ${columns} if there is none`;
 }
@@ -116,7 +116,7 @@ export function headerDoubt(guess: Guess, { columns, headerLine }: DataOptions['
  * those of one row, and `line` is the number of the first. Most TSV files use no quoting, whereas CSV files do, so their
  * lines must also have numbers in the same column.
  */
-export function quoteDoubt(
+export function quoteAmbiguity(
   lines: readonly string[],
   line: number,
   { delimiter, columns, hasShortRows }: CsvLayout,

@@ -8,7 +8,7 @@ export interface SharedRecord {
 }
 
 /** Encodes the records as the fields of a partition in ShareFetchResponse. */
-export function shared(records: readonly SharedRecord[]) {
+export function encodeAcquiredRecords(records: readonly SharedRecord[]) {
   const ascending = [...records].sort((one, other) => one.record.offset - other.record.offset);
   const batches = runs(ascending, isNext).map(toBatch);
   const acquired = runs(ascending, (last, one) => isNext(last, one) && last.deliveryCount === one.deliveryCount);
@@ -24,11 +24,11 @@ export function shared(records: readonly SharedRecord[]) {
 
 const isNext = (last: SharedRecord, one: SharedRecord): boolean => one.record.offset === last.record.offset + 1;
 
-function runs(all: readonly SharedRecord[], goesOn: (last: SharedRecord, one: SharedRecord) => boolean) {
+function runs(all: readonly SharedRecord[], continuesRun: (last: SharedRecord, one: SharedRecord) => boolean) {
   const found: SharedRecord[][] = [];
   for (const one of all) {
     const last = found.at(-1)?.at(-1);
-    if (last !== undefined && goesOn(last, one)) found.at(-1)?.push(one);
+    if (last !== undefined && continuesRun(last, one)) found.at(-1)?.push(one);
     else found.push([one]);
   }
   return found;

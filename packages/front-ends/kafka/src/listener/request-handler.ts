@@ -3,8 +3,8 @@
  * supports, and is independent of the wire encoding (messages/codec.ts).
  */
 import type { KafkaReader, KafkaWriter } from '@barnabas/protocol';
-import { gathered } from './apis.js';
-import type { AdministrationPorts } from './apis.js';
+import { groupByTopic } from './apis.js';
+import type { AdminPorts } from './apis.js';
 import { readRequest, writeResponse } from '../messages/codec.js';
 import type { Given } from '../messages/codec.js';
 import type { Requests, Responses } from '../messages/types.js';
@@ -12,37 +12,37 @@ import type { Requests, Responses } from '../messages/types.js';
 export type RequestKey = keyof Requests & keyof Responses;
 
 /** A request handler. Fields that the request's version lacks are omitted from the response. */
-export type Answer<Key extends RequestKey, Ports = AdministrationPorts> = (
+export type RequestHandler<Key extends RequestKey, Ports = AdminPorts> = (
   ports: Ports,
   request: Requests[Key],
 ) => Promise<Given<Responses[Key]>>;
 
 /** Decodes a request and encodes its response. */
-export type Answering<Ports> = (ports: Ports, reader: KafkaReader, writer: KafkaWriter) => Promise<KafkaWriter>;
+export type WireHandler<Ports> = (ports: Ports, reader: KafkaReader, writer: KafkaWriter) => Promise<KafkaWriter>;
 
 /** Pairs a handler with the API key by which it is looked up. */
-export function answered<Key extends RequestKey, Ports extends { readonly version: number }>(
+export function handlerEntry<Key extends RequestKey, Ports extends { readonly version: number }>(
   key: Key,
-  answer: Answer<Key, Ports>,
-): readonly [Key, Answering<Ports>] {
+  handler: RequestHandler<Key, Ports>,
+): readonly [Key, WireHandler<Ports>] {
   return [
     key,
     async (ports, reader, writer) =>
-      writeResponse(key, ports.version, writer, await answer(ports, readRequest(key, ports.version, reader))),
+      writeResponse(key, ports.version, writer, await handler(ports, readRequest(key, ports.version, reader))),
   ];
 }
 
-interface ToldError {
+interface ErrorFields {
   readonly errorCode: number;
   readonly errorMessage: string | null;
 }
 
 /** The error fields of a successful result. */
-export const DONE: ToldError = { errorCode: 0, errorMessage: null };
+export const NO_ERROR: ErrorFields = { errorCode: 0, errorMessage: null };
 
 /** The error fields in the form that most responses use. */
-export const told = (error: { readonly code: number; readonly message: string } | undefined): ToldError =>
-  error === undefined ? DONE : { errorCode: error.code, errorMessage: error.message };
+export const errorFields = (error: { readonly code: number; readonly message: string } | undefined): ErrorFields =>
+  error === undefined ? NO_ERROR : { errorCode: error.code, errorMessage: error.message };
 
 /** Iterates over results, which are in request order, to fill a response that groups them by topic. */
 export function inOrder<T>(results: readonly T[]): () => T | undefined {
@@ -54,7 +54,7 @@ export function inOrder<T>(results: readonly T[]): () => T | undefined {
 export function partitionsByTopic(
   all: readonly { readonly topic: string; readonly partition: number }[],
 ): { readonly topic: string; readonly partitions: readonly number[] }[] {
-  return gathered(all).map(({ topic, partitions }) => {
+  return groupByTopic(all).map(({ topic, partitions }) => {
     return { topic, partitions: partitions.map(({ partition }) => partition) };
   });
 }

@@ -1,9 +1,9 @@
 /** Builds the decoder for one version of a message from its field definitions (codec.ts). */
 import { BarnabasError, readText, readUint16 } from '@barnabas/protocol';
 import type { KafkaReader } from '@barnabas/protocol';
-import { initialOf, isIn } from './fields.js';
-import type { Form } from './fields.js';
-import type { FieldFacts, FieldType } from './facts.js';
+import { defaultOf, isInVersion } from './fields.js';
+import type { Encoding } from './fields.js';
+import type { FieldSchema, FieldType } from './schema.js';
 
 export type Read = (reader: KafkaReader) => unknown;
 
@@ -29,17 +29,17 @@ const PLAIN: Readonly<Record<Exclude<FieldType, 'string' | 'bytes' | 'records' |
   uuid: (reader) => reader.uuid(),
 };
 
-export function readerOf(fields: readonly FieldFacts[], form: Form): Read {
+export function readerOf(fields: readonly FieldSchema[], encoding: Encoding): Read {
   const all = fields.map((field) => {
     const [name, , { tag } = {}] = field;
-    const read = isIn(field, form) ? fieldReader(field, form) : undefined;
-    return { name, tag, initial: initialOf(field), read: tag === undefined ? read : undefined, tagged: read };
+    const read = isInVersion(field, encoding) ? fieldReader(field, encoding) : undefined;
+    return { name, tag, initial: defaultOf(field), read: tag === undefined ? read : undefined, tagged: read };
   });
   const byTag = new Map(all.flatMap(({ name, tag, tagged }) => (tag === undefined ? [] : [[tag, { name, tagged }]])));
   return (reader) => {
     const value: Record<string, unknown> = {};
     for (const { name, initial, read } of all) value[name] = read === undefined ? initial : read(reader);
-    if (!form.isFlexible) return value;
+    if (!encoding.isFlexible) return value;
     for (let left = reader.unsigned(); left > 0; left--) {
       const known = byTag.get(reader.unsigned());
       const size = reader.unsigned();
@@ -50,16 +50,19 @@ export function readerOf(fields: readonly FieldFacts[], form: Form): Read {
   };
 }
 
-function fieldReader([name, type, { nullable = Infinity } = {}, fields = []]: FieldFacts, form: Form): Read {
-  const isNullable = form.version >= nullable;
+function fieldReader([name, type, { nullable = Infinity } = {}, fields = []]: FieldSchema, encoding: Encoding): Read {
+  const isNullable = encoding.version >= nullable;
   const item = type.replace('[]', '') as FieldType;
-  const lengthOf = lengths(item === type && item === 'string', form);
+  const lengthOf = lengths(item === type && item === 'string', encoding);
   const absent = (): null => {
     if (isNullable) return null;
-    throw new BarnabasError('INVALID_REQUEST', `${name} must not be null in version ${form.version} of this message`);
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      `${name} must not be null in version ${encoding.version} of this message`,
+    );
   };
   if (item !== type) {
-    const read = item === 'struct' ? readerOf(fields, form) : fieldReader([name, item], form);
+    const read = item === 'struct' ? readerOf(fields, encoding) : fieldReader([name, item], encoding);
     return (reader) => {
       const length = lengthOf(reader);
       if (length < 0) return absent();
@@ -82,7 +85,7 @@ function fieldReader([name, type, { nullable = Infinity } = {}, fields = []]: Fi
         return length < 0 ? absent() : reader.raw(length);
       };
     case 'struct': {
-      const read = readerOf(fields, form);
+      const read = readerOf(fields, encoding);
       return isNullable ? (reader) => (reader.int8() < 0 ? null : read(reader)) : read;
     }
     default:
@@ -91,7 +94,7 @@ function fieldReader([name, type, { nullable = Infinity } = {}, fields = []]: Fi
 }
 
 /** Returns the reader for the length of a variable-size value. -1 means null. */
-function lengths(isString: boolean, { isFlexible }: Form): (reader: KafkaReader) => number {
+function lengths(isString: boolean, { isFlexible }: Encoding): (reader: KafkaReader) => number {
   if (isFlexible) return (reader) => reader.unsigned() - 1;
   return isString ? (reader) => reader.int16() : (reader) => reader.int32();
 }
