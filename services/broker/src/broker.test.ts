@@ -46,7 +46,7 @@ describe('broker startup', () => {
 
   it('retries its registration until the controller has dropped its previous incarnation', async () => {
     broker = new TestBroker();
-    broker.controller.refusals.push(
+    broker.controller.registrationErrors.push(
       new BarnabasError('DUPLICATE_BROKER_REGISTRATION', 'still alive'),
       new BarnabasError('DUPLICATE_BROKER_REGISTRATION', 'still alive'),
     );
@@ -56,7 +56,7 @@ describe('broker startup', () => {
 
   it('fails at once on a fatal registration error, and after the timeout if no controller responds', async () => {
     broker = new TestBroker();
-    broker.controller.refusals.push(new BarnabasError('INVALID_REGISTRATION', 'not you'));
+    broker.controller.registrationErrors.push(new BarnabasError('INVALID_REGISTRATION', 'not you'));
     await expect(broker.role.start(BOUND)).rejects.toMatchObject({ errorName: 'INVALID_REGISTRATION' });
     const alone = new TestBroker({ config: { 'initial.broker.registration.timeout.ms': 50 } });
     alone.controller.stop();
@@ -136,9 +136,9 @@ describe('broker shutdown', () => {
     expect(broker.controller.heartbeats.at(-1)).toMatchObject({ wantShutDown: true });
     const other = await TestBroker.start();
     other.controller.mayLeave = false;
-    const begun = Date.now();
+    const startedAt = Date.now();
     await other.stop(100);
-    expect(Date.now() - begun).toBeLessThan(5_000);
+    expect(Date.now() - startedAt).toBeLessThan(5_000);
     expect(other.controller.heartbeats.filter(({ wantShutDown }) => wantShutDown).length).toBeGreaterThan(0);
   });
 
@@ -149,7 +149,7 @@ describe('broker shutdown', () => {
     const taken = Array.from({ length: 5 }, request);
     await until(() => broker.metrics.total('barnabas_messages_in_total') === 5, 'five are appended');
     const stopping = broker.role.stop(5_000);
-    for (const answer of taken) expect((await answer).results[0]?.error).toBeUndefined();
+    for (const response of taken) expect((await response).results[0]?.error).toBeUndefined();
     await stopping;
     await expect(request()).rejects.toMatchObject({ errorName: 'BROKER_NOT_AVAILABLE' });
     expect(broker.disks.store('logs/checkpoints')).toBeUndefined();
@@ -209,7 +209,7 @@ describe('partition logs', () => {
   it('deletes the logs of topics that were deleted while the broker was down, and keeps the others', async () => {
     const disks = new MemoryStoreFactory();
     broker = await TestBroker.start({ disks });
-    const gone = await broker.topic('gone');
+    const deleted = await broker.topic('gone');
     const kept = await broker.topic('kept');
     for (const topic of ['gone', 'kept']) {
       await broker.log.produce(produceRequest([recordsEntry(topic, ['a'])]));
@@ -217,7 +217,7 @@ describe('partition logs', () => {
     const records = broker.controller.records.slice(1).flatMap(({ record }) => record ?? []);
     await broker.stop();
     broker = new TestBroker({ disks });
-    broker.controller.append(...records, { $case: 'removeTopic', removeTopic: { topicId: gone } });
+    broker.controller.append(...records, { $case: 'removeTopic', removeTopic: { topicId: deleted } });
     await broker.role.start(BOUND);
     await broker.log.produce(produceRequest([recordsEntry('kept', ['b'])]));
     const logs = await broker.logs?.storedLogs();

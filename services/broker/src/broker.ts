@@ -312,20 +312,20 @@ class Broker implements Role {
     const node = await this.#openNode(assignors);
     const { clusterId } = this.#follower.image;
     const { interBrokerListener } = this.options;
-    const own = endpointsOf(this.options.config, bound, interBrokerListener);
-    if (interBrokerListener !== undefined && !own.some(({ name }) => name === interBrokerListener)) {
+    const endpoints = endpointsOf(this.options.config, bound, interBrokerListener);
+    if (interBrokerListener !== undefined && !endpoints.some(({ name }) => name === interBrokerListener)) {
       this.#environment.logger.warn(
         'Inter-broker listener is not advertised; other brokers will use a different listener',
         {
           'inter.broker.listener.name': interBrokerListener,
-          advertised: own.map(({ name }) => name),
+          advertised: endpoints.map(({ name }) => name),
           action: 'add it to advertised.listeners',
         },
       );
     }
     const others = (this.options.endpoints?.() ?? []).map((endpoint) => ({ ...endpoint }));
-    await this.#lifecycle.start([...own, ...others], clusterId, node);
-    await node.begin({ hasForgotten: this.#copy !== undefined && (await this.#copy.begin()) });
+    await this.#lifecycle.start([...endpoints, ...others], clusterId, node);
+    await node.begin({ isMetadataRolledBack: this.#copy !== undefined && (await this.#copy.begin()) });
     if (this.options.reservesProducerIds === true) await node.serving.producerIds.keepReserve();
     this.#assertStarting();
     this.#isServing = true;

@@ -235,13 +235,13 @@ export class ReplicaNode {
   }
 
   /** Starts replication and background work. Call once the broker has caught up with the metadata log. */
-  async begin({ hasForgotten = false } = {}): Promise<void> {
+  async begin({ isMetadataRolledBack = false } = {}): Promise<void> {
     const { config, environment, follower } = this.options;
     const keepMs = config['barnabas.log.stray.delete.delay.ms'];
     await quarantineStrayLogs(this.logs, follower.image, {
       nodeId: config['node.id'],
       keepMs,
-      hasForgotten,
+      isMetadataRolledBack,
       logger: environment.logger,
     });
     this.driver.startReplication(this.#followerSide);

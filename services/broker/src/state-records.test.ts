@@ -10,7 +10,7 @@ import { encodeGroupRecord } from './group/core/index.js';
 import { encodeTransactionRecord } from './transaction/core/index.js';
 import { stateRecordDecoder } from './state-records.js';
 
-const inKafkasForm = (write: (writer: KafkaWriter) => void): Buffer => {
+const encodeKafka = (write: (writer: KafkaWriter) => void): Buffer => {
   const writer = new KafkaWriter();
   write(writer);
   return writer.build();
@@ -19,8 +19,8 @@ const inKafkasForm = (write: (writer: KafkaWriter) => void): Buffer => {
 test('decodes the subscriptions and assignments of classic consumer groups, but not of other protocols', () => {
   const member = internal.ClassicMember.create({
     memberId: 'm',
-    metadata: inKafkasForm((writer) => writeSubscription(writer, ['clicks'])),
-    assignment: inKafkasForm((writer) => writeAssignment(writer, [{ topic: 'clicks', partitions: [0, 2] }])),
+    metadata: encodeKafka((writer) => writeSubscription(writer, ['clicks'])),
+    assignment: encodeKafka((writer) => writeAssignment(writer, [{ topic: 'clicks', partitions: [0, 2] }])),
   });
   const decode = (protocolType: string, ...members: internal.ClassicMember[]) => {
     const classic = internal.ClassicGeneration.create({ protocolType, members });

@@ -15,14 +15,14 @@ afterEach(() => controller.stop());
 
 function registration(brokerId: number, change: Partial<internal.RegisterBrokerRequest> = {}) {
   const endpoints = [{ name: 'CLIENT', host: 'broker', port: 7700 + brokerId }];
-  const says = {
+  const details = {
     endpoints,
     rack: '',
     previousBrokerEpoch: -1,
     features: announcedFeatures(),
     flushIntervalMessages: 1,
   };
-  return { brokerId, clusterId: '', incarnationId: UUID, ...says, ...change };
+  return { brokerId, clusterId: '', incarnationId: UUID, ...details, ...change };
 }
 
 /** Registers and unfences a broker. */
@@ -110,8 +110,8 @@ test('fences a broker whose session expires, and its new incarnation leads again
 test('concurrent requests are each decided on the state that the previous one left', async () => {
   controller = await startController();
   await join(3);
-  const answers = await Promise.all(Array.from({ length: 300 }, (_, index) => createTopic(`t${index % 200}`, 1)));
-  const codes = answers.map(({ results }) => results[0]?.error?.code ?? 0);
+  const responses = await Promise.all(Array.from({ length: 300 }, (_, index) => createTopic(`t${index % 200}`, 1)));
+  const codes = responses.map(({ results }) => results[0]?.error?.code ?? 0);
   expect(codes.filter((code) => code === 0)).toHaveLength(200);
   expect(codes.filter((code) => code === v1.ErrorCode.TOPIC_ALREADY_EXISTS)).toHaveLength(100);
 });

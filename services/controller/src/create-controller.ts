@@ -27,7 +27,7 @@ import { adminService } from './handlers/admin-service.js';
 import { controllerService } from './handlers/controller-service.js';
 import { registerMetrics } from './metrics.js';
 import { membershipOf } from './membership.js';
-import { OwnPolicies } from './policies.js';
+import { CustomPolicies } from './policies.js';
 import { ControllerRuntime } from './runtime/controller-runtime.js';
 import { RecoveryFence, superseded } from './runtime/recovery-fence.js';
 
@@ -60,7 +60,7 @@ export function createController(options: ControllerOptions): Role {
 class ControllerRole implements Role {
   readonly name = 'controller';
   readonly services: readonly ServiceRegistration[];
-  readonly #policies = new OwnPolicies();
+  readonly #policies = new CustomPolicies();
   readonly #runtime: ControllerRuntime;
   readonly #quorum: ReturnType<typeof createGrpcTransport>;
   readonly #fence: RecoveryFence;

@@ -15,12 +15,12 @@ const VOTERS = { 'controller.quorum.voters': '1@one:7800,2@two:7800', 'cluster.i
 const SERVERS = { 'controller.quorum.bootstrap.servers': 'one:7800,two:7800' };
 
 test('a controller without configured peers bootstraps its own cluster, with a random directory id', () => {
-  const founded = membership({});
-  expect(founded.clusterId).toMatch(/^[A-Za-z0-9_-]{22}$/);
-  expect(founded.endpoint).toBe('127.0.0.1:7800');
-  expect(founded.initialVoters).toMatchObject([{ id: 1, endpoint: '127.0.0.1:7800' }]);
+  const bootstrapped = membership({});
+  expect(bootstrapped.clusterId).toMatch(/^[A-Za-z0-9_-]{22}$/);
+  expect(bootstrapped.endpoint).toBe('127.0.0.1:7800');
+  expect(bootstrapped.initialVoters).toMatchObject([{ id: 1, endpoint: '127.0.0.1:7800' }]);
   const again = membership({}, { random: new SeededRandom(2) });
-  expect(again.initialVoters[0]?.directoryId).not.toBe(founded.initialVoters[0]?.directoryId);
+  expect(again.initialVoters[0]?.directoryId).not.toBe(bootstrapped.initialVoters[0]?.directoryId);
 });
 
 test('takes the initial voters from controller.quorum.voters', () => {

@@ -52,8 +52,8 @@ function votersOf(config: ControllerConfig): readonly Voter[] | undefined {
 function endpointOf(config: ControllerConfig, voters: readonly Voter[] | undefined, bound: BoundAddress): string {
   const advertised = config['controller.advertised.listeners']?.[0];
   if (advertised !== undefined) return formatAddress(advertised);
-  const own = voters?.find(({ id }) => id === config['node.id']);
-  if (own !== undefined) return own.endpoint;
+  const self = voters?.find(({ id }) => id === config['node.id']);
+  if (self !== undefined) return self.endpoint;
   if (bound.host === '' || bound.host === '0.0.0.0' || bound.host === '::') {
     throw new BarnabasError(
       'INVALID_CONFIG',

@@ -1,22 +1,22 @@
 /** Custom topic and configuration policies: how they are loaded and applied. */
 import path from 'node:path';
 import { alterConfigs } from './core/index.js';
-import { OwnPolicies } from './policies.js';
+import { CustomPolicies } from './policies.js';
 import { CoreCluster } from './test-kit/core-cluster.js';
 
 const EXAMPLE = path.resolve(__dirname, '../../../examples/policies/topics.cjs');
 const KEYS = { 'create.topic.policy.class.name': null, 'alter.config.policy.class.name': null };
 
 /** Loads a policy module, bypassing Jest's module registry. */
-async function policies(set: Partial<Record<keyof typeof KEYS, string>>, module: unknown): Promise<OwnPolicies> {
-  const own = new OwnPolicies();
-  await own.load({ ...KEYS, ...set }, () => Promise.resolve(module));
-  return own;
+async function policies(set: Partial<Record<keyof typeof KEYS, string>>, module: unknown): Promise<CustomPolicies> {
+  const custom = new CustomPolicies();
+  await custom.load({ ...KEYS, ...set }, () => Promise.resolve(module));
+  return custom;
 }
 
 test('the create topic policy sees the request with defaults applied, including auto-creation', async () => {
-  const own = await policies({ 'create.topic.policy.class.name': EXAMPLE }, jest.requireActual(EXAMPLE));
-  const core = new CoreCluster({ policies: own, numPartitions: 3 });
+  const custom = await policies({ 'create.topic.policy.class.name': EXAMPLE }, jest.requireActual(EXAMPLE));
+  const core = new CoreCluster({ policies: custom, numPartitions: 3 });
   core.join(1);
   const create = (name: string, configs: Record<string, string> = {}, partitions?: number) => {
     const topic = { name, configs, assignments: [], ...(partitions === undefined ? {} : { partitions }) };
@@ -40,8 +40,8 @@ test('the alter config policy receives the resource and its changed keys', async
     seen.push(change);
     if (seen.length > 1) throw new Error('once is enough');
   };
-  const own = await policies({ 'alter.config.policy.class.name': 'own.cjs' }, { default: { validate } });
-  const core = new CoreCluster({ policies: own });
+  const custom = await policies({ 'alter.config.policy.class.name': 'own.cjs' }, { default: { validate } });
+  const core = new CoreCluster({ policies: custom });
   core.join(1);
   const alter = () => {
     const ops = [{ type: 1, key: 'message.max.bytes', value: `${20_000 + seen.length}` }];
@@ -56,16 +56,16 @@ test('the alter config policy receives the resource and its changed keys', async
 
 test('an async policy rejects every request with POLICY_VIOLATION', async () => {
   const validate = () => Promise.reject(new Error('late'));
-  const own = await policies({ 'create.topic.policy.class.name': 'own.cjs' }, { validate });
-  expect(() => own.createTopic({ topic: 'a', numPartitions: 1, replicationFactor: 1, configs: {} })).toThrow(
+  const custom = await policies({ 'create.topic.policy.class.name': 'own.cjs' }, { validate });
+  expect(() => custom.createTopic({ topic: 'a', numPartitions: 1, replicationFactor: 1, configs: {} })).toThrow(
     expect.objectContaining({ errorName: 'POLICY_VIOLATION', message: expect.stringMatching(/must not be async/) }),
   );
 });
 
 test('fails with INVALID_CONFIG if a policy module cannot be loaded or has no validate function', async () => {
   const set = { 'create.topic.policy.class.name': 'own.cjs' };
-  const refused = (message: RegExp) => ({ errorName: 'INVALID_CONFIG', message: expect.stringMatching(message) });
-  await expect(policies(set, {})).rejects.toMatchObject(refused(/does not export a function validate/));
-  const failing = new OwnPolicies().load({ ...KEYS, ...set }, () => Promise.reject(new Error('no such file')));
-  await expect(failing).rejects.toMatchObject(refused(/cannot load .*own.cjs: .*no such file/));
+  const rejected = (message: RegExp) => ({ errorName: 'INVALID_CONFIG', message: expect.stringMatching(message) });
+  await expect(policies(set, {})).rejects.toMatchObject(rejected(/does not export a function validate/));
+  const failing = new CustomPolicies().load({ ...KEYS, ...set }, () => Promise.reject(new Error('no such file')));
+  await expect(failing).rejects.toMatchObject(rejected(/cannot load .*own.cjs: .*no such file/));
 });

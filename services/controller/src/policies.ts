@@ -14,7 +14,7 @@ import type { ConfigChange, Policies, TopicRequest } from './core/index.js';
 type Key = 'create.topic.policy.class.name' | 'alter.config.policy.class.name';
 type Validate = (request: unknown) => unknown;
 
-export class OwnPolicies implements Policies {
+export class CustomPolicies implements Policies {
   readonly #validators = new Map<Key, Validate>();
 
   /** Must be called before the controller makes any decision. Rejects with INVALID_CONFIG. */

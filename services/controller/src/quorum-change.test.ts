@@ -147,13 +147,13 @@ test('only the leader handles quorum requests, and it rejects invalid voter chan
   const client = clientOf();
   await grow(client);
   const follower = connector.channel(addressOf(3)).client(v1.AdminServiceDefinition);
-  for (const asked of [
+  for (const request of [
     follower.describeQuorum({}),
     follower.addVoter({ id: 9, directoryId: '', host: '', port: 0, timeoutMs: 0 }),
     follower.removeVoter({ id: 3, directoryId: '', timeoutMs: 0 }),
     follower.transferQuorumLeadership({ to: 3, timeoutMs: 0 }),
   ]) {
-    await expect(asked).rejects.toMatchObject({ errorName: 'NOT_CONTROLLER' });
+    await expect(request).rejects.toMatchObject({ errorName: 'NOT_CONTROLLER' });
   }
   await expect(add(client, 2)).rejects.toMatchObject({ errorName: 'DUPLICATE_VOTER' });
   await expect(add(client, 9)).rejects.toMatchObject({ errorName: 'VOTER_NOT_FOUND' });
@@ -177,11 +177,11 @@ test('a controller that restarts on another port updates its voter endpoint', as
 
 test('rejects a controller from another cluster', async () => {
   const client = clientOf();
-  const stranger = start(2, { ...JOINING, 'cluster.id': 'DDDDDDDDQAAAgAAAAAAAAA' });
-  const refused = expect(stranger).rejects.toMatchObject({ errorName: 'NOT_CONTROLLER' });
+  const foreign = start(2, { ...JOINING, 'cluster.id': 'DDDDDDDDQAAAgAAAAAAAAA' });
+  const rejected = expect(foreign).rejects.toMatchObject({ errorName: 'NOT_CONTROLLER' });
   await expect(add(client, 2)).rejects.toMatchObject({ errorName: 'VOTER_NOT_FOUND' });
   await stop(2);
-  await refused;
+  await rejected;
   // Its disk cannot be reused for this cluster either.
   await expect(start(2, JOINING)).rejects.toMatchObject({ errorName: 'INCONSISTENT_CLUSTER_ID' });
 });

@@ -108,9 +108,9 @@ test('metadata survives a leader failover and reaches every controller', async (
   await start(leaderId);
   const images = await Promise.all(
     voters.map(async ({ id }) => {
-      const own = await follow(id);
-      expect(await own.waitFor((image) => image.offset >= metadataOffset, 10_000)).toBe(true);
-      return own.image;
+      const replica = await follow(id);
+      expect(await replica.waitFor((image) => image.offset >= metadataOffset, 10_000)).toBe(true);
+      return replica.image;
     }),
   );
   for (const image of images) {
@@ -132,8 +132,8 @@ test('a standby controller returns NOT_CONTROLLER with the active controller’s
   expect(leaderId === -1 || leaderId === leader).toBe(true);
   const other = voters.find(({ id }) => id !== leader);
   const channel = connector.channel(addressOf(other?.id ?? 0));
-  const refused = expect(channel.client(v1.AdminServiceDefinition).createTopics(v1.CreateTopicsRequest.create({})));
-  await refused.rejects.toMatchObject({
+  const rejected = expect(channel.client(v1.AdminServiceDefinition).createTopics(v1.CreateTopicsRequest.create({})));
+  await rejected.rejects.toMatchObject({
     errorName: 'NOT_CONTROLLER',
     message: expect.stringContaining(`active controller is ${leader} at ${addressOf(leader)}`) as string,
   });

@@ -21,14 +21,14 @@ afterEach(() => controller.stop());
 
 function registration(brokerId: number, change: Partial<internal.RegisterBrokerRequest> = {}) {
   const endpoints = [{ name: 'CLIENT', host: 'broker', port: 7700 + brokerId }];
-  const says = {
+  const details = {
     endpoints,
     rack: '',
     previousBrokerEpoch: -1,
     features: announcedFeatures(),
     flushIntervalMessages: 1,
   };
-  return { brokerId, clusterId: '', incarnationId: UUIDS[brokerId] ?? '', ...says, ...change };
+  return { brokerId, clusterId: '', incarnationId: UUIDS[brokerId] ?? '', ...details, ...change };
 }
 
 async function join(brokerId: number): Promise<void> {

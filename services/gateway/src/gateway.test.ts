@@ -69,14 +69,14 @@ test('rejects ListOffsets with a leader epoch or topic id that the gateway does 
   cluster = await new TestCluster().start(1);
   cluster.controller.createTopic('clicks', [1]);
   cluster.broker(1).append('clicks', 0, batchOf('a', 'b'));
-  const ask = async (currentLeaderEpoch: number, topicId?: string) => {
+  const listOffset = async (currentLeaderEpoch: number, topicId?: string) => {
     const spec = { $case: 'atOffset' as const, atOffset: 1 };
     const entries = [{ topic: 'clicks', topicId, partition: 0, spec, currentLeaderEpoch }];
     return (await cluster.log.listOffsets({ entries, isolationLevel: 0 })).results[0];
   };
-  expect(await ask(-1)).toMatchObject({ offset: 1, error: undefined });
-  expect((await ask(9))?.error?.code).toBe(code('UNKNOWN_LEADER_EPOCH'));
-  expect((await ask(-1, 'another'))?.error?.code).toBe(code('INCONSISTENT_TOPIC_ID'));
+  expect(await listOffset(-1)).toMatchObject({ offset: 1, error: undefined });
+  expect((await listOffset(9))?.error?.code).toBe(code('UNKNOWN_LEADER_EPOCH'));
+  expect((await listOffset(-1, 'another'))?.error?.code).toBe(code('INCONSISTENT_TOPIC_ID'));
 });
 
 test('returns LEADER_NOT_AVAILABLE if a partition gets no leader before the caller’s deadline', async () => {

@@ -348,7 +348,7 @@ class GatewayRole implements Gateway {
 
   async #stop(graceMs: number): Promise<void> {
     this.#notReady = 'stopping';
-    await this.#ofEdges((edge) => edge.stop?.(graceMs));
+    await this.#stopEdges((edge) => edge.stop?.(graceMs));
     this.#localServer?.close();
     this.#subscribe.stop(stopping());
     this.#transact.stop(stopping());
@@ -356,7 +356,7 @@ class GatewayRole implements Gateway {
     this.#logService.stop(stopping());
     this.#metadataService.stop();
     await this.#drained(graceMs);
-    await this.#ofEdges((edge) => edge.close?.());
+    await this.#stopEdges((edge) => edge.close?.());
     this.#records.close(closed());
     this.#forwarder.close();
     this.#routing.close();
@@ -365,7 +365,7 @@ class GatewayRole implements Gateway {
   }
 
   /** Calls `end` on every edge. A failing edge does not block the shutdown of the others or of the log. */
-  async #ofEdges(end: (edge: Edge) => Promise<void> | undefined): Promise<void> {
+  async #stopEdges(end: (edge: Edge) => Promise<void> | undefined): Promise<void> {
     const { logger } = this.#environment;
     const ending = this.#edges.map(async (edge) => {
       try {

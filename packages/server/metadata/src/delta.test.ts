@@ -27,7 +27,7 @@ function applyInPieces(records: readonly internal.MetadataRecord[], cuts: readon
 
 /** Normalizes changes, so that those of a delta can be compared with those of an image diff. */
 function plainChanges(changes: ImageChanges, image: MetadataImage) {
-  const really = changes.changedTopics.filter(
+  const modified = changes.changedTopics.filter(
     ({ topic, previous }) => JSON.stringify(topic) !== JSON.stringify(previous),
   );
   const differs = (id: number) =>
@@ -37,7 +37,7 @@ function plainChanges(changes: ImageChanges, image: MetadataImage) {
   const configured = (type: 'topic' | 'broker', names: ReadonlySet<string>) =>
     [...names].filter((name) => entries(changes.base, type, name) !== entries(image, type, name)).sort();
   return {
-    changed: really
+    changed: modified
       .map(({ topic, previous }) => ({ topic, previous }))
       .sort((a, b) => (a.topic.id < b.topic.id ? -1 : 1)),
     removed: [...changes.removedTopics.keys()].sort(),

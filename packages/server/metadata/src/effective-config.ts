@@ -115,14 +115,14 @@ export function describeOwnConfig(
   const set = image.configs.of(resource);
   const isGroup = resource.type === 'group';
   const source = isGroup ? v1.ConfigSource.DYNAMIC_GROUP_CONFIG : v1.ConfigSource.DYNAMIC_CLIENT_METRICS_CONFIG;
-  return select((isGroup ? groupConfig : clientMetricsConfig).describe(), keys).map((about) => {
-    const { key, defaultValue } = about;
+  return select((isGroup ? groupConfig : clientMetricsConfig).describe(), keys).map((description) => {
+    const { key, defaultValue } = description;
     const value = set.get(key);
     const defaults = isGroup
       ? brokerValues(image, `group.${key}`, broker)
       : [{ key, value: defaultValue ?? '', source: v1.ConfigSource.DEFAULT_CONFIG }];
     const synonyms = value === undefined ? [...defaults] : [{ key, value, source }, ...defaults];
-    return entryOf({ ...about, dynamic: true }, synonyms);
+    return entryOf({ ...description, dynamic: true }, synonyms);
   });
 }
 
@@ -172,8 +172,8 @@ function* brokerValues(image: MetadataImage, key: string, broker: ConfiguredBrok
   if (own !== undefined) yield { key, value: own, source: v1.ConfigSource.DYNAMIC_BROKER_CONFIG };
   const shared = image.configs.of({ type: 'broker', name: '' }).get(key);
   if (shared !== undefined) yield { key, value: shared, source: v1.ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG };
-  const given = broker.entries.get(key) ?? anyBroker.entries.get(key);
-  const isDefault = given === undefined || given.source === 'default';
+  const configured = broker.entries.get(key) ?? anyBroker.entries.get(key);
+  const isDefault = configured === undefined || configured.source === 'default';
   const source = isDefault ? v1.ConfigSource.DEFAULT_CONFIG : v1.ConfigSource.STATIC_BROKER_CONFIG;
-  yield { key, value: given?.value ?? '', source };
+  yield { key, value: configured?.value ?? '', source };
 }

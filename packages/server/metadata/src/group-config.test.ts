@@ -2,10 +2,10 @@ import { internal } from '@barnabas/protocol';
 import { checkGroupLimits, groupTimeouts, NO_GROUP_LIMITS } from './group-config.js';
 import { smallCluster } from './testing/scripted-source.js';
 
-const usual = { sessionTimeoutMs: 45_000, heartbeatIntervalMs: 5_000 };
+const defaults = { sessionTimeoutMs: 45_000, heartbeatIntervalMs: 5_000 };
 
 test.each([
-  [{}, usual],
+  [{}, defaults],
   [{ session: '6000' }, { sessionTimeoutMs: 6_000, heartbeatIntervalMs: 2_000 }],
   [{ session: '90000' }, { sessionTimeoutMs: 90_000, heartbeatIntervalMs: 5_000 }],
   [
@@ -16,7 +16,7 @@ test.each([
   [{ interval: '60000' }, { sessionTimeoutMs: 45_000, heartbeatIntervalMs: 22_500 }],
 ])(
   'derives the session timeout and heartbeat interval of a group configured with %j',
-  (set: { session?: string; interval?: string }, pace) => {
+  (set: { session?: string; interval?: string }, timeouts) => {
     const source = smallCluster();
     const group = { resourceType: internal.ConfigRecordResourceType.GROUP, resourceName: 'g' };
     const entries = [
@@ -26,8 +26,8 @@ test.each([
     for (const [key, value] of entries) {
       if (value !== undefined) source.write({ $case: 'config', config: { ...group, key, value } });
     }
-    expect(groupTimeouts(source.image, 'g', usual)).toEqual(pace);
-    expect(groupTimeouts(source.image, 'other', usual)).toEqual(usual);
+    expect(groupTimeouts(source.image, 'g', defaults)).toEqual(timeouts);
+    expect(groupTimeouts(source.image, 'other', defaults)).toEqual(defaults);
   },
 );
 
@@ -48,10 +48,10 @@ test('clamps stored group timeouts to the limits, but not the broker defaults', 
   set('quick', 'consumer.session.timeout.ms', '6000');
   set('slow', 'consumer.session.timeout.ms', '600000');
   set('slow', 'consumer.heartbeat.interval.ms', '20000');
-  const paceOf = (groupId: string) => groupTimeouts(source.image, groupId, usual, LIMITS);
-  expect(paceOf('quick')).toEqual({ sessionTimeoutMs: 30_000, heartbeatIntervalMs: 5_000 });
-  expect(paceOf('slow')).toEqual({ sessionTimeoutMs: 60_000, heartbeatIntervalMs: 10_000 });
-  expect(paceOf('other')).toEqual(usual);
+  const timeoutsOf = (groupId: string) => groupTimeouts(source.image, groupId, defaults, LIMITS);
+  expect(timeoutsOf('quick')).toEqual({ sessionTimeoutMs: 30_000, heartbeatIntervalMs: 5_000 });
+  expect(timeoutsOf('slow')).toEqual({ sessionTimeoutMs: 60_000, heartbeatIntervalMs: 10_000 });
+  expect(timeoutsOf('other')).toEqual(defaults);
 });
 
 test.each([

@@ -23,7 +23,7 @@ test('finds the tenant of a user by name, and of a topic by prefix', () => {
 });
 
 test('a tenant’s users have full access under its prefix, and need ACLs elsewhere', () => {
-  const given = {
+  const configured = {
     resourceType: 'TOPIC',
     patternType: 'LITERAL',
     resourceName: 'prices',
@@ -31,22 +31,32 @@ test('a tenant’s users have full access under its prefix, and need ACLs elsewh
     host: '*',
     operation: 'READ',
   } as const;
-  const rules = new AclAuthorizer([[ruleKey(given), 'ALLOW']], tenants);
-  const may = (user: string, operation: Access['operation'], resourceName: string, type?: Access['resourceType']) => {
+  const rules = new AclAuthorizer([[ruleKey(configured), 'ALLOW']], tenants);
+  const isAllowed = (
+    user: string,
+    operation: Access['operation'],
+    resourceName: string,
+    type?: Access['resourceType'],
+  ) => {
     const access = { operation, resourceName, resourceType: type ?? 'TOPIC' };
     return rules.decide(`User:${user}`, '10.0.0.1', access, { superUsers: new Set(), allowEveryoneIfNoAclFound: false })
       .allowed;
   };
-  expect([may('ann', 'CREATE', 'shop.a'), may('ann', 'ALTER_CONFIGS', 'shop.a')]).toEqual([true, true]);
-  expect([may('ann', 'READ', 'shop.g', 'GROUP'), may('ann', 'WRITE', 'shop.t', 'TRANSACTIONAL_ID')]).toEqual([
-    ...[true, true],
-  ]);
-  expect([may('ann', 'READ', 'money-in'), may('ann', 'CREATE', 'other'), may('carl', 'READ', 'shop.a')]).toEqual([
-    ...[false, false, false],
-  ]);
-  expect([may('ann', 'READ', 'prices'), may('ann', 'WRITE', 'prices'), may('carl', 'READ', 'prices')]).toEqual([
-    ...[true, false, false],
-  ]);
+  expect([isAllowed('ann', 'CREATE', 'shop.a'), isAllowed('ann', 'ALTER_CONFIGS', 'shop.a')]).toEqual([true, true]);
+  expect([
+    isAllowed('ann', 'READ', 'shop.g', 'GROUP'),
+    isAllowed('ann', 'WRITE', 'shop.t', 'TRANSACTIONAL_ID'),
+  ]).toEqual([...[true, true]]);
+  expect([
+    isAllowed('ann', 'READ', 'money-in'),
+    isAllowed('ann', 'CREATE', 'other'),
+    isAllowed('carl', 'READ', 'shop.a'),
+  ]).toEqual([...[false, false, false]]);
+  expect([
+    isAllowed('ann', 'READ', 'prices'),
+    isAllowed('ann', 'WRITE', 'prices'),
+    isAllowed('carl', 'READ', 'prices'),
+  ]).toEqual([...[true, false, false]]);
   // Listing ACLs returns only explicit ones, not those implied by a tenant.
   expect(rules.all).toHaveLength(1);
 });

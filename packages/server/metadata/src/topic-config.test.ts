@@ -89,7 +89,7 @@ test('the most specific configuration value wins, and its source is reported', (
     ['broker', '1', 'log.retention.ms', '2'],
     ['topic', 'clicks', 'retention.ms', '1'],
   ] as const;
-  const told = (count: number) => {
+  const notified = (count: number) => {
     const image = imageWith(layers.slice(0, count));
     const [entry] = describeTopicConfig(image, 'clicks', ['retention.ms'], broker);
     expect(effectiveTopicConfig(image, 'clicks', broker)['retention.ms']).toBe(Number(entry?.value));
@@ -97,10 +97,10 @@ test('the most specific configuration value wins, and its source is reported', (
     return [entry?.value, entry?.source];
   };
   const { ConfigSource } = v1;
-  expect(told(0)).toEqual(['4', ConfigSource.STATIC_BROKER_CONFIG]);
-  expect(told(1)).toEqual(['3', ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG]);
-  expect(told(2)).toEqual(['2', ConfigSource.DYNAMIC_BROKER_CONFIG]);
-  expect(told(3)).toEqual(['1', ConfigSource.DYNAMIC_TOPIC_CONFIG]);
+  expect(notified(0)).toEqual(['4', ConfigSource.STATIC_BROKER_CONFIG]);
+  expect(notified(1)).toEqual(['3', ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG]);
+  expect(notified(2)).toEqual(['2', ConfigSource.DYNAMIC_BROKER_CONFIG]);
+  expect(notified(3)).toEqual(['1', ConfigSource.DYNAMIC_TOPIC_CONFIG]);
   expect(describeTopicConfig(imageWith(layers), 'clicks', ['retention.ms'], broker)[0]?.synonyms?.places).toEqual([
     { key: 'retention.ms', value: '1', source: ConfigSource.DYNAMIC_TOPIC_CONFIG },
     { key: 'log.retention.ms', value: '2', source: ConfigSource.DYNAMIC_BROKER_CONFIG },
@@ -139,9 +139,9 @@ test.each([
   ['retention', '1', /Unknown configuration key "retention": the nearest known key is retention\.(ms|bytes)/],
   ['log.retention.ms', '1', /the nearest known key is retention.ms/],
 ])('rejects the topic configuration %s=%s', (key, value, message) => {
-  const refused = expect(() => checkedConfigValue('topic', key, value));
-  refused.toThrow(message);
-  refused.toThrow(expect.objectContaining({ errorName: 'INVALID_CONFIG' }));
+  const rejected = expect(() => checkedConfigValue('topic', key, value));
+  rejected.toThrow(message);
+  rejected.toThrow(expect.objectContaining({ errorName: 'INVALID_CONFIG' }));
 });
 
 test('normalizes configuration values before storing them', () => {

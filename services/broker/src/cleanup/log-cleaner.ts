@@ -78,7 +78,7 @@ export class LogCleaner {
         ...input,
         keys: new KeyMap(Math.min(maxBytes, Math.ceil((plan.to - plan.from) * MAP_SLACK) * BYTES_PER_KEY)),
         pace: (bytes) => this.#pacer.take(bytes).then(job.progressed),
-        isOver: () => this.task.isOver,
+        isOver: () => this.task.isStopped,
       });
       logger.debug('Compacted log', { topic: partition.topic, partition: partition.partition, ...result });
     }

@@ -6,7 +6,7 @@ export class Pacer {
   /** The time at which the rate limit has covered all bytes taken so far. */
   #freeAtMs = 0;
   readonly #wakers = new Set<() => void>();
-  #isOver = false;
+  #isStopped = false;
 
   constructor(
     private readonly bytesPerSecond: number,
@@ -15,7 +15,7 @@ export class Pacer {
 
   /** Waits until the rate limit has covered the bytes taken earlier. Always yields to the event loop. */
   async take(bytes: number): Promise<void> {
-    if (this.#isOver) return;
+    if (this.#isStopped) return;
     const now = this.environment.clock.monotonic();
     const waitMs = Math.max(0, this.#freeAtMs - now);
     this.#freeAtMs = now + waitMs + (bytes / this.bytesPerSecond) * 1000;
@@ -30,7 +30,7 @@ export class Pacer {
 
   /** Ends all waits. */
   stop(): void {
-    this.#isOver = true;
+    this.#isStopped = true;
     for (const wake of this.#wakers) wake();
   }
 }

@@ -72,16 +72,16 @@ export class PartitionTask {
   #slice: { readonly partition: ReplicaPartition; readonly timer: Timer } | undefined;
   #timer: Timer | undefined;
   #selecting: Promise<void> = Promise.resolve();
-  #isOver = false;
+  #isStopped = false;
 
   constructor(private readonly options: PartitionTaskOptions) {}
 
-  get isOver(): boolean {
-    return this.#isOver;
+  get isStopped(): boolean {
+    return this.#isStopped;
   }
 
   start(): void {
-    if (this.#isOver) return;
+    if (this.#isStopped) return;
     this.#timer = this.options.timers.after(this.options.intervalMs, () => {
       this.#selecting = this.#enqueue().finally(() => this.start());
     });
@@ -89,7 +89,7 @@ export class PartitionTask {
 
   /** Starts no more jobs, and resolves when the running ones have ended. */
   async stop(): Promise<void> {
-    this.#isOver = true;
+    this.#isStopped = true;
     this.#timer?.cancel();
     this.#slice?.timer.cancel();
     await this.#selecting;
@@ -125,7 +125,7 @@ export class PartitionTask {
 
   #startNext(): void {
     const [partition] = this.#queue;
-    if (partition === undefined || this.#isOver) return;
+    if (partition === undefined || this.#isStopped) return;
     if (this.#slice !== undefined || this.#running.size >= MAX_RUNNING) return;
     const { clock, timers } = this.options;
     this.#queue.delete(partition);
@@ -158,7 +158,7 @@ export class PartitionTask {
     } catch (error) {
       if (error instanceof InvariantError) onFault(error);
       // A log that went offline or was deleted is reported where that happens.
-      if (!this.#isOver && partition.log.kind === 'online') {
+      if (!this.#isStopped && partition.log.kind === 'online') {
         const reason = error instanceof Error ? error.message : String(error);
         this.#failures.set(partition, { sinceMs, failures: (before?.failures ?? 0) + 1, reason });
         logger.warn(failure.message, { action: failure.action, ...logFields, error });

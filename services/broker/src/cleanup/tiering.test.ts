@@ -8,20 +8,20 @@ import type { TieringOptions } from './tiering.js';
 
 const MAX_TRANSACTION_MS = 1500;
 const ENABLED = { remoteStorageEnable: true };
-const GIVEN_UP = { remoteLogDeleteOnDisable: true };
+const DELETE_ON_DISABLE = { remoteLogDeleteOnDisable: true };
 
-function worldOf(config: Partial<LogConfig>, { isLeader = true, hasRemote = true, objects = 1 } = {}) {
+function setUp(config: Partial<LogConfig>, { isLeader = true, hasRemote = true, objects = 1 } = {}) {
   const done: string[] = [];
-  const note = (what: string, result?: unknown) => async () => (done.push(what), result);
+  const recordStep = (step: string, result?: unknown) => async () => (done.push(step), result);
   const time = new VirtualTime();
   const tier = {
     isUsed: false,
     localStartOffset: 20,
     uncopiedBytes: 1,
     leadershipMoved: () => undefined,
-    copy: note('copy', 0),
-    deleteExpired: note('delete expired', 0),
-    applyLocalRetention: note('free the disk', { droppedSegments: 0 }),
+    copy: recordStep('copy', 0),
+    deleteExpired: recordStep('delete expired', 0),
+    applyLocalRetention: recordStep('free the disk', { droppedSegments: 0 }),
   };
   const log = { tier, logStartOffset: 0, deleteRecordsBefore: async (offset: number) => (log.logStartOffset = offset) };
   const offsets = { logEndOffset: 50, highWatermark: 50, lastStableOffset: 50 };
@@ -33,7 +33,7 @@ function worldOf(config: Partial<LogConfig>, { isLeader = true, hasRemote = true
     logStartMoved: (_: unknown, start: number) => done.push(`starts at ${start}`),
   };
   const logs = { driver, clock: time, maxTransactionMs: MAX_TRANSACTION_MS } as unknown as CleanupLogsOptions;
-  const remote = { segments: note('list', Array.from({ length: objects })), deleteAll: note('delete all') };
+  const remote = { segments: recordStep('list', Array.from({ length: objects })), deleteAll: recordStep('delete all') };
   const tiering = new Tiering({
     logs: new CleanupLogs(logs),
     remote: hasRemote ? remote : undefined,
@@ -61,21 +61,21 @@ test.each<[Partial<LogConfig>, string[], string[]]>([
   [{ ...ENABLED, remoteLogCopyDisable: true }, ['list', 'delete expired'], []],
   [{ ...ENABLED, cleanupPolicy: ['compact'] }, ['list', 'delete expired'], []],
   [{}, ['list', 'delete expired'], []],
-  [GIVEN_UP, ['starts at 25', 'delete all'], ['starts at 20']],
+  [DELETE_ON_DISABLE, ['starts at 25', 'delete all'], ['starts at 20']],
 ])(
   'runs the expected tiering steps on the leader and a follower with topic configuration %j',
   async (config, onLeader, onFollower) => {
-    expect(await worldOf(config).run()).toEqual(onLeader);
-    expect(await worldOf(config, { isLeader: false }).run()).toEqual(onFollower);
+    expect(await setUp(config).run()).toEqual(onLeader);
+    expect(await setUp(config, { isLeader: false }).run()).toEqual(onFollower);
   },
 );
 
 test('lists remote storage only once for a partition that was never tiered', async () => {
-  expect(await worldOf({}, { objects: 0 }).run(3)).toEqual(['list']);
+  expect(await setUp({}, { objects: 0 }).run(3)).toEqual(['list']);
 });
 
 test('failing uploads are reported as a stall, and block neither local retention nor deletion', async () => {
-  const { run, tier, stalls } = worldOf(ENABLED);
+  const { run, tier, stalls } = setUp(ENABLED);
   tier.copy = () => Promise.reject(new Error('denied'));
   expect(await run()).toEqual(['free the disk', 'delete expired']);
   await run(2);
@@ -83,13 +83,13 @@ test('failing uploads are reported as a stall, and block neither local retention
 });
 
 test('a tiered topic on a broker without remote storage is reported as a stall', async () => {
-  const { run, stalls } = worldOf(ENABLED, { hasRemote: false });
+  const { run, stalls } = setUp(ENABLED, { hasRemote: false });
   await run();
   expect(stalls()).toMatchObject([{ reason: expect.stringContaining('remote.log.storage.location') }]);
 });
 
 test('a transaction that outlasts transaction.max.timeout.ms is reported as a tiering stall', async () => {
-  const { run, partition, stalls } = worldOf(ENABLED);
+  const { run, partition, stalls } = setUp(ENABLED);
   partition.lastStableOffset = 30;
   await run(2);
   expect(stalls()).toEqual([]);

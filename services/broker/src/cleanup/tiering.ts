@@ -137,7 +137,7 @@ export class Tiering {
     this.#epochs.set(partition, partition.leaderEpoch);
     const mode = this.#modeOf(partition);
     if (mode === 'copy') return this.#move(partition, tier, job);
-    if (mode === 'give-up') await this.#giveUp(partition, log, tier, remote);
+    if (mode === 'give-up') await this.#disableTiering(partition, log, tier, remote);
     else if (partition.isLeader) await this.#expire(partition, tier, remote);
     return 'done';
   }
@@ -146,10 +146,10 @@ export class Tiering {
     const { logs, clock, logger } = this.options;
     const { topic, isLeader, lastStableOffset: maxOffset } = partition;
     this.#withoutObjects.delete(partition);
-    const pace = (bytes: number): Promise<void> => this.#pacer.take(bytes).then(job.progressed);
+    const throttle = (bytes: number): Promise<void> => this.#pacer.take(bytes).then(job.progressed);
     let copied = 0;
     try {
-      if (isLeader) copied = await tier.copy({ maxOffset, maxBytes: STEP_BYTES, pace });
+      if (isLeader) copied = await tier.copy({ maxOffset, maxBytes: STEP_BYTES, pace: throttle });
     } finally {
       // Run even if uploads fail: segments already in remote storage can still be removed locally, or expire.
       const dropped = await tier.applyLocalRetention({ now: clock.now(), highWatermark: partition.highWatermark });
@@ -179,7 +179,7 @@ export class Tiering {
   }
 
   /** Replicas keep different amounts of local data, so start the log at an offset that all of them have. */
-  async #giveUp(partition: ReplicaPartition, log: PartitionLog, tier: LogTier, remote: Remote): Promise<void> {
+  async #disableTiering(partition: ReplicaPartition, log: PartitionLog, tier: LogTier, remote: Remote): Promise<void> {
     const followers = [...(partition.leading?.followers() ?? [])].map(({ logStartOffset }) => logStartOffset);
     const start = Math.max(tier.localStartOffset, Math.min(partition.highWatermark, Math.max(...followers)));
     if (start > log.logStartOffset) {

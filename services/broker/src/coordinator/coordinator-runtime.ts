@@ -148,9 +148,9 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
   }
 
   /** Updates shard state without writing a record, and rearms the timer in case the shard needs to write one later. */
-  learn(give: (shard: C, now: Now) => void): void {
+  updateInMemory(update: (shard: C, now: Now) => void): void {
     if (this.#stopped !== undefined) return;
-    give(this.options.shard, nowOf(this.options.clock));
+    update(this.options.shard, nowOf(this.options.clock));
     this.#arm();
   }
 

@@ -46,7 +46,7 @@ export interface Runner {
 export interface ShardLocation {
   readonly partition: number;
   readonly leaderEpoch: number;
-  readonly isOver: () => boolean;
+  readonly isCancelled: () => boolean;
 }
 
 /** An active shard, or the error that explains why it is unavailable. */
@@ -71,7 +71,7 @@ interface Shard<S> {
   attempt: number;
   retry: Timer | undefined;
   unlisten: () => void;
-  isOver: boolean;
+  isCancelled: boolean;
   /** Topics that were deleted while the shard was loading. */
   readonly removed: Map<string, TopicImage>;
 }
@@ -174,9 +174,9 @@ export abstract class Coordinator<S extends Runner> {
   }
 
   #prioritize(shard: Shard<S>): void {
-    const at = this.#toLoad.indexOf(shard);
-    if (at <= 0) return;
-    this.#toLoad.splice(at, 1);
+    const index = this.#toLoad.indexOf(shard);
+    if (index <= 0) return;
+    this.#toLoad.splice(index, 1);
     this.#toLoad.unshift(shard);
   }
 
@@ -221,7 +221,7 @@ export abstract class Coordinator<S extends Runner> {
         failure: undefined,
         attempt: 0,
         retry: undefined,
-        isOver: false,
+        isCancelled: false,
         unlisten: () => {},
       };
       this.#shards.set(partition, shard);
@@ -243,7 +243,7 @@ export abstract class Coordinator<S extends Runner> {
 
   #drop(shard: Shard<S>, error: BarnabasError): void {
     if (this.#shards.get(shard.partition) === shard) this.#shards.delete(shard.partition);
-    shard.isOver = true;
+    shard.isCancelled = true;
     shard.retry?.cancel();
     shard.unlisten();
     shard.runner?.stop(error);
@@ -253,7 +253,7 @@ export abstract class Coordinator<S extends Runner> {
     while (this.#loads < MAX_CONCURRENT_LOADS) {
       const shard = this.#toLoad.shift();
       if (shard === undefined) return;
-      if (shard.isOver) continue;
+      if (shard.isCancelled) continue;
       this.#loads += 1;
       this.#load(shard)
         .catch((error: unknown) => this.#failed(shard, error))
@@ -269,14 +269,14 @@ export abstract class Coordinator<S extends Runner> {
     const { openLog, clock, logger } = this.base;
     const { partition, leaderEpoch } = shard;
     const log = await openLog(partition);
-    if (shard.isOver) return;
+    if (shard.isCancelled) return;
     shard.unlisten();
     shard.unlisten = log.listen({
       onHighWatermark: () => shard.runner?.advance(),
       onUnavailable: (error) => this.#unavailable(shard, error),
     });
-    const runner = await this.load(log, { partition, leaderEpoch, isOver: () => shard.isOver });
-    if (runner === undefined || shard.isOver) return;
+    const runner = await this.load(log, { partition, leaderEpoch, isCancelled: () => shard.isCancelled });
+    if (runner === undefined || shard.isCancelled) return;
     shard.runner = runner;
     shard.failure = undefined;
     runner.start(shard.removed);
@@ -318,7 +318,7 @@ export abstract class Coordinator<S extends Runner> {
       this.base.onFault(error);
       return;
     }
-    if (shard.isOver) return;
+    if (shard.isCancelled) return;
     shard.attempt += 1;
     const pauseMs = growingPauseMs(BACKOFF, shard.attempt);
     const cause = toBarnabasError(error);
@@ -348,9 +348,9 @@ export abstract class Coordinator<S extends Runner> {
     return [...this.#shards.values()].filter(({ runner }) => runner === undefined).length;
   }
 
-  protected sum(of: (runner: S) => number): number {
+  protected sum(valueOf: (runner: S) => number): number {
     let sum = 0;
-    for (const { runner } of this.#shards.values()) if (runner !== undefined) sum += of(runner);
+    for (const { runner } of this.#shards.values()) if (runner !== undefined) sum += valueOf(runner);
     return sum;
   }
 }

@@ -41,31 +41,31 @@ export class LeadershipCheck {
       if (error === undefined) done.resolve();
       else done.reject(error);
     };
-    const isAsking = { replicas: false, controller: false };
+    const inFlight = { replicas: false, controller: false };
     const onReplicas = (response: boolean | Promise<boolean>): void => {
-      isAsking.replicas = typeof response !== 'boolean';
+      inFlight.replicas = typeof response !== 'boolean';
       if (response === true) settle();
       else if (response !== false) void response.then(onReplicas);
     };
-    const askController = (): void => {
+    const confirmWithController = (): void => {
       const heartbeat = this.#waiting.has(settle) ? confirmLeadership(sinceMs) : undefined;
       if (heartbeat === undefined) return settle();
-      isAsking.controller = true;
+      inFlight.controller = true;
       void heartbeat.then(() => {
-        isAsking.controller = false;
+        inFlight.controller = false;
         // The heartbeat may have failed.
         if (this.#waiting.has(settle) && confirmLeadership(sinceMs) === undefined) settle();
       });
     };
     const retry = (): void => {
-      if (!isAsking.controller) askController();
-      if (!isAsking.replicas && this.#waiting.has(settle)) onReplicas(log.confirmWithReplicas());
+      if (!inFlight.controller) confirmWithController();
+      if (!inFlight.replicas && this.#waiting.has(settle)) onReplicas(log.confirmWithReplicas());
       if (clock.monotonic() - sinceMs >= timeoutMs) settle(unconfirmed());
       if (this.#waiting.has(settle)) timer = timers.after(RETRY_MS, retry);
     };
     this.#waiting.add(settle);
     timer = timers.after(RETRY_MS, retry);
-    if (first === false) askController();
+    if (first === false) confirmWithController();
     else onReplicas(first);
     return done.promise;
   }

@@ -59,14 +59,14 @@ export function encodeDecision<R>(records: readonly R[], options: EncodeOptions<
 /** Decodes the records of stored batches in order. Throws CORRUPT_MESSAGE for unrecognized records. */
 export function* decodeDecisions<R>(batches: readonly Buffer[], codec: RecordCodec<R>): Generator<R> {
   for (const bytes of batches) {
-    const places: number[] = [];
-    forEachBatch(bytes, (_header, at) => void places.push(at));
-    for (const at of places) yield* decodeBatch(bytes, at, codec);
+    const positions: number[] = [];
+    forEachBatch(bytes, (_header, position) => void positions.push(position));
+    for (const position of positions) yield* decodeBatch(bytes, position, codec);
   }
 }
 
-function* decodeBatch<R>(bytes: Buffer, at: number, codec: RecordCodec<R>): Generator<R> {
-  const reader = new RecordReader(bytes, at, {});
+function* decodeBatch<R>(bytes: Buffer, position: number, codec: RecordCodec<R>): Generator<R> {
+  const reader = new RecordReader(bytes, position, {});
   if (reader.header.isControl) return;
   for (let left = reader.header.recordCount; left > 0; left--) {
     const { key, value } = reader.read();

@@ -38,6 +38,6 @@ export function notCommitted(): BarnabasError {
 }
 
 /** Settles the request inside the broker; no client receives this error. */
-export function callerGone(): BarnabasError {
+export function callerDisconnected(): BarnabasError {
   return new BarnabasError('NETWORK_EXCEPTION', 'The client disconnected while its heartbeat was held');
 }

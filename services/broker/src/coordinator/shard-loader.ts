@@ -16,7 +16,7 @@ export interface LoadOptions<R> {
   readonly clock: Clock;
   readonly timers: Timers;
   /** Returns true once the shard is no longer needed, which cancels loading. */
-  readonly isOver: () => boolean;
+  readonly isCancelled: () => boolean;
 }
 
 const READ_BYTES = 256 * 1024;
@@ -26,7 +26,7 @@ const SLICE_MS = 10;
 
 /** Returns false if cancelled. Rejects on a read error, or with CORRUPT_MESSAGE for an unknown record. */
 export async function loadShard<R>(shard: CoordinatorShard<R>, options: LoadOptions<R>): Promise<boolean> {
-  const { log, isOver } = options;
+  const { log, isCancelled } = options;
   const { logEndOffset: maxOffset } = log;
   for (let offset = log.logStartOffset; offset < maxOffset; ) {
     const { batches, nextOffset } = await log.read({ offset, maxOffset, maxBytes: READ_BYTES, minOneBatch: true });
@@ -34,7 +34,7 @@ export async function loadShard<R>(shard: CoordinatorShard<R>, options: LoadOpti
     offset = nextOffset;
     if (!(await replay(shard, batches, options))) return false;
   }
-  if (isOver()) return false;
+  if (isCancelled()) return false;
   shard.loaded(nowOf(options.clock));
   return true;
 }
@@ -45,7 +45,7 @@ async function replay<R>(
   batches: readonly Buffer[],
   options: LoadOptions<R>,
 ): Promise<boolean> {
-  const { clock, timers, isOver, codec } = options;
+  const { clock, timers, isCancelled, codec } = options;
   const now = nowOf(clock);
   let startedAt = now.monotonicMs;
   let records = 0;
@@ -54,11 +54,11 @@ async function replay<R>(
     records += 1;
     if (records % RECORDS_PER_CLOCK_CHECK !== 0 || clock.monotonic() - startedAt < SLICE_MS) continue;
     await yieldToEventLoop(timers);
-    if (isOver()) return false;
+    if (isCancelled()) return false;
     startedAt = clock.monotonic();
   }
   await yieldToEventLoop(timers);
-  return !isOver();
+  return !isCancelled();
 }
 
 function yieldToEventLoop(timers: Timers): Promise<void> {

@@ -86,9 +86,13 @@ describe('replica assignment changes derived from a metadata update', () => {
 
   it('reassigns every partition that a configuration change affects', () => {
     const two = after(base.image, topic('other', 'C'), partition('C', 0, [1]));
-    const ofTopic = after(two.image, config(1, 'other', 'min.insync.replicas', '2'));
-    expect(changesOf(ofTopic)).toEqual(['assign C-0 leader 1']);
-    const ofBroker = after(two.image, config(2, '', 'min.insync.replicas', '2'));
-    expect(changesOf(ofBroker).sort()).toEqual(['assign A-0 leader 1', 'assign A-2 leader 2', 'assign C-0 leader 1']);
+    const topicChange = after(two.image, config(1, 'other', 'min.insync.replicas', '2'));
+    expect(changesOf(topicChange)).toEqual(['assign C-0 leader 1']);
+    const brokerChange = after(two.image, config(2, '', 'min.insync.replicas', '2'));
+    expect(changesOf(brokerChange).sort()).toEqual([
+      'assign A-0 leader 1',
+      'assign A-2 leader 2',
+      'assign C-0 leader 1',
+    ]);
   });
 });

@@ -5,8 +5,8 @@ describe('a replica whose log is corrupt', () => {
   it('is replaced by an empty log in a later leader epoch, once it is out of the ISR', () => {
     const harness = new Harness();
     harness.send({ type: 'started' });
-    const at = { replicas: [1, 2], leader: 2, leaderEpoch: 4, partitionEpoch: 4 };
-    const partition = harness.online({ ...at, isr: [2] });
+    const assignment = { replicas: [1, 2], leader: 2, leaderEpoch: 4, partitionEpoch: 4 };
+    const partition = harness.online({ ...assignment, isr: [2] });
     harness.send({ type: 'logFailed', partition, reason: 'rot', corrupt: true });
     expect(typesOf(harness)).toContain('reportOffline');
     harness.send({ type: 'offlineReported', partition, metadataOffset: 10 });
@@ -14,7 +14,7 @@ describe('a replica whose log is corrupt', () => {
     // In this epoch, an ISR expansion based on the old log may still be in flight.
     harness.send({ type: 'caughtUp', metadataOffset: 10 });
     expect(typesOf(harness)).not.toContain('reviveLog');
-    harness.assign({ ...at, isr: [2], leaderEpoch: 5, partitionEpoch: 5 });
+    harness.assign({ ...assignment, isr: [2], leaderEpoch: 5, partitionEpoch: 5 });
     harness.send({ type: 'caughtUp', metadataOffset: 11 });
     expect(typesOf(harness)).toContain('reviveLog');
     expect(partition.log.kind).toBe('opening');
@@ -27,11 +27,11 @@ describe('a replica whose log is corrupt', () => {
   it('is reported offline again, and not emptied, while it is still in the ISR', () => {
     const harness = new Harness();
     harness.send({ type: 'started' });
-    const at = { replicas: [1, 2], isr: [1, 2], leader: 2 };
-    const partition = harness.online(at);
+    const assignment = { replicas: [1, 2], isr: [1, 2], leader: 2 };
+    const partition = harness.online(assignment);
     harness.send({ type: 'logFailed', partition, reason: 'rot', corrupt: true });
     harness.send({ type: 'offlineReported', partition, metadataOffset: 3 });
-    harness.assign({ ...at, leaderEpoch: 1, partitionEpoch: 1 });
+    harness.assign({ ...assignment, leaderEpoch: 1, partitionEpoch: 1 });
     harness.send({ type: 'caughtUp', metadataOffset: 3 });
     expect(typesOf(harness).filter((type) => type === 'reportOffline')).toHaveLength(2);
     expect(typesOf(harness)).not.toContain('reviveLog');
@@ -46,11 +46,11 @@ describe('a replica whose log is corrupt', () => {
     expect(partition.log).toMatchObject({ lost });
     expect(typesOf(harness)).toContain('reportOffline');
     harness.send({ type: 'offlineReported', partition, metadataOffset: 3 });
-    const at = { replicas: [1], isr: [1], leader: 1 };
-    harness.assign({ ...at, leaderEpoch: 1, partitionEpoch: 1, lost: { ...lost, isAccepted: false } });
+    const assignment = { replicas: [1], isr: [1], leader: 1 };
+    harness.assign({ ...assignment, leaderEpoch: 1, partitionEpoch: 1, lost: { ...lost, isAccepted: false } });
     harness.send({ type: 'caughtUp', metadataOffset: 3 });
     expect(typesOf(harness)).not.toContain('reviveLog');
-    harness.assign({ ...at, leaderEpoch: 2, partitionEpoch: 2, lost: { ...lost, isAccepted: true } });
+    harness.assign({ ...assignment, leaderEpoch: 2, partitionEpoch: 2, lost: { ...lost, isAccepted: true } });
     harness.send({ type: 'caughtUp', metadataOffset: 4 });
     expect(harness.effects.at(-1)).toMatchObject({ type: 'reviveLog', corrupt: false });
     harness.send({ type: 'opened', partition, logStartOffset: 0, logEndOffset: 9, highWatermark: 9 });
@@ -61,8 +61,13 @@ describe('a replica whose log is corrupt', () => {
   it('stays closed after a restart until the data loss is accepted', () => {
     const harness = new Harness();
     harness.send({ type: 'started' });
-    const at = { replicas: [1], isr: [1], leader: 1, lost: { fromOffset: 0, toOffset: undefined, isAccepted: false } };
-    const partition = harness.assign(at);
+    const assignment = {
+      replicas: [1],
+      isr: [1],
+      leader: 1,
+      lost: { fromOffset: 0, toOffset: undefined, isAccepted: false },
+    };
+    const partition = harness.assign(assignment);
     harness.send({ type: 'wanted', partition });
     expect(typesOf(harness)).not.toContain('openLog');
     expect(partition.refusal()).toMatchObject({

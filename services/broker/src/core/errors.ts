@@ -14,11 +14,11 @@ function nameOf({ topic, partition }: PartitionName): string {
   return `${topic}-${partition}`;
 }
 
-export function unknownPartition(at: PartitionName): BarnabasError {
+export function unknownPartition(name: PartitionName): BarnabasError {
   return refusal(
     'UNKNOWN_TOPIC_OR_PARTITION',
-    `${nameOf(at)} does not exist. Check the name, create the topic, or refresh metadata.`,
-    { topic: at.topic, partition: at.partition },
+    `${nameOf(name)} does not exist. Check the name, create the topic, or refresh metadata.`,
+    { topic: name.topic, partition: name.partition },
   );
 }
 
@@ -34,68 +34,68 @@ export function topicIdMismatch(
   );
 }
 
-export function notLeader(at: PartitionName, leader: number, leaderEpoch: number): BarnabasError {
+export function notLeader(name: PartitionName, leader: number, leaderEpoch: number): BarnabasError {
   return refusal(
     'NOT_LEADER_OR_FOLLOWER',
-    `The leader of ${nameOf(at)} is broker ${leader} in epoch ${leaderEpoch}. Refresh metadata and retry.`,
-    { topic: at.topic, partition: at.partition, leader, leaderEpoch },
+    `The leader of ${nameOf(name)} is broker ${leader} in epoch ${leaderEpoch}. Refresh metadata and retry.`,
+    { topic: name.topic, partition: name.partition, leader, leaderEpoch },
   );
 }
 
 /** The broker has not heard from the controller, so it cannot tell whether it is still the leader. */
-export function leadershipUnconfirmed(at: PartitionName, offset: number): BarnabasError {
+export function leadershipUnconfirmed(name: PartitionName, offset: number): BarnabasError {
   return refusal(
     'NOT_LEADER_OR_FOLLOWER',
-    `This broker's log of ${nameOf(at)} does not match the records read up to offset ${offset}, and the broker cannot confirm that it is still the leader. Refresh metadata and retry.`,
-    { topic: at.topic, partition: at.partition, offset },
+    `This broker's log of ${nameOf(name)} does not match the records read up to offset ${offset}, and the broker cannot confirm that it is still the leader. Refresh metadata and retry.`,
+    { topic: name.topic, partition: name.partition, offset },
   );
 }
 
 /** The offline reason for a replica that has lost records which no other replica has. */
 export function lostReason({ topic, partition }: PartitionName, { fromOffset, toOffset }: LostOffsets): string {
   const end = toOffset === undefined ? 'onward' : `to ${toOffset}`;
-  const what = fromOffset === undefined ? 'records' : `records from offset ${fromOffset} ${end}`;
-  return `${what} are lost on the only replica that had them; restore its directory, or accept the loss ("barnabas leader-election --type unclean --topic ${topic} --partition ${partition}")`;
+  const subject = fromOffset === undefined ? 'records' : `records from offset ${fromOffset} ${end}`;
+  return `${subject} are lost on the only replica that had them; restore its directory, or accept the loss ("barnabas leader-election --type unclean --topic ${topic} --partition ${partition}")`;
 }
 
 /** The error with which a stale leader steps down after a restart. */
-export function outdatedLeader(at: PartitionName, followerId: number): BarnabasError {
+export function outdatedLeader(name: PartitionName, followerId: number): BarnabasError {
   return refusal(
     'KAFKA_STORAGE_ERROR',
-    `broker ${followerId} has a more recent log of ${nameOf(at)} and is taking over; this replica rejoins automatically`,
-    { topic: at.topic, partition: at.partition, kind: 'behind' },
+    `broker ${followerId} has a more recent log of ${nameOf(name)} and is taking over; this replica rejoins automatically`,
+    { topic: name.topic, partition: name.partition, kind: 'behind' },
   );
 }
 
-export function noLeader(at: PartitionName): BarnabasError {
-  return refusal('LEADER_NOT_AVAILABLE', `${nameOf(at)} has no leader. Wait and retry.`, {
-    topic: at.topic,
-    partition: at.partition,
+export function noLeader(name: PartitionName): BarnabasError {
+  return refusal('LEADER_NOT_AVAILABLE', `${nameOf(name)} has no leader. Wait and retry.`, {
+    topic: name.topic,
+    partition: name.partition,
   });
 }
 
-/** `at` is this broker's view. The error includes the current leader, so that the caller can go there directly. */
-export function fencedLeaderEpoch(at: LedPartition, requested: number): BarnabasError {
-  const { topic, partition, leader, leaderEpoch } = at;
+/** `name` is this broker's view. The error includes the current leader, so that the caller can go there directly. */
+export function fencedLeaderEpoch(name: LedPartition, requested: number): BarnabasError {
+  const { topic, partition, leader, leaderEpoch } = name;
   return refusal(
     'FENCED_LEADER_EPOCH',
-    `Stale leader epoch ${requested} for ${nameOf(at)}; the current epoch is ${leaderEpoch}. Refresh metadata.`,
+    `Stale leader epoch ${requested} for ${nameOf(name)}; the current epoch is ${leaderEpoch}. Refresh metadata.`,
     { topic, partition, asked: requested, leader, leaderEpoch },
   );
 }
 
-export function unknownLeaderEpoch(at: PartitionName, requested: number, current: number): BarnabasError {
+export function unknownLeaderEpoch(name: PartitionName, requested: number, current: number): BarnabasError {
   return refusal(
     'UNKNOWN_LEADER_EPOCH',
-    `Leader epoch ${requested} of ${nameOf(at)} is newer than this broker's epoch ${current}. Retry the call.`,
-    { topic: at.topic, partition: at.partition, asked: requested, current },
+    `Leader epoch ${requested} of ${nameOf(name)} is newer than this broker's epoch ${current}. Retry the call.`,
+    { topic: name.topic, partition: name.partition, asked: requested, current },
   );
 }
 
-export function offline(at: PartitionName, reason: string): BarnabasError {
-  return refusal('KAFKA_STORAGE_ERROR', `The log of ${nameOf(at)} is offline: ${reason}`, {
-    topic: at.topic,
-    partition: at.partition,
+export function offline(name: PartitionName, reason: string): BarnabasError {
+  return refusal('KAFKA_STORAGE_ERROR', `The log of ${nameOf(name)} is offline: ${reason}`, {
+    topic: name.topic,
+    partition: name.partition,
   });
 }
 
@@ -104,54 +104,54 @@ export const FREE_SPACE_REMEDY =
 
 /** Nothing was written. Reads and deletions still work. */
 export function diskFull(
-  at: PartitionName,
+  name: PartitionName,
   { directory, brokerId, reserveBytes }: { directory: string; brokerId: number; reserveBytes: number },
 ): BarnabasError {
   const kept = Math.ceil(reserveBytes / 1024 / 1024);
   return refusal(
     'KAFKA_STORAGE_ERROR',
-    `Cannot write to ${nameOf(at)}: the disk of ${directory} on broker ${brokerId} is full (the last ${kept} MiB are reserved for deletions). ${FREE_SPACE_REMEDY}`,
-    { topic: at.topic, partition: at.partition, brokerId, directory, kind: 'no-space' },
+    `Cannot write to ${nameOf(name)}: the disk of ${directory} on broker ${brokerId} is full (the last ${kept} MiB are reserved for deletions). ${FREE_SPACE_REMEDY}`,
+    { topic: name.topic, partition: name.partition, brokerId, directory, kind: 'no-space' },
   );
 }
 
-export function isMirror(at: PartitionName): BarnabasError {
+export function isMirror(name: PartitionName): BarnabasError {
   return refusal(
     'POLICY_VIOLATION',
-    `${nameOf(at)} is a read-only mirror of a topic in another cluster. Produce to the source topic, or promote the mirror ("barnabas mirrors promote").`,
-    { topic: at.topic, partition: at.partition },
+    `${nameOf(name)} is a read-only mirror of a topic in another cluster. Produce to the source topic, or promote the mirror ("barnabas mirrors promote").`,
+    { topic: name.topic, partition: name.partition },
   );
 }
 
 /** For records that arrive from the source after the topic was promoted. */
-export function notAMirror(at: PartitionName): BarnabasError {
-  return refusal('INVALID_REQUEST', `${nameOf(at)} is no longer a mirror`, {
-    topic: at.topic,
-    partition: at.partition,
+export function notAMirror(name: PartitionName): BarnabasError {
+  return refusal('INVALID_REQUEST', `${nameOf(name)} is no longer a mirror`, {
+    topic: name.topic,
+    partition: name.partition,
   });
 }
 
-export function notEnoughReplicas(at: PartitionName, isr: number, required: number): BarnabasError {
+export function notEnoughReplicas(name: PartitionName, isr: number, required: number): BarnabasError {
   return refusal(
     'NOT_ENOUGH_REPLICAS',
-    `The number of in-sync replicas of ${nameOf(at)} is ${isr}, but min.insync.replicas is ${required}. Nothing was written. Retry the call.`,
-    { topic: at.topic, partition: at.partition, isr, required },
+    `The number of in-sync replicas of ${nameOf(name)} is ${isr}, but min.insync.replicas is ${required}. Nothing was written. Retry the call.`,
+    { topic: name.topic, partition: name.partition, isr, required },
   );
 }
 
-export function notEnoughReplicasAfterAppend(at: PartitionName, isr: number, required: number): BarnabasError {
+export function notEnoughReplicasAfterAppend(name: PartitionName, isr: number, required: number): BarnabasError {
   return refusal(
     'NOT_ENOUGH_REPLICAS_AFTER_APPEND',
-    `The records were written to ${nameOf(at)}, but the number of in-sync replicas fell to ${isr}, below min.insync.replicas (${required})`,
-    { topic: at.topic, partition: at.partition, isr, required },
+    `The records were written to ${nameOf(name)}, but the number of in-sync replicas fell to ${isr}, below min.insync.replicas (${required})`,
+    { topic: name.topic, partition: name.partition, isr, required },
   );
 }
 
-export function timedOut(at: PartitionName): BarnabasError {
+export function timedOut(name: PartitionName): BarnabasError {
   return refusal(
     'REQUEST_TIMED_OUT',
-    `Timed out waiting for the required acks for ${nameOf(at)}. The records may have been written. Retry with an idempotent producer.`,
-    { topic: at.topic, partition: at.partition },
+    `Timed out waiting for the required acks for ${nameOf(name)}. The records may have been written. Retry with an idempotent producer.`,
+    { topic: name.topic, partition: name.partition },
   );
 }
 
@@ -163,26 +163,26 @@ export function unknownTopicId({ topicId, partition }: { topicId: string; partit
   );
 }
 
-export function notReplica(at: PartitionName, brokerId: number): BarnabasError {
+export function notReplica(name: PartitionName, brokerId: number): BarnabasError {
   return refusal(
     'NOT_LEADER_OR_FOLLOWER',
-    `Broker ${brokerId} is not a replica of ${nameOf(at)} in this leader's metadata, which may still be propagating. Retry the call.`,
-    { topic: at.topic, partition: at.partition, brokerId },
+    `Broker ${brokerId} is not a replica of ${nameOf(name)} in this leader's metadata, which may still be propagating. Retry the call.`,
+    { topic: name.topic, partition: name.partition, brokerId },
   );
 }
 
-export function replicaNotReady(at: PartitionName, reason: string): BarnabasError {
-  return refusal('REPLICA_NOT_AVAILABLE', `Cannot replicate ${nameOf(at)} at present: ${reason}. Retry the call.`, {
-    topic: at.topic,
-    partition: at.partition,
+export function replicaNotReady(name: PartitionName, reason: string): BarnabasError {
+  return refusal('REPLICA_NOT_AVAILABLE', `Cannot replicate ${nameOf(name)} at present: ${reason}. Retry the call.`, {
+    topic: name.topic,
+    partition: name.partition,
   });
 }
 
-export function replicaTruncates(at: PartitionName): BarnabasError {
+export function replicaTruncates(name: PartitionName): BarnabasError {
   return refusal(
     'NOT_LEADER_OR_FOLLOWER',
-    `This replica of ${nameOf(at)} is being reconciled with its leader. Send the request to the leader.`,
-    { topic: at.topic, partition: at.partition },
+    `This replica of ${nameOf(name)} is being reconciled with its leader. Send the request to the leader.`,
+    { topic: name.topic, partition: name.partition },
   );
 }
 
@@ -195,59 +195,59 @@ export function staleFollower(brokerId: number, brokerEpoch: number, known: numb
 }
 
 /** The error identifies the current leader, if there is one. */
-export function notServed(at: LedPartition): BarnabasError {
-  return at.leader === -1 ? noLeader(at) : notLeader(at, at.leader, at.leaderEpoch);
+export function notServed(name: LedPartition): BarnabasError {
+  return name.leader === -1 ? noLeader(name) : notLeader(name, name.leader, name.leaderEpoch);
 }
 
 /**
  * For an entry that was already appended when this broker lost leadership. NOT_LEADER_OR_FOLLOWER would imply that
  * nothing was written, so a non-idempotent producer would retry and duplicate the batch.
  */
-export function outcomeUnknown(at: LedPartition): BarnabasError {
-  const { topic, partition, leader, leaderEpoch } = at;
+export function outcomeUnknown(name: LedPartition): BarnabasError {
+  const { topic, partition, leader, leaderEpoch } = name;
   const leaderText =
     leader === -1 ? 'the partition has no leader' : `broker ${leader} is the leader in epoch ${leaderEpoch}`;
   return refusal(
     'REQUEST_TIMED_OUT',
-    `This broker lost leadership of ${nameOf(at)} before the write was committed (${leaderText}). The records may have been kept. Retry with an idempotent producer.`,
+    `This broker lost leadership of ${nameOf(name)} before the write was committed (${leaderText}). The records may have been kept. Retry with an idempotent producer.`,
     { topic, partition, leader, leaderEpoch },
   );
 }
 
 /** Like `outcomeUnknown`, but for a replica that was removed. The other replicas may have its records. */
-export function removedOutcomeUnknown(at: PartitionName): BarnabasError {
+export function removedOutcomeUnknown(name: PartitionName): BarnabasError {
   return refusal(
     'REQUEST_TIMED_OUT',
-    `This broker's replica of ${nameOf(at)} was removed before the write was committed. If the partition still exists, the records may have been kept. Retry with an idempotent producer.`,
-    { topic: at.topic, partition: at.partition },
+    `This broker's replica of ${nameOf(name)} was removed before the write was committed. If the partition still exists, the records may have been kept. Retry with an idempotent producer.`,
+    { topic: name.topic, partition: name.partition },
   );
 }
 
 /** For followers of an epoch that has ended. */
-export function leaderEpochEnded(at: LedPartition): BarnabasError {
-  return fencedLeaderEpoch(at, -1);
+export function leaderEpochEnded(name: LedPartition): BarnabasError {
+  return fencedLeaderEpoch(name, -1);
 }
 
-export function offsetNotAvailable(at: PartitionName): BarnabasError {
+export function offsetNotAvailable(name: PartitionName): BarnabasError {
   return refusal(
     'OFFSET_NOT_AVAILABLE',
-    `The new leader of ${nameOf(at)} has not established its high watermark yet. Wait and retry.`,
-    { topic: at.topic, partition: at.partition },
+    `The new leader of ${nameOf(name)} has not established its high watermark yet. Wait and retry.`,
+    { topic: name.topic, partition: name.partition },
   );
 }
 
-export function notDeletedEverywhere(at: PartitionName, beforeOffset: number): BarnabasError {
+export function notDeletedEverywhere(name: PartitionName, beforeOffset: number): BarnabasError {
   return refusal(
     'REQUEST_TIMED_OUT',
-    `Records of ${nameOf(at)} below offset ${beforeOffset} were deleted on the leader, but not yet on all replicas. Retry the call.`,
-    { topic: at.topic, partition: at.partition, beforeOffset },
+    `Records of ${nameOf(name)} below offset ${beforeOffset} were deleted on the leader, but not yet on all replicas. Retry the call.`,
+    { topic: name.topic, partition: name.partition, beforeOffset },
   );
 }
 
-export function offsetNotReplicatedYet(at: PartitionName, offset: number, highWatermark: number): BarnabasError {
+export function offsetNotReplicatedYet(name: PartitionName, offset: number, highWatermark: number): BarnabasError {
   return refusal(
     'OFFSET_NOT_AVAILABLE',
-    `Offset ${offset} is beyond the high watermark ${highWatermark} of this replica of ${nameOf(at)}. Read from the leader.`,
-    { topic: at.topic, partition: at.partition, offset, highWatermark },
+    `Offset ${offset} is beyond the high watermark ${highWatermark} of this replica of ${nameOf(name)}. Read from the leader.`,
+    { topic: name.topic, partition: name.partition, offset, highWatermark },
   );
 }

@@ -100,7 +100,7 @@ export class FollowerControl<Token> {
   batches({ partition, handle, batches, mark }: EventOf<Token, 'batches'>): void {
     const { following } = partition;
     if (following?.expects('fetching', handle) !== true) return;
-    this.#note(following, mark);
+    this.#recordMark(following, mark);
     this.options.emit({ type: 'replicate', partition, handle, batches });
   }
 
@@ -148,14 +148,14 @@ export class FollowerControl<Token> {
     this.options.emit({ type: 'attach', partition, leader: following.leader });
   }
 
-  #note(following: FollowerState, mark: LeaderMark): void {
+  #recordMark(following: FollowerState, mark: LeaderMark): void {
     following.leaderHighWatermark = Math.max(following.leaderHighWatermark, mark.highWatermark);
     following.leaderLogEndOffset = mark.logEndOffset;
     following.leaderLogStartOffset = mark.logStartOffset;
   }
 
   #take(partition: Partition<Token>, following: FollowerState, mark: LeaderMark): void {
-    this.#note(following, mark);
+    this.#recordMark(following, mark);
     this.#advance(partition, following);
   }
 

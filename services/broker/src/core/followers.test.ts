@@ -76,8 +76,8 @@ describe('follower acknowledgements', () => {
 describe('a follower whose disk is full', () => {
   it('leaves the ISR as soon as it lags, and rejoins once it accepts records again', () => {
     const harness = new Harness();
-    const at = { replicas: [1, 2], leaderEpoch: 1 };
-    const partition = harness.online({ ...at, isr: [1, 2], partitionEpoch: 1 });
+    const assignment = { replicas: [1, 2], leaderEpoch: 1 };
+    const partition = harness.online({ ...assignment, isr: [1, 2], partitionEpoch: 1 });
     harness.send({ type: 'started' });
     harness.send({ type: 'brokers', brokers: new Map([[2, { epoch: 1, serves: true }]]) });
     const sink = harness.follow(partition, 2);
@@ -86,7 +86,7 @@ describe('a follower whose disk is full', () => {
     harness.produce(partition, 'all');
     harness.acknowledge(partition, 2, sink, 0, true);
     expect(proposalsOf(harness)).toEqual([[1]]);
-    harness.assign({ ...at, isr: [1], partitionEpoch: 2 });
+    harness.assign({ ...assignment, isr: [1], partitionEpoch: 2 });
     harness.acknowledge(partition, 2, sink, 0, true);
     expect(proposalsOf(harness)).toEqual([[1]]);
     const end = partition.logEndOffset;

@@ -39,11 +39,11 @@ describe('a pending ISR change', () => {
     const first = proposal(4, 1, 2, 3);
     isr.propose(first);
     expect(isr.onResponse({ kind: 'unknown' }, member)).toBe(first);
-    const voiding = isr.onResponse({ kind: 'refused' }, member);
-    expect(voiding).toEqual(proposal(4, 1, 2));
+    const cancellation = isr.onResponse({ kind: 'refused' }, member);
+    expect(cancellation).toEqual(proposal(4, 1, 2));
     expect(isr.maximal).toEqual([1, 2, 3]);
     // The response to the cancelling proposal may be lost too.
-    expect(isr.onResponse({ kind: 'unknown' }, member)).toBe(voiding);
+    expect(isr.onResponse({ kind: 'unknown' }, member)).toBe(cancellation);
     expect(isr.maximal).toEqual([1, 2, 3]);
     expect(isr.commit([1, 2], 5)).toBe(true);
     expect(isr.maximal).toEqual([1, 2]);

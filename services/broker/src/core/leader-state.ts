@@ -145,8 +145,8 @@ export class LeaderState {
   }
 
   /** The lowest stable end offset in the maximal ISR, given the leader's own; -1 until all members have reported. */
-  lowestLogEnd(own: number): number {
-    let lowest = own;
+  lowestLogEnd(leaderEndOffset: number): number {
+    let lowest = leaderEndOffset;
     for (const id of this.isr.maximal) {
       if (id === this.nodeId) continue;
       lowest = Math.min(lowest, this.#followers.get(id)?.logEndOffset ?? UNKNOWN);
@@ -155,8 +155,8 @@ export class LeaderState {
   }
 
   /** The lowest log start offset on serving brokers, given the leader's own; -1 until all of them have reported. */
-  lowWatermark(own: number, serves: (brokerId: number) => boolean): number {
-    let lowest = own;
+  lowWatermark(leaderEndOffset: number, serves: (brokerId: number) => boolean): number {
+    let lowest = leaderEndOffset;
     for (const { brokerId, logStartOffset } of this.#followers.values()) {
       if (serves(brokerId)) lowest = Math.min(lowest, logStartOffset);
     }
@@ -168,19 +168,19 @@ export class LeaderState {
    * change is pending.
    */
   admission(
-    at: { readonly highWatermark: number; readonly isLossAccepted?: boolean },
+    state: { readonly highWatermark: number; readonly isLossAccepted?: boolean },
     viewOf: (brokerId: number) => BrokerView | undefined,
   ): IsrProposal | undefined {
     const { epochStartOffset, isr } = this;
     if (isr.pending !== undefined || epochStartOffset === undefined) return undefined;
-    const bound = Math.max(at.highWatermark, epochStartOffset);
+    const bound = Math.max(state.highWatermark, epochStartOffset);
     const joining: number[] = [];
     for (const { brokerId, brokerEpoch, logEndOffset, sink, isFull } of this.#followers.values()) {
       if (sink === undefined || isFull || logEndOffset < bound || isr.committed.includes(brokerId)) continue;
       const view = viewOf(brokerId);
       if (view?.serves === true && view.epoch === brokerEpoch) joining.push(brokerId);
     }
-    return joining.length === 0 && at.isLossAccepted !== true
+    return joining.length === 0 && state.isLossAccepted !== true
       ? undefined
       : this.#proposal([...isr.committed, ...joining]);
   }

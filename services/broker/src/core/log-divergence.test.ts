@@ -57,13 +57,13 @@ describe('log divergence detection on the leader', () => {
     ],
   ])('returns the position for a follower with %s', (_, change, found, expected) => {
     const [leaderEpoch, endOffset] = (found ?? []) as number[];
-    const at = leaderEpoch === undefined || endOffset === undefined ? undefined : { leaderEpoch, endOffset };
-    expect(positionOf(leader, follow(change), at)).toEqual(expected);
+    const epochEnd = leaderEpoch === undefined || endOffset === undefined ? undefined : { leaderEpoch, endOffset };
+    expect(positionOf(leader, follow(change), epochEnd)).toEqual(expected);
   });
 });
 
 describe('log truncation on the follower', () => {
-  const own = { logStartOffset: 0, logEndOffset: 40 };
+  const localLog = { logStartOffset: 0, logEndOffset: 40 };
   const diverging = { kind: 'diverging', epoch: 2, endOffset: 30 } as const;
   it.each([
     [
@@ -88,16 +88,16 @@ describe('log truncation on the follower', () => {
       { kind: 'restart', at: 5 },
     ],
   ])('a diverging follower %s', (_, found, expected) => {
-    expect(adjustmentFor(own, diverging, found, 5)).toEqual(expected);
+    expect(adjustmentFor(localLog, diverging, found, 5)).toEqual(expected);
   });
 });
 
 describe('a follower whose log start offset is higher than its leader’s', () => {
-  const own = { logStartOffset: 8, logEndOffset: 18 };
+  const localLog = { logStartOffset: 8, logEndOffset: 18 };
   const diverging = { kind: 'diverging', epoch: 1, endOffset: 8 } as const;
 
   it('truncates all of its batches, but never below its log start offset', () => {
-    expect(adjustmentFor(own, diverging, undefined, 0)).toEqual({ kind: 'truncate', to: 8 });
+    expect(adjustmentFor(localLog, diverging, undefined, 0)).toEqual({ kind: 'truncate', to: 8 });
     const emptied = follow({ logStartOffset: 8, logEndOffset: 8 });
     expect(positionOf({ logStartOffset: 0, logEndOffset: 8 }, emptied, undefined)).toEqual({ kind: 'agreed' });
   });
@@ -136,12 +136,12 @@ it('a follower truncates to exactly the prefix that it shares with the leader, f
       while (common < Math.min(leader.length, follower.length) && leader[common] === follower[common]) common += 1;
       for (let round = 0; ; round++) {
         expect(round).toBeLessThanOrEqual(original.length + 1);
-        const question = follow({ lastEpoch: follower.at(-1) ?? -1, logEndOffset: follower.length });
+        const request = follow({ lastEpoch: follower.at(-1) ?? -1, logEndOffset: follower.length });
         const bounds = { logStartOffset: 0, logEndOffset: leader.length };
-        const position = positionOf(bounds, question, endOffsetForEpoch(leader, question.lastEpoch));
+        const position = positionOf(bounds, request, endOffsetForEpoch(leader, request.lastEpoch));
         if (position.kind === 'agreed') break;
-        const own = position.kind === 'diverging' ? endOffsetForEpoch(follower, position.epoch) : undefined;
-        const reshape = adjustmentFor({ logStartOffset: 0, logEndOffset: follower.length }, position, own, 0);
+        const localLog = position.kind === 'diverging' ? endOffsetForEpoch(follower, position.epoch) : undefined;
+        const reshape = adjustmentFor({ logStartOffset: 0, logEndOffset: follower.length }, position, localLog, 0);
         const length = reshape.kind === 'truncate' ? reshape.to : 0;
         expect(length < follower.length).toBe(true);
         follower.length = length;

@@ -76,7 +76,7 @@ export function positionOf(leader: LogBounds, follow: Follow, found: EpochEndOff
  * exceed the one in the leader's response. The log is always shortened or emptied, so the exchange terminates.
  */
 export function adjustmentFor(
-  own: LogBounds,
+  local: LogBounds,
   position: Exclude<FollowPosition, { kind: 'agreed' }>,
   found: EpochEndOffset | undefined,
   leaderLogStart: number,
@@ -92,10 +92,10 @@ export function adjustmentFor(
   //   2. L leads with offsets 0 to 7 of epochs 0 and 1, which is all that was committed.
   //   3. F restarts at 0. L dies, F is elected, and F assigns offsets below 8 a second time.
   if (found === undefined) {
-    const isEmpty = own.logEndOffset === own.logStartOffset;
-    return isEmpty ? { kind: 'restart', at: leaderLogStart } : { kind: 'truncate', to: own.logStartOffset };
+    const isEmpty = local.logEndOffset === local.logStartOffset;
+    return isEmpty ? { kind: 'restart', at: leaderLogStart } : { kind: 'truncate', to: local.logStartOffset };
   }
   // If only the leader has that epoch, the result is not final: the next request names the local epoch before it.
   const to = found.leaderEpoch === position.epoch ? Math.min(found.endOffset, position.endOffset) : found.endOffset;
-  return to < own.logEndOffset ? { kind: 'truncate', to } : { kind: 'restart', at: leaderLogStart };
+  return to < local.logEndOffset ? { kind: 'truncate', to } : { kind: 'restart', at: leaderLogStart };
 }

@@ -2,13 +2,13 @@
 import { SeededRandom } from '@barnabas/common';
 import { runs } from '../../../../test/support/runs.js';
 import { ModelCluster } from './test-kit/model-cluster.js';
-import type { ModelOptions, ModelPlant } from './test-kit/model-cluster.js';
+import type { ModelOptions, InjectedBug } from './test-kit/model-cluster.js';
 
 const SEEDS = Number(process.env['MODEL_SEEDS'] ?? runs(150));
 const FIRST = Number(process.env['MODEL_SEED'] ?? 1);
 const STEPS = 1500;
 
-function live(seed: number, options: Partial<ModelOptions> = {}): ModelCluster {
+function runModel(seed: number, options: Partial<ModelOptions> = {}): ModelCluster {
   const cluster = new ModelCluster({ random: new SeededRandom(seed), ...options });
   try {
     for (let step = 0; step < STEPS; step++) cluster.step();
@@ -24,7 +24,7 @@ function live(seed: number, options: Partial<ModelOptions> = {}): ModelCluster {
 it('never loses or contradicts committed records under random faults, and recovers afterwards', () => {
   const total = { truncations: 0, rebuilds: 0, admissions: 0, restarts: 0, acknowledged: 0 };
   for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
-    const { counts, acknowledged } = live(seed, { minIsr: 1 + (seed % 2) });
+    const { counts, acknowledged } = runModel(seed, { minIsr: 1 + (seed % 2) });
     total.truncations += counts.truncations;
     total.rebuilds += counts.rebuilds;
     total.admissions += counts.admissions;
@@ -37,14 +37,14 @@ it('never loses or contradicts committed records under random faults, and recove
 });
 
 /** Injected bugs that the model must detect, each within a few randomized runs. */
-it.each<[string, ModelPlant, number]>([
+it.each<[string, InjectedBug, number]>([
   ['followers acknowledge records that are not on disk', { acknowledgesUnsynced: true }, 1],
   ['a corrupt log is emptied while other replicas depend on it', { rebuildsAtOnce: true }, 2],
   ['the leader ignores an in-flight ISR proposal', { forgetsProposals: true }, 1],
-  ['followers skip the divergence check', { agreesBlindly: true }, 1],
-])('detects the injected bug: %s', (_, plant, minIsr) => {
-  const lives = Array.from({ length: 60 }, (_unused, index) => () => live(index + 1, { plant, minIsr }));
-  expect(lives.some(fails)).toBe(true);
+  ['followers skip the divergence check', { skipsDivergenceCheck: true }, 1],
+])('detects the injected bug: %s', (_, bug, minIsr) => {
+  const attempts = Array.from({ length: 60 }, (_unused, index) => () => runModel(index + 1, { bug, minIsr }));
+  expect(attempts.some(fails)).toBe(true);
 });
 
 function fails(run: () => unknown): boolean {

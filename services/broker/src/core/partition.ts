@@ -273,7 +273,7 @@ export class Partition<Token = unknown> {
   }
 
   /** Marks the log as being truncated to the point where the mirror diverges from its source. */
-  cutting(): void {
+  markTruncating(): void {
     this.opening();
     this.#cutInEpoch = this.leaderEpoch;
   }

@@ -2,7 +2,7 @@
 import { BarnabasError } from '@barnabas/protocol';
 import fc from 'fast-check';
 import type { Acks } from './index.js';
-import { Harness, refusedWith, typesOf } from './test-kit/replica-harness.js';
+import { Harness, rejectedWith, typesOf } from './test-kit/replica-harness.js';
 import type { Request } from './test-kit/replica-harness.js';
 
 describe('a leader that is the only in-sync replica', () => {
@@ -45,7 +45,7 @@ describe('a leader that is the only in-sync replica', () => {
     harness.advance(99);
     expect(request.outcome).toBeUndefined();
     harness.advance(25);
-    expect(refusedWith(request)).toBe('REQUEST_TIMED_OUT');
+    expect(rejectedWith(request)).toBe('REQUEST_TIMED_OUT');
     harness.stable(partition);
     expect(partition.highWatermark).toBe(10);
     expect(partition.appends.committedBytes).toBe(10);
@@ -57,10 +57,10 @@ describe('a leader that is the only in-sync replica', () => {
     const late = harness.produce(partition, 'all', 30_000);
     const early = harness.produce(partition, 'all', 50);
     harness.advance(80);
-    expect(refusedWith(early)).toBe('REQUEST_TIMED_OUT');
+    expect(rejectedWith(early)).toBe('REQUEST_TIMED_OUT');
     expect(late.outcome).toBeUndefined();
     harness.advance(30_000);
-    expect(refusedWith(late)).toBe('REQUEST_TIMED_OUT');
+    expect(rejectedWith(late)).toBe('REQUEST_TIMED_OUT');
   });
 
   it('does not append a request that timed out while the log was opening', () => {
@@ -68,7 +68,7 @@ describe('a leader that is the only in-sync replica', () => {
     const partition = harness.assign();
     const request = harness.produce(partition, 'all', 50);
     harness.advance(80);
-    expect(refusedWith(request)).toBe('REQUEST_TIMED_OUT');
+    expect(rejectedWith(request)).toBe('REQUEST_TIMED_OUT');
     harness.open(partition);
     expect(harness.disk(partition).logEndOffset).toBe(0);
   });
@@ -77,7 +77,7 @@ describe('a leader that is the only in-sync replica', () => {
     const harness = new Harness();
     const partition = harness.online();
     harness.disk(partition).failsAppends = true;
-    expect(refusedWith(harness.produce(partition, 'all'))).toBe('OUT_OF_ORDER_SEQUENCE_NUMBER');
+    expect(rejectedWith(harness.produce(partition, 'all'))).toBe('OUT_OF_ORDER_SEQUENCE_NUMBER');
     harness.disk(partition).failsAppends = false;
     const next = harness.produce(partition, 'all');
     harness.stable(partition);
@@ -122,7 +122,7 @@ describe('a leader with followers', () => {
   it('returns APPEND_CONFLICT only once the conflicting records are committed', () => {
     const harness = new Harness();
     const partition = harness.online({ isr: [1, 2] });
-    const refuse = () => {
+    const produceConflict = () => {
       harness.produce(partition, 'all');
       const disk = harness.disk(partition);
       Object.assign(disk, { failsAppends: true, refusal: new BarnabasError('APPEND_CONFLICT', 'the log ends at 10') });
@@ -132,13 +132,13 @@ describe('a leader with followers', () => {
       expect(late.outcome).toBeUndefined();
       return late;
     };
-    const [first, sink] = [refuse(), harness.follow(partition, 2)];
+    const [first, sink] = [produceConflict(), harness.follow(partition, 2)];
     harness.acknowledge(partition, 2, sink, 10);
-    expect(refusedWith(first)).toBe('APPEND_CONFLICT');
-    const second = refuse();
+    expect(rejectedWith(first)).toBe('APPEND_CONFLICT');
+    const second = produceConflict();
     harness.assign({ isr: [1, 2], leader: 2, leaderEpoch: 1, partitionEpoch: 1 });
     // This broker cannot know whether the new leader's log contains the first attempt.
-    expect(refusedWith(second)).toBe('REQUEST_TIMED_OUT');
+    expect(rejectedWith(second)).toBe('REQUEST_TIMED_OUT');
   });
 
   it('ignores a follower acknowledgement from an earlier leader epoch', () => {
@@ -162,7 +162,7 @@ describe('a leader with followers', () => {
   it('rejects acks=all but accepts acks=leader while the ISR is below min.insync.replicas', () => {
     const harness = new Harness();
     const partition = harness.online({ config: { 'min.insync.replicas': 2 } });
-    expect(refusedWith(harness.produce(partition, 'all'))).toBe('NOT_ENOUGH_REPLICAS');
+    expect(rejectedWith(harness.produce(partition, 'all'))).toBe('NOT_ENOUGH_REPLICAS');
     expect(harness.disk(partition).logEndOffset).toBe(0);
     const leader = harness.produce(partition, 'leader');
     harness.stable(partition);
@@ -179,7 +179,7 @@ describe('a leader with followers', () => {
     expect(partition.highWatermark).toBe(0);
     expect(request.outcome).toBeUndefined();
     harness.advance(1100);
-    expect(refusedWith(request)).toBe('NOT_ENOUGH_REPLICAS_AFTER_APPEND');
+    expect(rejectedWith(request)).toBe('NOT_ENOUGH_REPLICAS_AFTER_APPEND');
     expect(partition.highWatermark).toBe(0);
   });
 });
@@ -193,7 +193,7 @@ describe('partition assignment changes', () => {
     expect(request.outcome).toMatchObject({
       error: { errorName: 'REQUEST_TIMED_OUT', facts: { leader: 2, leaderEpoch: 1 } },
     });
-    expect(refusedWith(harness.produce(partition, 'all'))).toBe('NOT_LEADER_OR_FOLLOWER');
+    expect(rejectedWith(harness.produce(partition, 'all'))).toBe('NOT_LEADER_OR_FOLLOWER');
     expect(harness.unavailable.map((error) => error.errorName)).toEqual(['NOT_LEADER_OR_FOLLOWER']);
     // A late disk completion has no effect.
     harness.stable(partition);
@@ -214,8 +214,8 @@ describe('partition assignment changes', () => {
     const fresh = harness.online({ topicId: 'id-2' });
     expect(harness.manager.find('orders', 0)).toBe(fresh);
     expect(harness.deleted).toEqual([old]);
-    expect(refusedWith(written)).toBe('REQUEST_TIMED_OUT');
-    expect(refusedWith(harness.produce(old, 'all'))).toBe('UNKNOWN_TOPIC_OR_PARTITION');
+    expect(rejectedWith(written)).toBe('REQUEST_TIMED_OUT');
+    expect(rejectedWith(harness.produce(old, 'all'))).toBe('UNKNOWN_TOPIC_OR_PARTITION');
     harness.stable(old);
     expect(fresh.highWatermark).toBe(0);
   });
@@ -227,17 +227,17 @@ describe('partition assignment changes', () => {
       harness.send({ type: 'assigned', changes: [change], now: harness.now });
     };
     const moved = harness.assign();
-    const gone = harness.assign({ partition: 1 });
+    const removed = harness.assign({ partition: 1 });
     unassign(0);
     unassign(1);
     // The first replica was moved away and has since come back. The second has not.
     const back = harness.assign({ isr: [1, 2, 3], leader: 2, leaderEpoch: 7, partitionEpoch: 9 });
     expect(harness.deleted).toEqual([]);
     harness.send({ type: 'started' });
-    expect(harness.deleted).toEqual([gone]);
+    expect(harness.deleted).toEqual([removed]);
     // From here on, the metadata is current.
     unassign(0);
-    expect(harness.deleted).toEqual([gone, back]);
+    expect(harness.deleted).toEqual([removed, back]);
     expect(back).not.toBe(moved);
   });
 
@@ -255,14 +255,14 @@ describe('log failures', () => {
   it('takes only the partition with the failed log offline', () => {
     const harness = new Harness();
     const broken = harness.online();
-    const sound = harness.online({ partition: 1 });
+    const healthy = harness.online({ partition: 1 });
     const request = harness.produce(broken, 'all');
     harness.send({ type: 'logFailed', partition: broken, reason: 'the disk is full', corrupt: false });
-    expect(refusedWith(request)).toBe('KAFKA_STORAGE_ERROR');
-    expect(refusedWith(harness.produce(broken, 'all'))).toBe('KAFKA_STORAGE_ERROR');
+    expect(rejectedWith(request)).toBe('KAFKA_STORAGE_ERROR');
+    expect(rejectedWith(harness.produce(broken, 'all'))).toBe('KAFKA_STORAGE_ERROR');
     expect(broken.log).toEqual({ kind: 'offline', reason: 'the disk is full' });
-    const other = harness.produce(sound, 'all');
-    harness.stable(sound);
+    const other = harness.produce(healthy, 'all');
+    harness.stable(healthy);
     expect(other.outcome).toMatchObject({ kind: 'appended' });
   });
 
@@ -290,7 +290,7 @@ describe('log failures', () => {
     const partition = harness.assign();
     const request = harness.produce(partition, 'all');
     harness.send({ type: 'logFailed', partition, reason: 'corrupt', corrupt: true });
-    expect(refusedWith(request)).toBe('KAFKA_STORAGE_ERROR');
+    expect(rejectedWith(request)).toBe('KAFKA_STORAGE_ERROR');
   });
 });
 
@@ -332,7 +332,7 @@ type Action =
   | 'recreate'; // prettier-ignore
 
 /** Three partitions under random events. The harness checks each response, and the core checks its invariants. */
-class RandomLife {
+class RandomizedRun {
   readonly harness = new Harness();
   readonly #assignments = [0, 1, 2].map((partition) => ({
     partition,
@@ -448,12 +448,12 @@ it('ignores late link events for a follower replica that has been removed', () =
 it('responds to every produce entry exactly once, never before its acks are satisfied, under random events', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 150 }), (steps) => {
-      const life = new RandomLife();
-      for (const next of steps) life.run(next);
-      life.harness.advance(1_000_000);
-      expect(life.harness.requests.filter((request) => request.outcome === undefined)).toEqual([]);
-      expect(life.harness.manager.purgatorySize).toBe(0);
-      for (const partition of life.harness.manager.partitions()) {
+      const run = new RandomizedRun();
+      for (const next of steps) run.run(next);
+      run.harness.advance(1_000_000);
+      expect(run.harness.requests.filter((request) => request.outcome === undefined)).toEqual([]);
+      expect(run.harness.manager.purgatorySize).toBe(0);
+      for (const partition of run.harness.manager.partitions()) {
         expect([...partition.appends.unanswered()]).toEqual([]);
       }
     }),
@@ -465,12 +465,12 @@ describe('a mirror partition', () => {
   it('accepts records only from its source, and only from producers after promotion', () => {
     const harness = new Harness();
     const partition = harness.online({ isMirror: true });
-    expect(refusedWith(harness.produce(partition, 'leader'))).toBe('POLICY_VIOLATION');
+    expect(rejectedWith(harness.produce(partition, 'leader'))).toBe('POLICY_VIOLATION');
     const mirrored = harness.produce(partition, 'leader', 1000, 'mirror');
     harness.stable(partition, 10);
     expect(mirrored.outcome?.kind).toBe('appended');
     harness.assign({ leaderEpoch: 1, partitionEpoch: 1 });
-    expect(refusedWith(harness.produce(partition, 'leader', 1000, 'mirror'))).toBe('INVALID_REQUEST');
+    expect(rejectedWith(harness.produce(partition, 'leader', 1000, 'mirror'))).toBe('INVALID_REQUEST');
     expect(harness.produce(partition, 'none').outcome?.kind).toBe('appended');
   });
 
@@ -482,7 +482,7 @@ describe('a mirror partition', () => {
     const cut = { offset: 4, leaderEpoch: 1 };
     harness.assign({ isMirror: true, leaderEpoch: 1, partitionEpoch: 1, cut });
     expect(harness.effects).toContainEqual({ type: 'cutLog', partition, cut });
-    expect(refusedWith(waiting)).toBe('NOT_LEADER_OR_FOLLOWER');
+    expect(rejectedWith(waiting)).toBe('NOT_LEADER_OR_FOLLOWER');
     const next = harness.produce(partition, 'none', 1000, 'mirror');
     expect(next.outcome).toBeUndefined();
     harness.open(partition, { end: 4, highWatermark: 4 });

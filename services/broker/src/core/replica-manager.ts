@@ -324,7 +324,7 @@ export class ReplicaManager<Token> {
     if (cut === undefined) return false;
     this.#leading.endAll(partition.dropFollowers(), () => replicaErrors.leaderEpochEnded(partition));
     this.#abandon(partition, replicaErrors.replicaTruncates(partition));
-    partition.cutting();
+    partition.markTruncating();
     this.#effects.push({ type: 'cutLog', partition, cut });
     return true;
   }

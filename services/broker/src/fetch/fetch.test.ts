@@ -119,7 +119,7 @@ describe('Fetch', () => {
     const fetched = send(open(), subscribe({ topic: 'slow' }), credit(MiB));
     await fetched.find(reached(1));
     const release = broker.store(topicId).stallWrites();
-    const answer = broker.log.produce(produceRequest([recordsEntry('slow', ['b'])], v1.Acks.ALL));
+    const response = broker.log.produce(produceRequest([recordsEntry('slow', ['b'])], v1.Acks.ALL));
     await until(() => broker.metrics.total('barnabas_messages_in_total') === 2, 'the second is appended');
     // A consumer that subscribes now, from the start of the log, also sees only the first batch.
     const late = send(open(), subscribe({ topic: 'slow' }), credit(MiB));
@@ -127,7 +127,7 @@ describe('Fetch', () => {
     await settle();
     expect([offsetsOf(fetched), offsetsOf(late)]).toEqual([[0], [0]]);
     release();
-    await answer;
+    await response;
     await Promise.all([fetched.find(reached(2)), late.find(reached(2))]);
     expect([offsetsOf(fetched), offsetsOf(late)]).toEqual([
       [0, 1],
@@ -176,8 +176,8 @@ describe('Fetch', () => {
   it('delays batches until min_bytes have accumulated', async () => {
     const batch = batchOf([Buffer.alloc(KiB)]);
     await produce('orders', [batch]);
-    const patient = { minBytes: 3 * batch.length, maxWaitMs: 600_000 };
-    const fetched = send(open(), subscribe(patient), credit(MiB));
+    const longWait = { minBytes: 3 * batch.length, maxWaitMs: 600_000 };
+    const fetched = send(open(), subscribe(longWait), credit(MiB));
     await fetched.find(() => true);
     await produce('orders', [batch]);
     await settle();
@@ -262,7 +262,7 @@ describe('the end of a fetch subscription', () => {
   it('ends a subscription at once if it is invalid or this broker does not serve the partition', async () => {
     broker.controller.createTopic('elsewhere', [{ leader: 2 }, { leader: -1, replicas: [2], isr: [2] }]);
     await broker.caughtUp();
-    const refused: [Partial<v1.FetchSubscribe>, string][] = [
+    const rejected: [Partial<v1.FetchSubscribe>, string][] = [
       [{ topic: 'missing' }, 'UNKNOWN_TOPIC_OR_PARTITION'],
       [{ topic: 'no/slashes' }, 'INVALID_TOPIC_EXCEPTION'],
       [{ partition: 1 }, 'UNKNOWN_TOPIC_OR_PARTITION'],
@@ -278,7 +278,7 @@ describe('the end of a fetch subscription', () => {
       [{ maxWaitMs: -1 }, 'INVALID_REQUEST'],
     ];
     const fetched = open();
-    for (const [index, [change, expected]] of refused.entries()) {
+    for (const [index, [change, expected]] of rejected.entries()) {
       send(fetched, subscribe({ subscriptionId: index, ...change }));
       expect([change, await endOf(fetched, index)]).toEqual([change, expected]);
     }
@@ -306,18 +306,18 @@ describe('the end of a fetch subscription', () => {
     await broker.caughtUp();
     await produce('parted', [batchOf(['c'])]);
     const fetched = open();
-    const ask = (subscriptionId: number, offset: number, lastFetchedEpoch: number) =>
+    const subscribeAt = (subscriptionId: number, offset: number, lastFetchedEpoch: number) =>
       send(fetched, subscribe({ subscriptionId, topic: 'parted', offset, lastFetchedEpoch }));
     // These positions match the log: each record is in the epoch in which it was read.
-    ask(1, 2, 0);
-    ask(2, 3, 1);
-    ask(3, 0, -1);
+    subscribeAt(1, 2, 0);
+    subscribeAt(2, 3, 1);
+    subscribeAt(3, 0, -1);
     for (const id of [1, 2, 3]) await fetched.find(({ subscriptionId, ended }) => subscriptionId === id && !ended);
     // Offset 2 was read in epoch 0, but that epoch ends before offset 2.
-    ask(4, 3, 0);
-    const parted = await fetched.find(({ subscriptionId, ended }) => subscriptionId === 4 && ended);
-    expect(parted.error?.code).toBe(v1.ErrorCode.OFFSET_OUT_OF_RANGE);
-    expect(parted.diverging).toEqual({ leaderEpoch: 0, endOffset: 2 });
+    subscribeAt(4, 3, 0);
+    const diverged = await fetched.find(({ subscriptionId, ended }) => subscriptionId === 4 && ended);
+    expect(diverged.error?.code).toBe(v1.ErrorCode.OFFSET_OUT_OF_RANGE);
+    expect(diverged.diverging).toEqual({ leaderEpoch: 0, endOffset: 2 });
     // The client read in an epoch that has started on this broker, but has no records in this log.
     broker.controller.changePartition(topicId, 0, { leader: 1 });
     await broker.caughtUp();

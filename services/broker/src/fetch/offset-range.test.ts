@@ -12,10 +12,14 @@ const log = (change: { readonly isLeader?: boolean } = {}) => ({
   isLeader: true,
   ...change,
 });
-const sure = () => undefined;
+const confirmed = () => undefined;
 
-async function outcome(offset: number, at = log(), whenSure: () => Promise<void> | undefined = sure): Promise<string> {
-  return checkInLog(at, offset, whenSure).then(
+async function outcome(
+  offset: number,
+  partition = log(),
+  confirmLeadership: () => Promise<void> | undefined = confirmed,
+): Promise<string> {
+  return checkInLog(partition, offset, confirmLeadership).then(
     () => 'fine',
     (error: unknown) => toBarnabasError(error).errorName,
   );
@@ -38,14 +42,14 @@ test.each([
   [21, { logEndOffset: 30 }, 'fine'],
   [31, { isLeader: false }, 'NOT_LEADER_OR_FOLLOWER'],
 ])('checks offset %d against the log state after leadership is confirmed: %j', async (offset, change, expected) => {
-  const at = log();
-  let isSure = false;
-  const whenSure = () => {
-    if (isSure) return undefined;
-    isSure = true;
-    return Promise.resolve().then(() => void Object.assign(at, change));
+  const partition = log();
+  let isConfirmed = false;
+  const confirmLeadership = () => {
+    if (isConfirmed) return undefined;
+    isConfirmed = true;
+    return Promise.resolve().then(() => void Object.assign(partition, change));
   };
-  expect(await outcome(offset, at, whenSure)).toBe(expected);
+  expect(await outcome(offset, partition, confirmLeadership)).toBe(expected);
 });
 
 test('a follower returns OFFSET_NOT_AVAILABLE for an offset beyond its log end', async () => {

@@ -39,7 +39,7 @@ const step = fc.oneof(
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never;
 
 /** Runs random operations on one stream. Checks credit as messages arrive, and each reader's batches at the end. */
-class RandomUse {
+class RandomizedStream {
   readonly #fetched: Recorded<v1.FetchResponse, v1.FetchRequest>;
   readonly #readers: Reader[] = [];
   readonly #ends = [0, 0];
@@ -86,8 +86,8 @@ class RandomUse {
     this.#grant(ALL);
     const isDone = (messages: readonly v1.FetchResponse[]) =>
       this.#readers.every((reader) => {
-        const own = messages.filter(({ subscriptionId }) => subscriptionId === reader.id);
-        return own.some(({ ended, nextOffset }) => ended || nextOffset >= this.#endOf(reader.partition));
+        const received = messages.filter(({ subscriptionId }) => subscriptionId === reader.id);
+        return received.some(({ ended, nextOffset }) => ended || nextOffset >= this.#endOf(reader.partition));
       });
     await this.#fetched.until(isDone);
     for (const reader of this.#readers) this.#check(reader);
@@ -119,12 +119,12 @@ class RandomUse {
 
   /** F2: whole batches without gaps or duplicates, starting with the one that contains the first offset. */
   #check(reader: Reader): void {
-    const own = this.#fetched.messages.filter(({ subscriptionId }) => subscriptionId === reader.id);
-    const firstEnded = own.findIndex(({ ended }) => ended);
-    if (firstEnded !== -1) expect(firstEnded).toBe(own.length - 1);
+    const received = this.#fetched.messages.filter(({ subscriptionId }) => subscriptionId === reader.id);
+    const firstEnded = received.findIndex(({ ended }) => ended);
+    if (firstEnded !== -1) expect(firstEnded).toBe(received.length - 1);
     expect(firstEnded === -1 || reader.unsubscribed).toBe(true);
     let next: number | undefined;
-    for (const { batches, nextOffset, highWatermark, ended } of own) {
+    for (const { batches, nextOffset, highWatermark, ended } of received) {
       if (ended) continue;
       forEachBatch(batches, (header) => {
         if (next === undefined) expect(header.lastOffset).toBeGreaterThanOrEqual(reader.from);
@@ -135,7 +135,7 @@ class RandomUse {
       expect(nextOffset).toBeLessThanOrEqual(highWatermark);
       expect(nextOffset).toBe(next ?? reader.from);
     }
-    if (!reader.unsubscribed) expect(own.at(-1)?.nextOffset).toBe(this.#endOf(reader.partition));
+    if (!reader.unsubscribed) expect(received.at(-1)?.nextOffset).toBe(this.#endOf(reader.partition));
   }
 
   #endOf(partition: number): number {
@@ -150,9 +150,9 @@ it('delivers every batch to every subscription once, in order and within credit,
     fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
       const topic = `topic-${topics++}`;
       await broker.topic(topic, 2);
-      const use = new RandomUse(broker, topic);
-      for (const next of steps) await use.run(next);
-      await use.finish();
+      const stream = new RandomizedStream(broker, topic);
+      for (const next of steps) await stream.run(next);
+      await stream.finish();
     }),
     { numRuns: 100 },
   );

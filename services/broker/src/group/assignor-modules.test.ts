@@ -53,9 +53,9 @@ test.each<[string, unknown, RegExp]>([
   ['exports nothing', {}, /does not export an assignor/],
   ['has no name', { assignor: { assign: () => new Map() } }, /does not export an assignor/],
   ['has a duplicate name', { assignor: { ...uniformAssignor } }, /uniform already exists/],
-])('rejects an assignor module that %s', async (_what, module, why) => {
+])('rejects an assignor module that %s', async (_what, module, reason) => {
   const loading = loadAssignors(['uniform', '/mine.cjs'], logger, load(module));
-  await expect(loading).rejects.toThrow(why);
+  await expect(loading).rejects.toThrow(reason);
   await expect(loading).rejects.toMatchObject({ errorName: 'INVALID_CONFIG' });
 });
 

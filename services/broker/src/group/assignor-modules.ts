@@ -55,17 +55,17 @@ function isAssignor(value: unknown): value is Assignor {
 }
 
 /** Checks an assignment before it becomes a record, so that an error is blamed on the operator's assignor. */
-function guarded(own: Assignor, logger: Logger): Assignor {
+function guarded(custom: Assignor, logger: Logger): Assignor {
   return {
-    name: own.name,
+    name: custom.name,
     assign: (input) => {
       try {
-        const assignment = new Map([...own.assign(input)].map(([member, keys]) => [member, new Set(keys)]));
+        const assignment = new Map([...custom.assign(input)].map(([member, keys]) => [member, new Set(keys)]));
         checkAssignment(input, assignment);
         return assignment;
       } catch (error) {
         logger.error('Custom assignor failed; using the uniform assignor for the group', {
-          assignor: own.name,
+          assignor: custom.name,
           members: input.members.length,
           action: 'fix the module named in group.consumer.assignors, and restart the brokers',
           error,

@@ -17,7 +17,7 @@ import { Coordinators } from './test-kit/coordinators.js';
 const SEEDS = runs(60);
 const STEPS = 120;
 const MEMBERS = 4;
-const PASSED_OVER = new Set([
+const RETRIABLE_ERRORS = new Set([
   'NOT_COORDINATOR',
   'COORDINATOR_NOT_AVAILABLE',
   'COORDINATOR_LOAD_IN_PROGRESS',
@@ -31,15 +31,15 @@ class Member {
   incarnation = 1;
   owned: readonly TopicPartitionId[] = [];
   /** Counts restarts, so that responses to requests from before a restart are ignored. */
-  life = 0;
+  restarts = 0;
 
   constructor(readonly id: string) {}
 
   request(enforceRebalance: boolean): HeartbeatRequest {
     const { id: memberId, epoch: memberEpoch, incarnation } = this;
-    const who = { groupId: 'g', memberId, memberEpoch, incarnation };
-    if (this.epoch === 0) return { ...who, topicNames: ['orders'], rebalanceTimeoutMs: 600_000 };
-    return { ...who, enforceRebalance, owned: this.owned, appliedVersion: this.version };
+    const identity = { groupId: 'g', memberId, memberEpoch, incarnation };
+    if (this.epoch === 0) return { ...identity, topicNames: ['orders'], rebalanceTimeoutMs: 600_000 };
+    return { ...identity, enforceRebalance, owned: this.owned, appliedVersion: this.version };
   }
 
   apply({ memberEpoch, assignment }: HeartbeatResponse): void {
@@ -51,8 +51,8 @@ class Member {
     this.owned = assignment.partitions;
   }
 
-  beginAnew(): void {
-    this.life += 1;
+  restart(): void {
+    this.restarts += 1;
     this.incarnation += 1;
     this.epoch = 0;
     this.version = -1;
@@ -60,13 +60,13 @@ class Member {
   }
 }
 
-class Life {
-  readonly at = new Coordinators({ settings: { sessionTimeoutMs: 3_600_000, heartbeatIntervalMs: 5_000 } });
+class RandomizedRun {
+  readonly cluster = new Coordinators({ settings: { sessionTimeoutMs: 3_600_000, heartbeatIntervalMs: 5_000 } });
   readonly random: SeededRandom;
   readonly members = Array.from({ length: MEMBERS }, (_, index) => new Member(`m${index}`));
   /** The acknowledged and the requested offsets, by partition. */
   readonly acknowledged = new Map<number, number>();
-  readonly asked = new Map<number, number>();
+  readonly requested = new Map<number, number>();
   #offset = 0;
   #partitions = 4;
 
@@ -75,42 +75,43 @@ class Life {
   }
 
   async run(): Promise<void> {
-    await this.at.start();
+    await this.cluster.start();
     for (let step = 0; step < STEPS; step++) {
       await this.#step();
-      await this.at.settle();
+      await this.cluster.settle();
       this.#checkOwners();
     }
-    await this.#heal();
-    for (const coordinator of this.at.all.values()) coordinator.stop(new BarnabasError('BROKER_NOT_AVAILABLE', 'end'));
-    await this.at.settle();
+    await this.#recover();
+    for (const coordinator of this.cluster.all.values())
+      coordinator.stop(new BarnabasError('BROKER_NOT_AVAILABLE', 'end'));
+    await this.cluster.settle();
   }
 
   async #step(): Promise<void> {
-    const { at, random } = this;
+    const { cluster, random } = this;
     const member = this.members[random.below(MEMBERS)];
     if (member === undefined) return;
-    const dice = random.below(100);
-    if (dice < 40) this.#beat(member, random.below(2) * 5_000);
-    else if (dice < 60) this.#commit(member);
-    else if (dice < 68) this.#fetch();
-    else if (dice < 70) this.#leave(member);
-    else if (dice < 74) at.partition.commits = !at.partition.commits;
-    else if (dice < 82) at.partition.commit();
-    else if (dice < 86) this.#refuse();
-    else if (dice < 88) this.#grow();
-    else if (dice < 95) await at.move(1 + random.below(3), { lost: random.below(2) === 0 });
-    else if (dice < 96) await at.move(-1, { lost: random.below(2) === 0 });
-    else await at.pass(1 + random.below(3_000));
+    const roll = random.below(100);
+    if (roll < 40) this.#heartbeat(member, random.below(2) * 5_000);
+    else if (roll < 60) this.#commit(member);
+    else if (roll < 68) this.#fetch();
+    else if (roll < 70) this.#leave(member);
+    else if (roll < 74) cluster.partition.commits = !cluster.partition.commits;
+    else if (roll < 82) cluster.partition.commit();
+    else if (roll < 86) this.#toggleAppendErrors();
+    else if (roll < 88) this.#grow();
+    else if (roll < 95) await cluster.move(1 + random.below(3), { lost: random.below(2) === 0 });
+    else if (roll < 96) await cluster.move(-1, { lost: random.below(2) === 0 });
+    else await cluster.advance(1 + random.below(3_000));
   }
 
-  #beat(member: Member, waitMs: number): void {
-    const { life } = member;
+  #heartbeat(member: Member, waitMs: number): void {
+    const { restarts } = member;
     const request = member.request(this.random.below(20) === 0);
-    this.#ask(member, async () => {
-      const runner = await this.at.at(this.#anyBroker()).runnerFor('g');
+    this.#send(member, async () => {
+      const runner = await this.cluster.coordinator(this.#anyBroker()).runnerFor('g');
       const response = await runner.heartbeat(request, { waitMs });
-      if (member.life === life) member.apply(response);
+      if (member.restarts === restarts) member.apply(response);
     });
   }
 
@@ -118,10 +119,10 @@ class Life {
     if (member.owned.length === 0) return;
     const { id: memberId, epoch: memberEpoch, incarnation } = member;
     const offsets = member.owned.map((one) => ({ ...one, offset: ++this.#offset, leaderEpoch: -1, metadata: '' }));
-    for (const { partition, offset } of offsets) this.asked.set(partition, offset);
+    for (const { partition, offset } of offsets) this.requested.set(partition, offset);
     const request = { groupId: 'g', memberId, memberEpoch, incarnation, offsets };
-    this.#ask(member, async () => {
-      const runner = await this.at.at(this.#anyBroker()).runnerFor('g');
+    this.#send(member, async () => {
+      const runner = await this.cluster.coordinator(this.#anyBroker()).runnerFor('g');
       const outcomes = await runner.request((shard, now, image) => shard.commitOffsets(request, now, image));
       for (const [index, { error }] of outcomes.entries()) {
         const { partition = -1, offset = -1 } = offsets[index] ?? {};
@@ -133,8 +134,8 @@ class Life {
 
   #fetch(): void {
     const before = new Map(this.acknowledged);
-    this.#ask(undefined, async () => {
-      const runner = await this.at.at(this.#anyBroker()).runnerFor('g');
+    this.#send(undefined, async () => {
+      const runner = await this.cluster.coordinator(this.#anyBroker()).runnerFor('g');
       const claim = { groupId: 'g', memberId: '', memberEpoch: -1, incarnation: 0 };
       this.#checkFetched(await runner.request((shard, _, image) => shard.fetchOffsets(claim, image)), before);
     });
@@ -151,7 +152,7 @@ class Life {
       }
     }
     for (const [partition, offset] of found) {
-      if (offset > (this.asked.get(partition) ?? -1)) throw new InvariantError('CLT3', { partition, offset });
+      if (offset > (this.requested.get(partition) ?? -1)) throw new InvariantError('CLT3', { partition, offset });
     }
   }
 
@@ -159,43 +160,43 @@ class Life {
     if (member.epoch === 0) return;
     const { id: memberId, incarnation } = member;
     // The member stops consuming first, whether or not its leave request arrives.
-    member.beginAnew();
-    this.#ask(undefined, async () => {
-      const runner = await this.at.at(this.#anyBroker()).runnerFor('g');
+    member.restart();
+    this.#send(undefined, async () => {
+      const runner = await this.cluster.coordinator(this.#anyBroker()).runnerFor('g');
       await runner.heartbeat({ groupId: 'g', memberId, memberEpoch: -1, incarnation }, { waitMs: 0 });
     });
   }
 
-  #refuse(): void {
-    const { partition } = this.at;
-    const refusal = new BarnabasError('NOT_ENOUGH_REPLICAS', 'one is not enough');
-    partition.refusal = partition.refusal === undefined ? refusal : undefined;
+  #toggleAppendErrors(): void {
+    const { partition } = this.cluster;
+    const rejection = new BarnabasError('NOT_ENOUGH_REPLICAS', 'one is not enough');
+    partition.appendError = partition.appendError === undefined ? rejection : undefined;
     partition.appendsLeft = this.random.below(3);
   }
 
   #grow(): void {
     if (this.#partitions >= 9) return;
     this.#partitions += 1;
-    this.at.tell(this.at.metadata.grow('orders', this.#partitions));
+    this.cluster.publish(this.cluster.metadata.grow('orders', this.#partitions));
   }
 
   /** Returns the leader most of the time, and sometimes another broker. */
   #anyBroker(): number {
-    const { leader } = this.at;
+    const { leader } = this.cluster;
     return leader === -1 || this.random.below(10) === 0 ? 1 + this.random.below(3) : leader;
   }
 
-  #ask(member: Member | undefined, run: () => Promise<void>): void {
-    const { life } = member ?? { life: 0 };
+  #send(member: Member | undefined, run: () => Promise<void>): void {
+    const { restarts } = member ?? { restarts: 0 };
     run().catch((error: unknown) => {
       if (!(error instanceof BarnabasError)) {
-        this.at.faults.push(error instanceof Error ? error : new Error(String(error)));
+        this.cluster.faults.push(error instanceof Error ? error : new Error(String(error)));
         return;
       }
-      if (PASSED_OVER.has(error.errorName) || error.errorName === 'BROKER_NOT_AVAILABLE') return;
-      const isOver = error.errorName === 'UNKNOWN_MEMBER_ID' || error.errorName === 'FENCED_MEMBER_EPOCH';
-      if (!isOver) this.at.faults.push(error);
-      else if (member?.life === life) member.beginAnew();
+      if (RETRIABLE_ERRORS.has(error.errorName) || error.errorName === 'BROKER_NOT_AVAILABLE') return;
+      const isRemoved = error.errorName === 'UNKNOWN_MEMBER_ID' || error.errorName === 'FENCED_MEMBER_EPOCH';
+      if (!isRemoved) this.cluster.faults.push(error);
+      else if (member?.restarts === restarts) member.restart();
     });
   }
 
@@ -215,31 +216,31 @@ class Life {
     }
   }
 
-  async #heal(): Promise<void> {
-    const { at } = this;
-    at.partition.refusal = undefined;
-    at.partition.commits = true;
-    at.partition.commit();
-    await at.move(1);
-    await at.pass(5_000);
+  async #recover(): Promise<void> {
+    const { cluster } = this;
+    cluster.partition.appendError = undefined;
+    cluster.partition.commits = true;
+    cluster.partition.commit();
+    await cluster.move(1);
+    await cluster.advance(5_000);
     for (let round = 0; round < 12; round++) {
       for (const member of this.members) {
-        this.#beat(member, 0);
-        await at.settle();
+        this.#heartbeat(member, 0);
+        await cluster.settle();
       }
       this.#checkOwners();
     }
     const owned = this.members.reduce((sum, member) => sum + member.owned.length, 0);
     if (owned !== this.#partitions) throw new InvariantError('CLT4', { owned, partitions: this.#partitions });
-    const { shard } = await at.at().runnerFor('g');
+    const { shard } = await cluster.coordinator().runnerFor('g');
     shard.checkAll();
     this.#fetch();
-    await at.settle();
+    await cluster.settle();
   }
 }
 
 // Each run is its own test with its own timeout, because all of them take minutes on a busy machine.
 test.each(Array.from({ length: SEEDS }, (_, index) => index + 1))(
   'keeps ownership exclusive and offsets durable under coordinator faults (seed %i)',
-  (seed) => new Life(seed).run(),
+  (seed) => new RandomizedRun(seed).run(),
 );

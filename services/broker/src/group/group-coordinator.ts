@@ -48,10 +48,10 @@ export class GroupCoordinator extends Coordinator<GroupRunner> {
     return shard.isKept(groupId, of, sinceMs);
   }
 
-  protected async load(log: CoordinatorLog, { isOver }: ShardLocation): Promise<GroupRunner | undefined> {
+  protected async load(log: CoordinatorLog, { isCancelled }: ShardLocation): Promise<GroupRunner | undefined> {
     const { settings, commitTimeoutMs, image, clock, timers, metrics, confirmLeadership, onFault } = this.options;
     const shard = new GroupShard(settings);
-    if (!(await loadShard(shard, { log, codec: GROUP_RECORDS, clock, timers, isOver }))) return undefined;
+    if (!(await loadShard(shard, { log, codec: GROUP_RECORDS, clock, timers, isCancelled }))) return undefined;
     return new GroupRunner({
       shard,
       log,

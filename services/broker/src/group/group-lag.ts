@@ -40,22 +40,22 @@ const TIMEOUT_MS = 5_000;
 const TIMESTAMP_CACHE_MS = 60_000;
 
 /** Caches the timestamps of unconsumed records by position, because each lookup reads from the leader's disk. */
-type Times = Map<string, { readonly timestamp: number; readonly askedMs: number }>;
+type TimestampCache = Map<string, { readonly timestamp: number; readonly fetchedAtMs: number }>;
 
 export function sampleGroupLag(metrics: Metrics, parts: GroupLagParts): void {
   let known: readonly Lag[] = [];
-  let isAsking = false;
-  const times: Times = new Map();
+  let isQuerying = false;
+  const times: TimestampCache = new Map();
   const refresh = (): void => {
-    if (isAsking) return;
-    isAsking = true;
+    if (isQuerying) return;
+    isQuerying = true;
     groupLags(parts, times)
       .then(
         (lags) => (known = lags),
         // The coordinator is stopping or no leader is responding. The previous values are too stale to report.
         () => (known = []),
       )
-      .finally(() => (isAsking = false));
+      .finally(() => (isQuerying = false));
   };
   const labels = ['group', 'topic'];
   const samples = (value: (lag: Lag) => number) => (): readonly Sample[] =>
@@ -83,7 +83,10 @@ export function sampleGroupLag(metrics: Metrics, parts: GroupLagParts): void {
 }
 
 /** Returns the lags, largest first. */
-export async function groupLags({ groups, router }: GroupLagParts, times: Times = new Map()): Promise<readonly Lag[]> {
+export async function groupLags(
+  { groups, router }: GroupLagParts,
+  times: TimestampCache = new Map(),
+): Promise<readonly Lag[]> {
   const commits = commitsOf(groups);
   const behind = await recordsBehind(router, commits);
   const waiting = behind.filter(({ records }) => records > 0);
@@ -136,9 +139,9 @@ async function recordsBehind(
   router: ClusterRouter,
   commits: readonly Commit[],
 ): Promise<readonly { readonly commit: Commit; readonly records: number }[]> {
-  const ends = await ask(
+  const ends = await queryOffsets(
     router,
-    commits.map((commit) => ({ ...placeOf(commit), spec: 'latest', lagFrom: commit.offset })),
+    commits.map((commit) => ({ ...partitionOf(commit), spec: 'latest', lagFrom: commit.offset })),
   );
   return commits.flatMap((commit, index) => {
     const end = ends[index];
@@ -161,11 +164,11 @@ function commitsOf(groups: Pick<GroupCoordinator, 'runners'>): readonly Commit[]
   return commits;
 }
 
-function placeOf({ topic, topicId, partition }: Commit): Omit<OffsetQuery, 'spec'> {
+function partitionOf({ topic, topicId, partition }: Commit): Omit<OffsetQuery, 'spec'> {
   return { topic, topicId, partition };
 }
 
-async function ask(
+async function queryOffsets(
   router: ClusterRouter,
   queries: readonly OffsetQuery[],
 ): Promise<readonly (FoundOffset | BarnabasError)[]> {
@@ -180,17 +183,23 @@ async function ask(
 const keyOf = ({ topicId, partition, offset }: Commit): string => `${topicId}/${partition}/${offset}`;
 
 /** Updates `times` to hold exactly the timestamps of the records at the committed offsets. */
-async function lookUp(router: ClusterRouter, commits: readonly Commit[], times: Times, now: number): Promise<void> {
+async function lookUp(
+  router: ClusterRouter,
+  commits: readonly Commit[],
+  times: TimestampCache,
+  now: number,
+): Promise<void> {
   const wanted = new Map(commits.map((commit) => [keyOf(commit), commit]));
-  for (const [key, { askedMs }] of times) if (!wanted.has(key) || now - askedMs > TIMESTAMP_CACHE_MS) times.delete(key);
+  for (const [key, { fetchedAtMs }] of times)
+    if (!wanted.has(key) || now - fetchedAtMs > TIMESTAMP_CACHE_MS) times.delete(key);
   const requested = [...wanted].filter(([key]) => !times.has(key));
-  const found = await ask(
+  const found = await queryOffsets(
     router,
-    requested.map(([, commit]) => ({ ...placeOf(commit), spec: { atOffset: commit.offset } })),
+    requested.map(([, commit]) => ({ ...partitionOf(commit), spec: { atOffset: commit.offset } })),
   );
   requested.forEach(([key], index) => {
     const record = found[index];
     if (record === undefined || record instanceof BarnabasError || record.offset < 0 || record.timestamp < 0) return;
-    times.set(key, { timestamp: record.timestamp, askedMs: now });
+    times.set(key, { timestamp: record.timestamp, fetchedAtMs: now });
   });
 }

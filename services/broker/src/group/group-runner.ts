@@ -25,7 +25,7 @@ import type {
 } from './core/index.js';
 import type { GroupMetrics } from './group-metrics.js';
 import { GROUP_RECORDS } from './group-records.js';
-import { HeldRequests } from './long-poll-requests.js';
+import { LongPollRequests } from './long-poll-requests.js';
 import type { MemberKey } from './long-poll-requests.js';
 
 export type Decide<R> = (shard: GroupShard, now: Now, image: MetadataImage) => Decision<R>;
@@ -50,9 +50,9 @@ export interface LongPoll {
   readonly signal?: () => AbortSignal;
 }
 
-/** A classic member's request that waits for other members. `ask` responds with undefined until there is a result. */
+/** A classic member's request that waits for other members. `decide` yields undefined until there is a result. */
 interface PendingClassicRequest extends MemberKey {
-  readonly ask: Decide<unknown>;
+  readonly decide: Decide<unknown>;
 }
 
 interface Wakeups {
@@ -69,8 +69,8 @@ const HEARTBEAT = { acceptsLease: true };
 
 export class GroupRunner implements Runner {
   readonly #runtime: CoordinatorRuntime<GroupShard, GroupRecord, Wakeups>;
-  readonly #held: HeldRequests<HeartbeatRequest, HeartbeatResponse>;
-  readonly #pendingRequests: HeldRequests<PendingClassicRequest, unknown>;
+  readonly #held: LongPollRequests<HeartbeatRequest, HeartbeatResponse>;
+  readonly #pendingRequests: LongPollRequests<PendingClassicRequest, unknown>;
   /** Waiting members that may have an update and must be re-evaluated. */
   readonly #due: { readonly groupId: string; readonly memberId: string }[] = [];
   #isNotifying = false;
@@ -78,8 +78,8 @@ export class GroupRunner implements Runner {
 
   constructor(private readonly options: GroupRunnerOptions) {
     const { shard, settings, metrics, ...rest } = options;
-    this.#held = new HeldRequests(options.timers);
-    this.#pendingRequests = new HeldRequests(options.timers);
+    this.#held = new LongPollRequests(options.timers);
+    this.#pendingRequests = new LongPollRequests(options.timers);
     this.#runtime = new CoordinatorRuntime({
       ...rest,
       shard,
@@ -136,7 +136,7 @@ export class GroupRunner implements Runner {
     const earlier = this.#held.find(groupId, memberId)?.request;
     const outcome = this.#handleHeartbeat(request);
     // A join, even a rejected one, may shorten the session of another member.
-    if (request.memberEpoch === 0) this.#runtime.learn(() => undefined);
+    if (request.memberEpoch === 0) this.#runtime.updateInMemory(() => undefined);
     // If a member has two requests, the later one's outcome serves both. Re-evaluating the earlier one could reject it
     // for an epoch that the later one has just superseded.
     if (earlier?.incarnation === incarnation) this.#settle(earlier, outcome);
@@ -161,20 +161,24 @@ export class GroupRunner implements Runner {
    * Runs a classic member's request. Resolves with undefined if there is no result within the wait time. If a member
    * has two waiting requests, the later one gets the result.
    */
-  async question<R>(of: MemberKey, ask: Decide<R | undefined>, { waitMs, signal }: LongPoll): Promise<R | undefined> {
+  async requestUntilReady<R>(
+    of: MemberKey,
+    decide: Decide<R | undefined>,
+    { waitMs, signal }: LongPoll,
+  ): Promise<R | undefined> {
     const { groupId, memberId } = of;
-    const outcome = this.#runtime.decide(ask);
+    const outcome = this.#runtime.decide(decide);
     // Sessions and rebalance waits write no records, so rearm the timer here: the next tick may be due earlier.
-    this.#runtime.learn(() => undefined);
+    this.#runtime.updateInMemory(() => undefined);
     // A heartbeat does not wait, so it does not displace a waiting request.
     if (waitMs > 0) this.#pendingRequests.settle(groupId, memberId, { kind: 'failed', error: reevaluated() });
-    const isToWait = waitMs > 0 && outcome.kind === 'answer' && outcome.response === undefined;
+    const shouldWait = waitMs > 0 && outcome.kind === 'answer' && outcome.response === undefined;
     // Register the wait before notifying others, because their actions may produce the result.
-    const pendingOutcome = isToWait
-      ? this.#pendingRequests.hold({ request: { groupId, memberId, ask }, outcome }, waitMs, signal?.())
+    const pendingOutcome = shouldWait
+      ? this.#pendingRequests.hold({ request: { groupId, memberId, decide }, outcome }, waitMs, signal?.())
       : Promise.resolve(outcome);
     this.#notifyWaiting();
-    // The cast is safe because the outcome came from `ask`.
+    // The cast is safe because the outcome came from `decide`.
     return (await this.#runtime.committed(await pendingOutcome)) as R | undefined;
   }
 
@@ -217,7 +221,7 @@ export class GroupRunner implements Runner {
   #reevaluate({ groupId, memberId }: MemberKey): void {
     const pending = this.#pendingRequests.find(groupId, memberId)?.request;
     if (pending === undefined) return;
-    const outcome = this.#runtime.decide(pending.ask);
+    const outcome = this.#runtime.decide(pending.decide);
     if (outcome.kind !== 'answer' || outcome.response !== undefined) {
       this.#pendingRequests.settle(groupId, memberId, outcome);
     }

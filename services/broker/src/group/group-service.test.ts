@@ -8,13 +8,13 @@ import { TestBroker } from '../test-kit/test-broker.js';
 import type { TestBrokerOptions } from '../test-kit/test-broker.js';
 import { WireMember, committed, settle } from './test-kit/wire-member.js';
 
-const FEW = { 'offsets.topic.num.partitions': 3 };
+const FEW_OFFSET_PARTITIONS = { 'offsets.topic.num.partitions': 3 };
 
 let broker: TestBroker;
 afterEach(() => broker.stop());
 
 async function start(options: TestBrokerOptions = {}, partitions = 4): Promise<void> {
-  broker = await TestBroker.start({ ...options, config: { ...FEW, ...options.config } });
+  broker = await TestBroker.start({ ...options, config: { ...FEW_OFFSET_PARTITIONS, ...options.config } });
   await broker.topic('orders', partitions);
 }
 
@@ -35,7 +35,7 @@ function member(groupId: string, id: string, options: Partial<v1.ConsumerGroupHe
 test('the first heartbeat creates __consumer_offsets, then members share partitions and commit offsets', async () => {
   await start();
   const one = member('g', 'one');
-  expect(errorCodeOf((await one.beat()).error)).toBe('COORDINATOR_LOAD_IN_PROGRESS');
+  expect(errorCodeOf((await one.heartbeat()).error)).toBe('COORDINATOR_LOAD_IN_PROGRESS');
   expect(broker.controller.internalTopicRequests).toMatchObject([
     {
       name: CONSUMER_OFFSETS_TOPIC,
@@ -45,7 +45,7 @@ test('the first heartbeat creates __consumer_offsets, then members share partiti
     },
   ]);
   await ready('g');
-  expect(await one.beat()).toMatchObject({ memberEpoch: 1, sessionTimeoutMs: 45_000, heartbeatIntervalMs: 5_000 });
+  expect(await one.heartbeat()).toMatchObject({ memberEpoch: 1, sessionTimeoutMs: 45_000, heartbeatIntervalMs: 5_000 });
   expect(one.partitions).toEqual([0, 1, 2, 3]);
   const two = member('g', 'two');
   await settle(one, two);
@@ -64,17 +64,17 @@ test('committed offsets and group members survive a broker restart', async () =>
   await start();
   await ready('g');
   const one = member('g', 'one');
-  await one.beat();
+  await one.heartbeat();
   await one.commit(7);
   const { disks, controller } = broker;
   const records = [...controller.records];
   await broker.stop();
-  broker = new TestBroker({ disks, config: FEW });
+  broker = new TestBroker({ disks, config: FEW_OFFSET_PARTITIONS });
   broker.controller.append(...records.slice(1).flatMap(({ record }) => (record === undefined ? [] : [record])));
   await broker.role.start({ host: '127.0.0.1', port: 2 });
   await ready('g');
   expect(await committed(broker.groups, 'g')).toEqual({ 0: 7, 1: 7, 2: 7, 3: 7 });
-  expect(await one.beat()).toMatchObject({ memberEpoch: 1, error: undefined });
+  expect(await one.heartbeat()).toMatchObject({ memberEpoch: 1, error: undefined });
 });
 
 test('clients cannot write to __consumer_offsets or delete its records', async () => {
@@ -123,10 +123,10 @@ describe('creation of __consumer_offsets', () => {
 });
 
 describe('offsets', () => {
-  const offset = (partition: Partial<v1.GroupPartition>, at: number, metadata = '') =>
+  const offset = (partition: Partial<v1.GroupPartition>, committedOffset: number, metadata = '') =>
     v1.OffsetToCommit.create({
       partition: { topic: '', topicId: '', partition: 0, ...partition },
-      offset: at,
+      offset: committedOffset,
       metadata,
     });
 
@@ -195,10 +195,10 @@ describe('offsets', () => {
     ];
     const remove = () => broker.groups.deleteOffsets({ groupId: 'g', partitions });
     const one = member('g', 'one');
-    await one.beat();
-    const refused = (await remove()).results.map(({ error }) => errorCodeOf(error));
-    expect(refused).toEqual(['GROUP_SUBSCRIBED_TO_TOPIC', 'UNKNOWN_TOPIC_OR_PARTITION']);
-    await one.beat({ memberEpoch: -1 });
+    await one.heartbeat();
+    const rejected = (await remove()).results.map(({ error }) => errorCodeOf(error));
+    expect(rejected).toEqual(['GROUP_SUBSCRIBED_TO_TOPIC', 'UNKNOWN_TOPIC_OR_PARTITION']);
+    await one.heartbeat({ memberEpoch: -1 });
     expect((await remove()).results.map(({ error }) => errorCodeOf(error))).toEqual([
       undefined,
       'UNKNOWN_TOPIC_OR_PARTITION',
@@ -212,8 +212,8 @@ describe('offsets', () => {
 test('lists, describes and deletes groups', async () => {
   await start();
   await ready('g');
-  await member('g', 'one', { clientId: 'tests', clientHost: 'here', instanceId: 'place' }).beat();
-  await member('h', 'two').beat();
+  await member('g', 'one', { clientId: 'tests', clientHost: 'here', instanceId: 'place' }).heartbeat();
+  await member('h', 'two').heartbeat();
   const commit = { groupId: 'i', offsets: [v1.OffsetToCommit.create({ partition: orders(0), offset: 1 })] };
   await broker.groups.commitOffsets(v1.CommitOffsetsRequest.create(commit));
   const list = async (...states: v1.GroupState[]) =>
@@ -263,26 +263,26 @@ test('lists, describes and deletes groups', async () => {
 test('rejects invalid group requests with the matching error code', async () => {
   await start();
   const { groups } = broker;
-  const beat = async (change: Partial<v1.ConsumerGroupHeartbeatRequest>) =>
+  const heartbeatError = async (change: Partial<v1.ConsumerGroupHeartbeatRequest>) =>
     errorCodeOf((await groups.consumerGroupHeartbeat(member('g', 'one').request(change))).error);
-  expect(await beat({ groupId: '' })).toBe('INVALID_GROUP_ID');
-  expect(await beat({ maxWaitMs: -1 })).toBe('INVALID_REQUEST');
+  expect(await heartbeatError({ groupId: '' })).toBe('INVALID_GROUP_ID');
+  expect(await heartbeatError({ maxWaitMs: -1 })).toBe('INVALID_REQUEST');
   expect(broker.controller.internalTopicRequests).toEqual([]);
   await ready('g');
-  expect(await beat({ memberId: '' })).toBe('INVALID_REQUEST');
-  expect(await beat({ assignor: 'best' })).toBe('UNSUPPORTED_ASSIGNOR');
-  expect(await beat({ subscription: { topics: ['a/b'], pattern: '' } })).toBe('INVALID_TOPIC_EXCEPTION');
-  expect(await beat({ subscription: { topics: [], pattern: '(' } })).toBe('INVALID_REGULAR_EXPRESSION');
-  expect(await beat({ memberEpoch: 4 })).toBe('UNKNOWN_MEMBER_ID');
+  expect(await heartbeatError({ memberId: '' })).toBe('INVALID_REQUEST');
+  expect(await heartbeatError({ assignor: 'best' })).toBe('UNSUPPORTED_ASSIGNOR');
+  expect(await heartbeatError({ subscription: { topics: ['a/b'], pattern: '' } })).toBe('INVALID_TOPIC_EXCEPTION');
+  expect(await heartbeatError({ subscription: { topics: [], pattern: '(' } })).toBe('INVALID_REGULAR_EXPRESSION');
+  expect(await heartbeatError({ memberEpoch: 4 })).toBe('UNKNOWN_MEMBER_ID');
 
   const commit = v1.CommitOffsetsRequest.create({ groupId: 'g' });
   expect(errorCodeOf((await groups.commitOffsets(commit)).error)).toBe('INVALID_REQUEST');
   const many = Array.from({ length: 10_001 }, (_, index) => `g${index}`);
   for (const groupIds of [[], many]) {
-    const refused = { errorName: 'INVALID_REQUEST' };
-    await expect(groups.describeGroups({ groupIds })).rejects.toMatchObject(refused);
-    await expect(groups.deleteGroups({ groupIds })).rejects.toMatchObject(refused);
-    await expect(groups.findCoordinator({ groupIds })).rejects.toMatchObject(refused);
+    const rejected = { errorName: 'INVALID_REQUEST' };
+    await expect(groups.describeGroups({ groupIds })).rejects.toMatchObject(rejected);
+    await expect(groups.deleteGroups({ groupIds })).rejects.toMatchObject(rejected);
+    await expect(groups.findCoordinator({ groupIds })).rejects.toMatchObject(rejected);
   }
 });
 
@@ -290,8 +290,8 @@ test('keeps a member’s client id and host when later heartbeats omit them', as
   await start();
   await ready('g');
   const one = member('g', 'one', { clientId: 'tests' });
-  await one.beat();
-  await one.beat();
+  await one.heartbeat();
+  await one.heartbeat();
   const { groups } = await broker.groups.describeGroups({ groupIds: ['g'] });
   expect(groups[0]?.members).toMatchObject([{ clientId: 'tests', clientHost: 'local' }]);
 });
@@ -312,15 +312,15 @@ test('a heartbeat waits until the member’s assignment changes', async () => {
   await start({ config: { 'group.consumer.heartbeat.interval.ms': 40_000 } });
   await ready('g');
   const [one, two] = [member('g', 'one'), member('g', 'two')];
-  await one.beat();
-  const waiting = one.beat({ maxWaitMs: 30_000 });
+  await one.heartbeat();
+  const waiting = one.heartbeat({ maxWaitMs: 30_000 });
   await until(() => broker.metrics.sample('barnabas_group_heartbeats_held') === 1, 'a heartbeat waits');
-  await two.beat();
+  await two.heartbeat();
   await waiting;
   expect([one.partitions.length, two.partitions]).toEqual([2, []]);
   // Member two waits for the partitions that member one is about to release.
-  const free = two.beat({ maxWaitMs: 30_000 });
-  await one.beat();
+  const free = two.heartbeat({ maxWaitMs: 30_000 });
+  await one.heartbeat();
   await free;
   expect(two.partitions).toHaveLength(2);
 });

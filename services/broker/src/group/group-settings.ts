@@ -36,13 +36,13 @@ export function groupSettingsOf(
   assignors: readonly Assignor[],
   image: () => MetadataImage,
 ): GroupSettings {
-  const usual = {
+  const defaults = {
     sessionTimeoutMs: config['group.consumer.session.timeout.ms'],
     heartbeatIntervalMs: config['group.consumer.heartbeat.interval.ms'],
   };
   return {
-    ...usual,
-    timeoutsOf: (groupId) => groupTimeouts(image(), groupId, usual, config),
+    ...defaults,
+    timeoutsOf: (groupId) => groupTimeouts(image(), groupId, defaults, config),
     maxSize: config['group.consumer.max.size'],
     assignors,
     offsetsRetentionMs: config['offsets.retention.minutes'] * MINUTE_MS,

@@ -6,7 +6,7 @@
  * costs one map entry and one timer, and the requests are never scanned.
  */
 import type { Timer, Timers } from '@barnabas/common';
-import { callerGone } from '../coordinator/request-outcome.js';
+import { callerDisconnected } from '../coordinator/request-outcome.js';
 import type { Outcome } from '../coordinator/request-outcome.js';
 
 /** Identifies the waiting member. */
@@ -15,20 +15,20 @@ export interface MemberKey {
   readonly memberId: string;
 }
 
-export interface HeldRequest<Q extends MemberKey, R> {
+export interface LongPollRequest<Q extends MemberKey, R> {
   readonly request: Q;
   /** The outcome to return if the wait times out. */
   readonly outcome: Outcome<R>;
 }
 
-interface Entry<Q extends MemberKey, R> extends HeldRequest<Q, R> {
+interface Entry<Q extends MemberKey, R> extends LongPollRequest<Q, R> {
   readonly settle: (outcome: Outcome<R>) => void;
   readonly timer: Timer;
   readonly signal: AbortSignal | undefined;
   readonly onAbort: () => void;
 }
 
-export class HeldRequests<Q extends MemberKey, R> {
+export class LongPollRequests<Q extends MemberKey, R> {
   readonly #entries = new Map<string, Map<string, Entry<Q, R>>>();
   #size = 0;
 
@@ -38,17 +38,17 @@ export class HeldRequests<Q extends MemberKey, R> {
     return this.#size;
   }
 
-  find(groupId: string, memberId: string): HeldRequest<Q, R> | undefined {
+  find(groupId: string, memberId: string): LongPollRequest<Q, R> | undefined {
     return this.#entries.get(groupId)?.get(memberId);
   }
 
   /** Resolves with the outcome passed to `settle`, the held outcome on timeout, or a failure if the caller has gone. */
-  hold(held: HeldRequest<Q, R>, waitMs: number, signal: AbortSignal | undefined): Promise<Outcome<R>> {
-    if (signal?.aborted === true) return Promise.resolve({ kind: 'failed', error: callerGone() });
+  hold(held: LongPollRequest<Q, R>, waitMs: number, signal: AbortSignal | undefined): Promise<Outcome<R>> {
+    if (signal?.aborted === true) return Promise.resolve({ kind: 'failed', error: callerDisconnected() });
     const { groupId, memberId } = held.request;
     return new Promise((resolve) => {
       const timer = this.timers.after(waitMs, () => this.settle(groupId, memberId, held.outcome));
-      const onAbort = (): void => this.settle(groupId, memberId, { kind: 'failed', error: callerGone() });
+      const onAbort = (): void => this.settle(groupId, memberId, { kind: 'failed', error: callerDisconnected() });
       signal?.addEventListener('abort', onAbort);
       const group = this.#entries.get(groupId) ?? new Map<string, Entry<Q, R>>();
       this.#entries.set(groupId, group.set(memberId, { ...held, settle: resolve, timer, signal, onAbort }));

@@ -35,7 +35,7 @@ class Member {
   constructor(start: Partial<v1.SubscribeStart> = {}) {
     this.stream = connector.channel(address).client(v1.GroupServiceDefinition).subscribe();
     this.stream.handle({
-      onMessage: ({ response }) => this.#hear(response),
+      onMessage: ({ response }) => this.#onResponse(response),
       onClose: (error) => {
         this.closed = { error };
       },
@@ -46,7 +46,7 @@ class Member {
     });
   }
 
-  #hear(response: v1.SubscribeResponse['response']): void {
+  #onResponse(response: v1.SubscribeResponse['response']): void {
     if (response?.$case === 'joined') this.joined = response.joined;
     if (response?.$case === 'assigned') {
       this.epoch = response.assigned.memberEpoch;

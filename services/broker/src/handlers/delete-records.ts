@@ -36,10 +36,10 @@ export async function deleteRecords(
   if (request.entries.length > MAX_ENTRIES) {
     throw new BarnabasError('INVALID_REQUEST', `A request may delete records from at most ${MAX_ENTRIES} partitions`);
   }
-  return { results: await Promise.all(request.entries.map((entry) => cut(entry, access))) };
+  return { results: await Promise.all(request.entries.map((entry) => deletePartitionRecords(entry, access))) };
 }
 
-async function cut(
+async function deletePartitionRecords(
   { topic, partition, beforeOffset }: v1.DeleteRecordsEntry,
   access: DeletionAccess,
 ): Promise<v1.DeleteRecordsResult> {

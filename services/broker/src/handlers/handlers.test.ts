@@ -52,35 +52,35 @@ describe('ListOffsets', () => {
     await produce([100]);
     const topicId = broker.logs?.logs()[0]?.topicId ?? '';
     const release = broker.store(topicId).stallWrites();
-    const answer = produce([500]);
+    const response = produce([500]);
     await until(() => broker.logs?.logs()[0]?.logEndOffset === 2, 'the second is appended');
     expect(await find({ $case: 'latest', latest: true })).toMatchObject({ offset: 1 });
     expect(await find({ $case: 'timestampMs', timestampMs: 400 })).toMatchObject({ offset: -1 });
     release();
-    await answer;
+    await response;
     expect(await find({ $case: 'timestampMs', timestampMs: 400 })).toMatchObject({ offset: 1 });
   });
 
   it('returns the offset and timestamp of the first record at or after a given offset', async () => {
-    const at = (atOffset: number) => find({ $case: 'atOffset', atOffset });
-    expect(await at(0)).toMatchObject({ offset: -1, timestampMs: -1, leaderEpoch: -1 });
+    const findAtOffset = (atOffset: number) => find({ $case: 'atOffset', atOffset });
+    expect(await findAtOffset(0)).toMatchObject({ offset: -1, timestampMs: -1, leaderEpoch: -1 });
     await produce([100, 300, 200]);
-    expect(await at(0)).toMatchObject({ offset: 0, timestampMs: 100, leaderEpoch: 0, error: undefined });
-    expect(await at(2)).toMatchObject({ offset: 2, timestampMs: 200 });
-    expect(await at(3)).toMatchObject({ offset: -1, timestampMs: -1 });
-    expect(errorCodeOf((await at(-1)).error)).toBe('INVALID_REQUEST');
+    expect(await findAtOffset(0)).toMatchObject({ offset: 0, timestampMs: 100, leaderEpoch: 0, error: undefined });
+    expect(await findAtOffset(2)).toMatchObject({ offset: 2, timestampMs: 200 });
+    expect(await findAtOffset(3)).toMatchObject({ offset: -1, timestampMs: -1 });
+    expect(errorCodeOf((await findAtOffset(-1)).error)).toBe('INVALID_REQUEST');
     await broker.log.deleteRecords({ entries: [{ topic: 'orders', partition: 0, beforeOffset: 1 }] });
-    expect(await at(0)).toMatchObject({ offset: 1, timestampMs: 300 });
+    expect(await findAtOffset(0)).toMatchObject({ offset: 1, timestampMs: 300 });
   });
 
   it('finds no record at an uncommitted offset', async () => {
     await produce([100]);
     const release = broker.store(broker.logs?.logs()[0]?.topicId ?? '').stallWrites();
-    const answer = produce([500]);
+    const response = produce([500]);
     await until(() => broker.logs?.logs()[0]?.logEndOffset === 2, 'the second is appended');
     const before = await find({ $case: 'atOffset', atOffset: 1 });
     release();
-    await answer;
+    await response;
     expect(before).toMatchObject({ offset: -1 });
     expect(await find({ $case: 'atOffset', atOffset: 1 })).toMatchObject({ offset: 1, timestampMs: 500 });
   });
@@ -113,20 +113,20 @@ describe('ListOffsets', () => {
 });
 
 describe('DeleteRecords', () => {
-  const cut = async (beforeOffset: number, topic = 'orders') => {
+  const deleteBefore = async (beforeOffset: number, topic = 'orders') => {
     const { results } = await broker.log.deleteRecords({ entries: [{ topic, partition: 0, beforeOffset }] });
     return [results[0]?.logStartOffset, errorCodeOf(results[0]?.error)];
   };
 
   it('advances the log start offset, at most to the high watermark', async () => {
     await produce([1, 2, 3]);
-    expect(await cut(2)).toEqual([2, undefined]);
-    expect(await cut(1)).toEqual([2, undefined]);
+    expect(await deleteBefore(2)).toEqual([2, undefined]);
+    expect(await deleteBefore(1)).toEqual([2, undefined]);
     expect((await find({ $case: 'earliest', earliest: true })).offset).toBe(2);
-    expect(await cut(4)).toEqual([-1, 'OFFSET_OUT_OF_RANGE']);
-    expect(await cut(-2)).toEqual([-1, 'OFFSET_OUT_OF_RANGE']);
-    expect(await cut(0, 'missing')).toEqual([-1, 'UNKNOWN_TOPIC_OR_PARTITION']);
-    expect(await cut(-1)).toEqual([3, undefined]);
+    expect(await deleteBefore(4)).toEqual([-1, 'OFFSET_OUT_OF_RANGE']);
+    expect(await deleteBefore(-2)).toEqual([-1, 'OFFSET_OUT_OF_RANGE']);
+    expect(await deleteBefore(0, 'missing')).toEqual([-1, 'UNKNOWN_TOPIC_OR_PARTITION']);
+    expect(await deleteBefore(-1)).toEqual([3, undefined]);
     const { results } = await broker.log.produce(produceRequest([recordsEntry('orders', ['a'])]));
     expect(results[0]).toMatchObject({ baseOffset: 3, logStartOffset: 3 });
   });
@@ -145,9 +145,9 @@ describe('DeleteRecords', () => {
 
 describe('InitProducerId', () => {
   it('allocates producer ids from a block, and requests another block when it is used up', async () => {
-    const answers = await Promise.all(Array.from({ length: 5 }, () => broker.log.initProducerId({})));
-    expect(answers.map(({ producerId }) => producerId).sort()).toEqual([0, 1, 2, 3, 4]);
-    expect(answers.every(({ producerEpoch }) => producerEpoch === 0)).toBe(true);
+    const responses = await Promise.all(Array.from({ length: 5 }, () => broker.log.initProducerId({})));
+    expect(responses.map(({ producerId }) => producerId).sort()).toEqual([0, 1, 2, 3, 4]);
+    expect(responses.every(({ producerEpoch }) => producerEpoch === 0)).toBe(true);
     expect(broker.controller.producerIdBlocks).toBe(3);
   });
 });

@@ -25,7 +25,7 @@ export class ProducerIds {
   #block: Block = { next: 0, left: 0 };
   #reserve: Block | undefined;
   #keepsReserve = false;
-  #asking: Promise<void> | undefined;
+  #pendingAllocation: Promise<void> | undefined;
 
   constructor(private readonly allocate: () => Promise<ProducerIdBlock>) {}
 
@@ -39,7 +39,7 @@ export class ProducerIds {
   async next(): Promise<number> {
     // There may be more waiting callers than a block has ids.
     while (this.#block.left === 0) {
-      if (this.#reserve === undefined) await this.#ask();
+      if (this.#reserve === undefined) await this.#allocateBlock();
       else [this.#block, this.#reserve] = [this.#reserve, undefined];
     }
     this.#block.left -= 1;
@@ -49,12 +49,12 @@ export class ProducerIds {
 
   /** After a failure, the next producer triggers another attempt. */
   async #fillReserve(): Promise<void> {
-    if (this.#reserve === undefined) await this.#ask().catch(() => {});
+    if (this.#reserve === undefined) await this.#allocateBlock().catch(() => {});
   }
 
-  #ask(): Promise<void> {
-    this.#asking ??= this.#refill().finally(() => (this.#asking = undefined));
-    return this.#asking;
+  #allocateBlock(): Promise<void> {
+    this.#pendingAllocation ??= this.#refill().finally(() => (this.#pendingAllocation = undefined));
+    return this.#pendingAllocation;
   }
 
   async #refill(): Promise<void> {

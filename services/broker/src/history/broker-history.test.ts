@@ -28,7 +28,7 @@ test('records traffic per topic, and excludes internal topics from the broker to
 test('samples disk usage soon after startup, then every 30 seconds until it is stopped', async () => {
   const clock = time();
   const history = new BrokerHistory(1, clock);
-  let looks = 0;
+  let samples = 0;
   const sampler = new HistorySampler({
     history,
     clock,
@@ -38,20 +38,26 @@ test('samples disk usage soon after startup, then every 30 seconds until it is s
     groups: { runners: () => [] },
     logs: {
       diskNow(directory) {
-        looks += 1;
+        samples += 1;
         return directory === '/a' ? { totalBytes: 100, usableBytes: 40 } : undefined;
       },
     },
   });
   sampler.start();
-  const pass = async (ms: number) => {
+  const advance = async (ms: number) => {
     clock.advance(ms);
     await new Promise((resolve) => setImmediate(resolve));
-    return looks / 2;
+    return samples / 2;
   };
-  const counts = [await pass(1_999), await pass(1), await pass(4_000), await pass(8_000), await pass(16_000)];
-  expect([...counts, await pass(29_999), await pass(1)]).toEqual([0, 1, 2, 3, 4, 4, 5]);
+  const counts = [
+    await advance(1_999),
+    await advance(1),
+    await advance(4_000),
+    await advance(8_000),
+    await advance(16_000),
+  ];
+  expect([...counts, await advance(29_999), await advance(1)]).toEqual([0, 1, 2, 3, 4, 4, 5]);
   expect(read(history, v1.HistorySubject.DISK)).toEqual({ '/a used_bytes': [60, 60], '/a total_bytes': [100, 100] });
   sampler.stop();
-  expect(await pass(600_000)).toBe(5);
+  expect(await advance(600_000)).toBe(5);
 });

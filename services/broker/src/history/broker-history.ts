@@ -54,16 +54,16 @@ export class BrokerHistory implements LocalHistory {
     this.#passed(topic, [0, 0, records, bytes]);
   }
 
-  groupSeen(group: string, lag: number, committed: number): void {
+  recordGroup(group: string, lag: number, committed: number): void {
     this.#groups.set(group, this.clock.now(), [lag, committed]);
   }
 
-  diskSeen(directory: string, usedBytes: number, totalBytes: number): void {
+  recordDisk(directory: string, usedBytes: number, totalBytes: number): void {
     this.#disks.set(directory, this.clock.now(), [usedBytes, totalBytes]);
   }
 
   describe({ subject, names, sinceMs }: v1.DescribeHistoryRequest): v1.BrokerHistory {
-    const { startMs, intervalMs, series } = this.#of(subject).read(names, sinceMs, this.clock.now());
+    const { startMs, intervalMs, series } = this.#valuesOf(subject).read(names, sinceMs, this.clock.now());
     return { brokerId: this.brokerId, startMs, intervalMs, series: [...series], error: undefined };
   }
 
@@ -73,7 +73,7 @@ export class BrokerHistory implements LocalHistory {
     if (!isInternalTopic(topic)) this.#broker.add(BROKER, now, amounts);
   }
 
-  #of(subject: v1.HistorySubject): IntervalValues {
+  #valuesOf(subject: v1.HistorySubject): IntervalValues {
     switch (subject) {
       case v1.HistorySubject.TOPIC:
         return this.#topics;

@@ -41,7 +41,7 @@ export class HistorySampler {
     const { history, directories, logs, clock, timers } = this.options;
     for (const directory of directories) {
       const disk = logs.diskNow?.(directory);
-      if (disk !== undefined) history.diskSeen(directory, disk.totalBytes - disk.usableBytes, disk.totalBytes);
+      if (disk !== undefined) history.recordDisk(directory, disk.totalBytes - disk.usableBytes, disk.totalBytes);
     }
     // Unresponsive leaders leave gaps in the history.
     void this.#sampleGroups()
@@ -58,7 +58,7 @@ export class HistorySampler {
     const { history, groups, router } = this.options;
     if (router === undefined) return;
     for (const { group, lag, committed } of await groupProgress({ groups, router })) {
-      history.groupSeen(group, lag, committed);
+      history.recordGroup(group, lag, committed);
     }
   }
 }

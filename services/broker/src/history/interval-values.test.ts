@@ -18,7 +18,7 @@ test('sums values per interval, and reports zero for intervals without values', 
 
 test('discards intervals outside the window, even if no new value has arrived', () => {
   const values = new IntervalValues(OPTIONS, 0);
-  for (const at of [0, 10, 20, 30, 40]) values.add('a', at, [at, 1]);
+  for (const timeMs of [0, 10, 20, 30, 40]) values.add('a', timeMs, [timeMs, 1]);
   expect(valuesOf(values, 40)).toEqual([10, { 'a in': [10, 20, 30, 40], 'a out': [1, 1, 1, 1] }]);
   expect(valuesOf(values, 65)).toEqual([30, { 'a in': [30, 40, 0, 0], 'a out': [1, 1, 0, 0] }]);
   values.add('a', 1_000, [7, 7]);

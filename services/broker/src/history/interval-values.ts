@@ -51,16 +51,16 @@ export class IntervalValues {
 
   /** `amounts` has one value per metric, in order. */
   add(name: string, nowMs: number, amounts: readonly number[]): void {
-    const ring = this.#at(name, nowMs);
-    const at = this.#slotOf(ring.last);
+    const ring = this.#ringOf(name, nowMs);
+    const slot = this.#slotOf(ring.last);
     for (let index = 0; index < amounts.length; index += 1) {
       const amount = amounts[index] ?? 0;
-      if (amount !== 0) ring.values[at + index] = (ring.values[at + index] ?? 0) + amount;
+      if (amount !== 0) ring.values[slot + index] = (ring.values[slot + index] ?? 0) + amount;
     }
   }
 
   set(name: string, nowMs: number, values: readonly number[]): void {
-    const ring = this.#at(name, nowMs);
+    const ring = this.#ringOf(name, nowMs);
     ring.values.set(values, this.#slotOf(ring.last));
   }
 
@@ -98,7 +98,7 @@ export class IntervalValues {
   }
 
   /** Returns a name's ring buffer, advanced to the current interval. */
-  #at(name: string, nowMs: number): Ring {
+  #ringOf(name: string, nowMs: number): Ring {
     this.#moveTo(nowMs);
     const known = this.#rings.get(name);
     if (known?.last === this.#now) return known;
@@ -107,8 +107,8 @@ export class IntervalValues {
     this.#rings.set(name, ring);
     const { empty, intervals, metrics } = this.options;
     for (let interval = Math.max(ring.last + 1, this.#now - intervals + 1); interval <= this.#now; interval += 1) {
-      const at = this.#slotOf(interval);
-      ring.values.fill(empty, at, at + metrics.length);
+      const slot = this.#slotOf(interval);
+      ring.values.fill(empty, slot, slot + metrics.length);
     }
     ring.last = this.#now;
     return ring;

@@ -8,7 +8,7 @@ import type { MirroredTopic } from './source-cluster.js';
 
 export function ruleChanges(
   remote: readonly v1.AccessRule[],
-  ours: ReadonlyMap<string, string>,
+  local: ReadonlyMap<string, string>,
   pairs: readonly MirroredTopic[],
 ): v1.AlterConfigOp[] {
   // A source with no ACLs at all does not change the local ones.
@@ -17,24 +17,24 @@ export function ruleChanges(
   const mirrors = new Set(names.values());
   const wanted = new Map<string, string>();
   for (const rule of remote) {
-    const resourceName = isOfTopic(rule) ? names.get(rule.resourceName) : undefined;
+    const resourceName = isTopicAcl(rule) ? names.get(rule.resourceName) : undefined;
     if (resourceName === undefined) continue;
     const { resourceType, patternType, principal, host, operation, allow } = rule;
     const key = JSON.stringify([resourceType, patternType, resourceName, principal, host, operation]);
     const effect = allow ? 'ALLOW' : 'DENY';
     wanted.set(ruleKey(parseRule(key, effect)), effect);
   }
-  const gone = [...ours].filter(([key, effect]) => {
+  const removed = [...local].filter(([key, effect]) => {
     const rule = parseRule(key, effect);
-    return isOfTopic(rule) && mirrors.has(rule.resourceName) && !wanted.has(key);
+    return isTopicAcl(rule) && mirrors.has(rule.resourceName) && !wanted.has(key);
   });
-  const added = [...wanted].filter(([key, effect]) => ours.get(key) !== effect);
+  const added = [...wanted].filter(([key, effect]) => local.get(key) !== effect);
   return [
-    ...gone.map(([key]) => ({ key, value: '', type: v1.AlterConfigOpType.DELETE })),
+    ...removed.map(([key]) => ({ key, value: '', type: v1.AlterConfigOpType.DELETE })),
     ...added.map(([key, value]) => ({ key, value, type: v1.AlterConfigOpType.SET })),
   ];
 }
 
-function isOfTopic(rule: { readonly resourceType: string; readonly patternType: string }): boolean {
+function isTopicAcl(rule: { readonly resourceType: string; readonly patternType: string }): boolean {
   return rule.resourceType === 'TOPIC' && rule.patternType === 'LITERAL';
 }

@@ -13,13 +13,13 @@ interface Mark {
 
 const MAX_MARKS = 128;
 
-export class EndMarks {
+export class EndOffsetHistory {
   #marks: Mark[] = [];
   /** Minimum milliseconds between marks, except before the newest. Grows with the mirror's lag. */
   #gapMs = 0;
 
   /** `requestedAt` is in monotonic milliseconds and must not precede the previous mark. */
-  heard(requestedAt: number, endOffset: number, logEndOffset: number): void {
+  record(requestedAt: number, endOffset: number, logEndOffset: number): void {
     this.#forgetReached(logEndOffset);
     const [before, last] = this.#marks.slice(-2);
     // If the end offset is unchanged, the later mark supersedes the earlier one.

@@ -2,7 +2,7 @@ import type { Admin, FetchedOffset, OffsetToCommit, TopicDescription } from '@ba
 import type { PartitionToFetch } from '@barnabas/client/internals';
 import type { MetadataImage, TopicImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
-import { GroupPositions } from './group-offset-sync.js';
+import { GroupOffsetSync } from './group-offset-sync.js';
 import type { SourceCluster } from './source-cluster.js';
 
 const pair = {
@@ -13,21 +13,21 @@ const pair = {
 type Offsets = Readonly<Record<string, number | BarnabasError>>;
 
 /** A source cluster with an offset or an error for each group, and a mirror that ends at offset 10. */
-function positions(theirs: Offsets, hidden: Offsets = {}) {
-  const state = { mirror: 'mirroring', theirs, hidden, end: 10 };
+function positions(sourceOffsets: Offsets, hidden: Offsets = {}) {
+  const state = { mirror: 'mirroring', theirs: sourceOffsets, hidden, end: 10 };
   const committed = new Map<string, OffsetToCommit>();
-  let [asked, writes] = [() => {}, 0];
+  let [onFetch, writes] = [() => {}, 0];
   const source = {
     listGroups: async () => Object.keys(state.theirs).map((groupId) => ({ groupId })),
     listGroupOffsets: async (groupId: string) => {
-      asked();
+      onFetch();
       const offset = state.theirs[groupId] ?? state.hidden[groupId];
       if (offset instanceof BarnabasError) throw offset;
-      const place = { topic: 'orders', topicId: 'theirs', partition: 0 };
-      return offset === undefined ? [] : ([{ ...place, offset, metadata: 'm' }] as unknown as FetchedOffset[]);
+      const partition = { topic: 'orders', topicId: 'theirs', partition: 0 };
+      return offset === undefined ? [] : ([{ ...partition, offset, metadata: 'm' }] as unknown as FetchedOffset[]);
     },
   } as unknown as Admin;
-  const here = {
+  const local = {
     listGroups: async () => [...committed.keys()].map((groupId) => ({ groupId })),
     listGroupOffsets: async (groupId: string) => {
       const found = committed.get(groupId);
@@ -45,13 +45,13 @@ function positions(theirs: Offsets, hidden: Offsets = {}) {
   };
   const topics = { withId: () => ({ ...pair.mirror, mirror: { state: state.mirror } }) };
   const image = () => ({ topics }) as unknown as MetadataImage;
-  const followed = new GroupPositions({ admin: source } as SourceCluster, here as unknown as Admin, image);
+  const followed = new GroupOffsetSync({ admin: source } as SourceCluster, local as unknown as Admin, image);
   return {
     state,
     committed,
     writes: () => writes,
     follow: () => followed.follow([pair], () => true),
-    promoteWhenAsked: () => (asked = () => (state.mirror = 'promoted')),
+    promoteWhenAsked: () => (onFetch = () => (state.mirror = 'promoted')),
   };
 }
 

@@ -14,7 +14,7 @@ import type { MetadataImage, TopicImage } from '@barnabas/metadata';
 import { DeletionDetector, syncEachGroup, hasLocalMembers } from './group-sync-helpers.js';
 import type { MirroredTopic, SourceCluster } from './source-cluster.js';
 
-type OwnAdmin = Pick<
+type LocalAdmin = Pick<
   Admin,
   'listGroups' | 'listGroupOffsets' | 'listOffsets' | 'alterGroupOffsets' | 'deleteGroupOffsets'
 >;
@@ -27,12 +27,12 @@ interface OffsetToSync {
   readonly metadata: string;
 }
 
-export class GroupPositions {
+export class GroupOffsetSync {
   readonly #missing = new DeletionDetector();
 
   constructor(
     private readonly source: Pick<SourceCluster, 'admin'>,
-    private readonly admin: OwnAdmin,
+    private readonly admin: LocalAdmin,
     private readonly image: () => MetadataImage,
   ) {}
 
@@ -40,9 +40,9 @@ export class GroupPositions {
   async follow(pairs: readonly MirroredTopic[], isFollowed: (groupId: string) => boolean): Promise<readonly string[]> {
     if (pairs.length === 0) return [];
     this.#missing.begin();
-    const [listed, ours] = await Promise.all([this.source.admin.listGroups(), this.admin.listGroups()]);
+    const [listed, local] = await Promise.all([this.source.admin.listGroups(), this.admin.listGroups()]);
     const sourceGroupIds = new Set(listed.map(({ groupId }) => groupId));
-    const groupIds = new Set([...sourceGroupIds, ...ours.map(({ groupId }) => groupId)]);
+    const groupIds = new Set([...sourceGroupIds, ...local.map(({ groupId }) => groupId)]);
     return syncEachGroup('committed offsets of group', [...groupIds].filter(isFollowed), (groupId) =>
       this.#syncGroup(groupId, sourceGroupIds.has(groupId), pairs),
     );
@@ -63,11 +63,11 @@ export class GroupPositions {
         return isKnown ? [{ mirror, partition, offset, metadata }] : [];
       },
     );
-    await this.#commit(groupId, wanted, new Map(copies.map((one) => [placeOf(one.topicId, one.partition), one])));
-    const kept = new Set(wanted.map(({ mirror, partition }) => placeOf(mirror.id, partition)));
+    await this.#commit(groupId, wanted, new Map(copies.map((one) => [keyOf(one.topicId, one.partition), one])));
+    const kept = new Set(wanted.map(({ mirror, partition }) => keyOf(mirror.id, partition)));
     await this.#forget(
       groupId,
-      copies.filter(({ topicId, partition }) => !kept.has(placeOf(topicId, partition))),
+      copies.filter(({ topicId, partition }) => !kept.has(keyOf(topicId, partition))),
     );
   }
 
@@ -77,7 +77,7 @@ export class GroupPositions {
     copies: ReadonlyMap<string, FetchedOffset>,
   ): Promise<void> {
     const isPresent = ({ mirror, partition, offset, metadata }: OffsetToSync): boolean => {
-      const copy = copies.get(placeOf(mirror.id, partition));
+      const copy = copies.get(keyOf(mirror.id, partition));
       return copy?.offset === offset && copy.metadata === metadata;
     };
     const changed = wanted.filter((one) => !isPresent(one));
@@ -101,9 +101,9 @@ export class GroupPositions {
     }
   }
 
-  async #forget(groupId: string, gone: readonly FetchedOffset[]): Promise<void> {
-    const due = gone.filter(({ topicId, partition }) =>
-      this.#missing.isDeleted(`${placeOf(topicId, partition)}/${groupId}`),
+  async #forget(groupId: string, removed: readonly FetchedOffset[]): Promise<void> {
+    const due = removed.filter(({ topicId, partition }) =>
+      this.#missing.isDeleted(`${keyOf(topicId, partition)}/${groupId}`),
     );
     if (due.length === 0) return;
     try {
@@ -120,6 +120,6 @@ function toCommit({ mirror, partition, offset, metadata }: OffsetToSync): Offset
   return { topic: mirror.name, partition, offset, metadata, mirrored: true };
 }
 
-function placeOf(topicId: string, partition: number): string {
+function keyOf(topicId: string, partition: number): string {
   return `${partition}/${topicId}`;
 }

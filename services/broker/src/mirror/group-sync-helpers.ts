@@ -7,7 +7,7 @@ const MAX_CONCURRENT_GROUPS = 20;
 
 /** Synchronizes each group and returns the failures. One failing group does not block the others. */
 export async function syncEachGroup(
-  what: string,
+  label: string,
   groupIds: readonly string[],
   follow: (groupId: string) => Promise<void>,
 ): Promise<readonly string[]> {
@@ -19,7 +19,7 @@ export async function syncEachGroup(
           await follow(groupId);
         } catch (error) {
           if (error instanceof InvariantError) throw error;
-          failures.push(`${what} ${groupId}: ${toBarnabasError(error).message}`);
+          failures.push(`${label} ${groupId}: ${toBarnabasError(error).message}`);
         }
       }),
     );

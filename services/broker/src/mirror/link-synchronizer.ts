@@ -15,8 +15,8 @@ import type { ControllerClient } from '@barnabas/metadata/follower';
 import type { LinkStatus } from '@barnabas/api';
 import { BarnabasError, errorFromProto, toBarnabasError, TopicPattern, v1 } from '@barnabas/protocol';
 import { ruleChanges } from './acl-sync.js';
-import { GroupPositions } from './group-offset-sync.js';
-import { SharePositions } from './share-state-sync.js';
+import { GroupOffsetSync } from './group-offset-sync.js';
+import { ShareStateSync } from './share-state-sync.js';
 import type { MirroredTopic, SourceCluster } from './source-cluster.js';
 
 export type MirrorController = Pick<
@@ -38,14 +38,17 @@ export interface LinkSynchronizerParts {
 }
 
 /** Settings that refer to one cluster's brokers, and are therefore not copied. */
-const OWN_SETTINGS = new Set(['leader.replication.throttled.replicas', 'follower.replication.throttled.replicas']);
+const CLUSTER_SPECIFIC_SETTINGS = new Set([
+  'leader.replication.throttled.replicas',
+  'follower.replication.throttled.replicas',
+]);
 const MAX_PROBLEMS = 20;
 
 export class LinkSynchronizer {
   readonly source: SourceCluster;
   readonly #parts: LinkSynchronizerParts;
-  readonly #positions: GroupPositions;
-  readonly #shares: SharePositions;
+  readonly #positions: GroupOffsetSync;
+  readonly #shares: ShareStateSync;
   #timer: Timer | undefined;
   #isStopped = false;
   #problems: readonly string[] = ['The source cluster has not responded yet'];
@@ -55,8 +58,8 @@ export class LinkSynchronizer {
   constructor(parts: LinkSynchronizerParts) {
     this.#parts = parts;
     this.source = parts.source;
-    this.#positions = new GroupPositions(parts.source, parts.admin, parts.image);
-    this.#shares = new SharePositions(parts.source, parts.admin);
+    this.#positions = new GroupOffsetSync(parts.source, parts.admin, parts.image);
+    this.#shares = new ShareStateSync(parts.source, parts.admin);
     this.#refresh();
   }
 
@@ -179,7 +182,7 @@ export class LinkSynchronizer {
     }
     if (topics.length === 0) return;
     const { results } = await this.#parts.controller.createTopics({ topics, validateOnly: false, timeoutMs: 0 });
-    note(results, problems);
+    recordProblem(results, problems);
   }
 
   async #addPartitions(found: readonly TopicDescription[], problems: string[]): Promise<void> {
@@ -188,7 +191,7 @@ export class LinkSynchronizer {
       .map(({ source, mirror }) => ({ name: mirror.name, totalCount: source.partitions.length, assignments: [] }));
     if (topics.length === 0) return;
     const { results } = await this.#parts.controller.createPartitions({ topics, validateOnly: false, timeoutMs: 0 });
-    note(results, problems);
+    recordProblem(results, problems);
   }
 
   async #syncSettings(topics: readonly TopicDescription[], problems: string[]): Promise<void> {
@@ -209,7 +212,7 @@ export class LinkSynchronizer {
     });
     if (resources.length === 0) return;
     const { results } = await this.#parts.controller.incrementalAlterConfigs({ resources, validateOnly: false });
-    note(
+    recordProblem(
       results.map(({ resource, error }) => ({ name: resource?.name ?? '', error })),
       problems,
     );
@@ -241,7 +244,7 @@ function pathOf(mirror: MirrorTopicDescription | undefined): readonly string[] {
 }
 
 function settingChanges(wanted: ReadonlyMap<string, string>, set: ReadonlyMap<string, string>): v1.AlterConfigOp[] {
-  const keys = [...new Set([...wanted.keys(), ...set.keys()])].filter((key) => !OWN_SETTINGS.has(key));
+  const keys = [...new Set([...wanted.keys(), ...set.keys()])].filter((key) => !CLUSTER_SPECIFIC_SETTINGS.has(key));
   return keys.flatMap((key) => {
     const value = wanted.get(key);
     if (value === set.get(key)) return [];
@@ -251,7 +254,7 @@ function settingChanges(wanted: ReadonlyMap<string, string>, set: ReadonlyMap<st
   });
 }
 
-function note(
+function recordProblem(
   results: readonly { readonly name: string; readonly error?: v1.Error | undefined }[],
   problems: string[],
 ): void {

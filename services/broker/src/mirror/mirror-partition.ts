@@ -22,7 +22,7 @@ import { BarnabasError, errorToProto, toBarnabasError } from '@barnabas/protocol
 import type { internal, v1 } from '@barnabas/protocol';
 import type { ProduceOutcome } from '../core/index.js';
 import type { ProduceToken, ReplicaDriver, ReplicaPartition } from '../runtime/replica-driver.js';
-import { EndMarks } from './end-offset-history.js';
+import { EndOffsetHistory } from './end-offset-history.js';
 import { mapProducers, producerNamespace } from './producer-id-mapping.js';
 import { continuationOf, fillers } from './source-batches.js';
 import type { Continuation } from './source-batches.js';
@@ -31,7 +31,7 @@ import { promotedMirrorOf } from './reverse-mirrors.js';
 
 /** Stores the state that later leaders need with the controller. Resolves once it is committed. */
 export type UpdateController = (
-  learned: Pick<
+  update: Pick<
     internal.AlterMirrorPartitionRequest,
     'topicId' | 'partition' | 'leaderEpoch' | 'sourceEpochs' | 'cutOffset' | 'logEndOffset' | 'source'
   >,
@@ -63,7 +63,7 @@ const MAX_EPOCHS = 32;
 interface Attempt {
   readonly log: PartitionLog;
   readonly namespace: number;
-  isOver: boolean;
+  isStopped: boolean;
   readonly fail: (error: unknown) => void;
 }
 
@@ -82,7 +82,7 @@ export class MirrorPartition {
   #error: BarnabasError | undefined;
   #sourceStartOffset = -1;
   #sourceEndOffset = -1;
-  readonly #sourceEnds = new EndMarks();
+  readonly #sourceEnds = new EndOffsetHistory();
   readonly #startedAt: number;
   #unfollowEnds: (() => void) | undefined;
   /** Cancels a wait imposed by the link's throttle. */
@@ -114,8 +114,8 @@ export class MirrorPartition {
     const lag = sourceEndOffset < 0 ? -1 : Math.max(0, sourceEndOffset - partition.logEndOffset);
     const topicId = this.source.router.view.topic(mirror.topic)?.topicId ?? mirror.topicId;
     // The source does not end a subscription when its topic is deleted and created again.
-    const isOther = mirror.topicId !== '' && mirror.topicId !== topicId;
-    const error = isOther ? recreated(mirror.topic, partition.topic) : this.#error;
+    const isDifferentTopic = mirror.topicId !== '' && mirror.topicId !== topicId;
+    const error = isDifferentTopic ? recreated(mirror.topic, partition.topic) : this.#error;
     return { sourceEndOffset, lag, lagMs: this.#lagMs ?? -1, error: error && errorToProto(error) };
   }
 
@@ -169,9 +169,9 @@ export class MirrorPartition {
     if (this.#isStopped) return;
     this.#unfollowEnds ??= this.source.ends.follow(
       { topic: topic.name, topicId: topic.topicId, partition: partition.partition },
-      (endOffset, askedAt) => {
+      (endOffset, requestedAt) => {
         this.#sourceEndOffset = endOffset;
-        this.#sourceEnds.heard(askedAt, endOffset, partition.logEndOffset);
+        this.#sourceEnds.record(requestedAt, endOffset, partition.logEndOffset);
       },
     );
     const hasOwnRecords = this.#parts.sourceEpochs !== undefined && this.#epochs.length === 0 && log.logEndOffset > 0;
@@ -196,19 +196,19 @@ export class MirrorPartition {
     const { partition, mirror, driver } = this.#parts;
     return new Promise((_, reject) => {
       const fail = (error: unknown): void => {
-        attempt.isOver = true;
+        attempt.isStopped = true;
         reject(error instanceof Error ? error : toBarnabasError(error));
       };
-      const attempt: Attempt = { log, namespace, isOver: false, fail };
+      const attempt: Attempt = { log, namespace, isStopped: false, fail };
       this.#interrupt = fail;
       this.#unlisten = driver.listen(partition, {
         onHighWatermark: () => this.#followLogStart(log),
         onUnavailable: fail,
       });
       let line = Promise.resolve();
-      const at = { topic: mirror.topic, topicId, partition: partition.partition };
+      const sourcePartition = { topic: mirror.topic, topicId, partition: partition.partition };
       const position = { offset, lastEpoch: offset === log.logEndOffset ? this.#lastEpoch : -1 };
-      this.#subscription = this.source.session.subscribe(at, position, {
+      this.#subscription = this.source.session.subscribe(sourcePartition, position, {
         onData: (data) => {
           line = line
             .then(() => this.#take(data, attempt))
@@ -219,7 +219,7 @@ export class MirrorPartition {
         },
         onError: (error) => {
           // Append the data received before the error first, because it determines where the logs diverge.
-          void line.then(() => (attempt.isOver ? undefined : this.#ended(log, error))).catch(fail);
+          void line.then(() => (attempt.isStopped ? undefined : this.#ended(log, error))).catch(fail);
         },
       });
     });
@@ -228,8 +228,8 @@ export class MirrorPartition {
   async #take(data: FetchedData, attempt: Attempt): Promise<void> {
     const { partition, driver, clock, fetched } = this.#parts;
     const { log, namespace, fail } = attempt;
-    if (!attempt.isOver) await this.#pauseFor(data.batches.length);
-    if (attempt.isOver) {
+    if (!attempt.isStopped) await this.#pauseFor(data.batches.length);
+    if (attempt.isStopped) {
       data.release();
       return;
     }
@@ -238,7 +238,7 @@ export class MirrorPartition {
     const { batches, epochs } = this.#continuation(log, data);
     if (epochs.length > 0) await this.#learnEpochs([...this.#epochs, ...epochs]);
     // Once this attempt is over, the next one refetches the data. Appending it here would duplicate it.
-    if (attempt.isOver || batches.length === 0) {
+    if (attempt.isStopped || batches.length === 0) {
       data.release();
     } else {
       mapProducers(batches, namespace);
@@ -306,12 +306,12 @@ export class MirrorPartition {
     this.#epochs = kept;
   }
 
-  #updateController(learned: Partial<Parameters<UpdateController>[0]>): Promise<void> {
+  #updateController(update: Partial<Parameters<UpdateController>[0]>): Promise<void> {
     const { partition, updateController } = this.#parts;
     const { topicId, partition: number, logEndOffset } = partition;
     const sourceEpochs = this.#epochs.map((epoch) => ({ ...epoch }));
-    const at = { topicId, partition: number, leaderEpoch: this.leaderEpoch, logEndOffset };
-    return updateController({ ...at, sourceEpochs, ...learned });
+    const sourcePartition = { topicId, partition: number, leaderEpoch: this.leaderEpoch, logEndOffset };
+    return updateController({ ...sourcePartition, sourceEpochs, ...update });
   }
 
   // --- log divergence ---
@@ -322,13 +322,13 @@ export class MirrorPartition {
     if (diverging === undefined) throw error;
     const { leaderEpoch, offset } = diverging;
     const epochs = this.#epochs.filter(({ startOffset }) => startOffset < offset);
-    if (offset < log.logEndOffset) await this.#cut(offset, epochs);
+    if (offset < log.logEndOffset) await this.#truncate(offset, epochs);
     // Nothing needs truncating. The source only reports a different epoch for the last batch.
     await this.#learnEpochs([{ leaderEpoch, startOffset: log.logStartOffset }]);
     throw error;
   }
 
-  async #cut(cutOffset: number, epochs: readonly SourceEpochImage[], source?: v1.MirrorSource): Promise<never> {
+  async #truncate(cutOffset: number, epochs: readonly SourceEpochImage[], source?: v1.MirrorSource): Promise<never> {
     const sourceEpochs = epochs.length > 0 ? epochs : [UNKNOWN_EPOCH];
     await this.#updateController({ cutOffset, sourceEpochs: sourceEpochs.map((epoch) => ({ ...epoch })), source });
     throw new BarnabasError('FENCED_LEADER_EPOCH', `The source log diverges at offset ${cutOffset}`);
@@ -341,14 +341,14 @@ export class MirrorPartition {
   async #findDivergence(log: PartitionLog, topic: TopicMetadata, sourceClusterId: string): Promise<void> {
     const { partition, mirror } = this.#parts;
     const remote = (await this.source.mirrors()).topics.find(({ topicId }) => topicId === topic.topicId);
-    const at = promotedMirrorOf(remote, partition).partitions[partition.partition];
-    if (at === undefined)
+    const sourcePartition = promotedMirrorOf(remote, partition).partitions[partition.partition];
+    if (sourcePartition === undefined)
       throw new BarnabasError('INVALID_REQUEST', 'The promoted mirror has fewer partitions than this topic');
     const source = sourceOf(mirror, topic, sourceClusterId);
-    const promotion = await this.#endOfEpoch(topic, at.promotedLeaderEpoch - 1, log.logEndOffset);
-    const common = commonEnd(log, at.sourceEpochs, promotion.offset);
+    const promotion = await this.#endOfEpoch(topic, sourcePartition.promotedLeaderEpoch - 1, log.logEndOffset);
+    const common = commonEnd(log, sourcePartition.sourceEpochs, promotion.offset);
     const epochs = common === promotion.offset ? [{ leaderEpoch: promotion.leaderEpoch, startOffset: 0 }] : [];
-    if (common < log.logEndOffset) await this.#cut(common, epochs, source);
+    if (common < log.logEndOffset) await this.#truncate(common, epochs, source);
     this.#epochs = epochs.length > 0 ? epochs : [UNKNOWN_EPOCH];
     await this.#updateController({ source });
   }
@@ -361,9 +361,9 @@ export class MirrorPartition {
   ): Promise<{ readonly leaderEpoch: number; readonly offset: number }> {
     return new Promise((resolve, reject) => {
       this.#interrupt = reject;
-      const at = { topic: name, topicId, partition: this.#parts.partition.partition };
+      const sourcePartition = { topic: name, topicId, partition: this.#parts.partition.partition };
       this.#subscription = this.source.session.subscribe(
-        at,
+        sourcePartition,
         { offset: upTo, lastEpoch: leaderEpoch },
         {
           onData: (data) => {
@@ -399,9 +399,9 @@ export function commonEnd(
   let end = promotedAt;
   for (const { leaderEpoch, startOffset } of [...epochs].reverse()) {
     if (startOffset >= end) continue;
-    const own = log.endOffsetForEpoch(leaderEpoch);
+    const localEnd = log.endOffsetForEpoch(leaderEpoch);
     // An epoch that was entirely truncated has nothing in common, and the previous one may be truncated too.
-    if (own?.leaderEpoch === leaderEpoch) return Math.min(end, own.endOffset);
+    if (localEnd?.leaderEpoch === leaderEpoch) return Math.min(end, localEnd.endOffset);
     end = startOffset;
   }
   return end;

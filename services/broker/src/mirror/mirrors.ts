@@ -133,13 +133,13 @@ export class Mirrors {
     }
     for (const link of this.#unusable.keys()) if (!configs.mirrors.has(link)) this.#unusable.delete(link);
     for (const link of configs.mirrors.keys()) {
-      const isOurs = mirrorCoordinatorOf(image(), link) === nodeId;
+      const isLocal = mirrorCoordinatorOf(image(), link) === nodeId;
       const synchronizer = this.#synchronizers.get(link);
-      if (synchronizer !== undefined && !isOurs) {
+      if (synchronizer !== undefined && !isLocal) {
         synchronizer.stop();
         this.#synchronizers.delete(link);
       }
-      if (synchronizer === undefined && isOurs) this.#keep(link);
+      if (synchronizer === undefined && isLocal) this.#keep(link);
     }
   }
 
@@ -231,16 +231,16 @@ export class Mirrors {
       onFault,
       clusterId: image().clusterId,
       fetched: (bytes) => this.#metrics.fetched(bytes),
-      updateController: async (learned) => {
-        await controller.alterMirrorPartition({ brokerId: nodeId, brokerEpoch: brokerEpoch() ?? -1, ...learned });
+      updateController: async (update) => {
+        await controller.alterMirrorPartition({ brokerId: nodeId, brokerEpoch: brokerEpoch() ?? -1, ...update });
       },
     });
     this.#partitions.set(partition, followed);
   }
 
-  #stopWhere(isOver: (partition: ReplicaPartition) => boolean): void {
+  #stopWhere(shouldStop: (partition: ReplicaPartition) => boolean): void {
     for (const [partition, followed] of this.#partitions) {
-      if (!isOver(partition)) continue;
+      if (!shouldStop(partition)) continue;
       followed.stop();
       this.#partitions.delete(partition);
     }

@@ -6,7 +6,7 @@ import type { MirrorTopicDescription } from '@barnabas/client';
 import { BarnabasError } from '@barnabas/protocol';
 
 /** The local topic. */
-interface OwnTopic {
+interface LocalTopic {
   readonly topic: string;
   readonly topicId: string;
 }
@@ -17,7 +17,7 @@ interface OwnTopic {
  */
 export function promotedMirrorOf(
   source: MirrorTopicDescription | undefined,
-  { topic, topicId }: OwnTopic,
+  { topic, topicId }: LocalTopic,
 ): MirrorTopicDescription {
   if (source === undefined || source.sourceTopicId !== topicId) {
     throw new BarnabasError(

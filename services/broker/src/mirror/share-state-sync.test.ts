@@ -3,7 +3,7 @@ import type { Admin, TopicDescription } from '@barnabas/client';
 import type { ClusterRouter } from '@barnabas/client/internals';
 import type { TopicImage } from '@barnabas/metadata';
 import { BarnabasError, v1 } from '@barnabas/protocol';
-import { SharePositions } from './share-state-sync.js';
+import { ShareStateSync } from './share-state-sync.js';
 import type { SourceCluster } from './source-cluster.js';
 
 const pair = {
@@ -28,7 +28,7 @@ class Groups {
 
   readonly admin = {
     shareGroups: () => new ShareGroupAdmin(this.router, 1_000),
-    listOffsets: async (places: readonly unknown[]) => places.map(() => ({ offset: 10 })),
+    listOffsets: async (partitions: readonly unknown[]) => partitions.map(() => ({ offset: 10 })),
   } as unknown as Admin;
 
   async listShareGroups() {
@@ -64,44 +64,44 @@ function stateOf(groupId: string, startOffset: number): v1.ShareGroupState {
   return v1.ShareGroupState.create({ groupId, settings, partitions });
 }
 
-let there: Groups;
-let here: Groups;
+let source: Groups;
+let local: Groups;
 let follow: () => Promise<readonly string[]>;
 beforeEach(() => {
-  [there, here] = [new Groups(), new Groups()];
-  const positions = new SharePositions({ admin: there.admin } as SourceCluster, here.admin);
+  [source, local] = [new Groups(), new Groups()];
+  const positions = new ShareStateSync({ admin: source.admin } as SourceCluster, local.admin);
   follow = () => positions.follow([pair, dead], () => true);
 });
 
 test('copies share group state up to the end of the mirror, and writes it only when it changes', async () => {
-  there.states.set('workers', stateOf('workers', 4));
+  source.states.set('workers', stateOf('workers', 4));
   expect(await follow()).toEqual([]);
-  expect(here.states.get('workers')).toMatchObject({
+  expect(local.states.get('workers')).toMatchObject({
     mirrored: true,
     settings: { deadLetterTopic: 'west.dead' },
     partitions: [{ topic: 'west.jobs', startOffset: 4, pages: [{ page: 0, finished: Buffer.from([0, 0b11]) }] }],
   });
   await follow();
-  expect(here.writes).toBe(1);
-  there.states.set('workers', stateOf('workers', 5));
+  expect(local.writes).toBe(1);
+  source.states.set('workers', stateOf('workers', 5));
   await follow();
-  expect(here.states.get('workers')?.partitions).toMatchObject([{ startOffset: 5 }]);
+  expect(local.states.get('workers')?.partitions).toMatchObject([{ startOffset: 5 }]);
 });
 
 test('reports a share group that cannot be copied, and still copies the others', async () => {
-  for (const id of ['busy', 'workers']) there.states.set(id, stateOf(id, 4));
-  here.busy.add('busy');
+  for (const id of ['busy', 'workers']) source.states.set(id, stateOf(id, 4));
+  local.busy.add('busy');
   expect(await follow()).toEqual([expect.stringContaining('share group busy: The group has active members')]);
-  expect([...here.states.keys()]).toEqual(['workers']);
+  expect([...local.states.keys()]).toEqual(['workers']);
 });
 
 test('deletes the copy of a deleted share group, but keeps unauthorized and local groups', async () => {
-  for (const id of ['gone', 'hidden']) there.states.set(id, stateOf(id, 4));
-  here.states.set('own', stateOf('own', 1));
+  for (const id of ['gone', 'hidden']) source.states.set(id, stateOf(id, 4));
+  local.states.set('own', stateOf('own', 1));
   await follow();
-  there.states.delete('gone');
-  there.hidden.add('hidden');
+  source.states.delete('gone');
+  source.hidden.add('hidden');
   await follow();
   await follow();
-  expect([...here.states.keys()].sort()).toEqual(['hidden', 'own']);
+  expect([...local.states.keys()].sort()).toEqual(['hidden', 'own']);
 });

@@ -13,7 +13,7 @@ import { DISCARD_POSITION, clipped } from '../share/core/index.js';
 import { DeletionDetector, syncEachGroup, hasLocalMembers } from './group-sync-helpers.js';
 import type { MirroredTopic, SourceCluster } from './source-cluster.js';
 
-export class SharePositions {
+export class ShareStateSync {
   readonly #missing = new DeletionDetector();
 
   constructor(
@@ -25,9 +25,9 @@ export class SharePositions {
   async follow(pairs: readonly MirroredTopic[], isFollowed: (groupId: string) => boolean): Promise<readonly string[]> {
     if (pairs.length === 0) return [];
     this.#missing.begin();
-    const [listed, ours] = await Promise.all([listShareGroups(this.source.admin), listShareGroups(this.admin)]);
+    const [listed, local] = await Promise.all([listShareGroups(this.source.admin), listShareGroups(this.admin)]);
     const sourceGroupIds = new Set(listed);
-    return syncEachGroup('share group', [...new Set([...listed, ...ours])].filter(isFollowed), (groupId) =>
+    return syncEachGroup('share group', [...new Set([...listed, ...local])].filter(isFollowed), (groupId) =>
       this.#syncGroup(groupId, sourceGroupIds.has(groupId), pairs),
     );
   }
@@ -39,18 +39,18 @@ export class SharePositions {
     const remote = await stateOf(this.source.admin, groupId);
     const wanted = await this.#clampToLogEnds(remote === undefined ? [] : asMirrored(remote, pairs));
     const names = new Set(pairs.map(({ mirror }) => mirror.name));
-    const known = new Map((local?.partitions ?? []).map((one) => [placeOf(one), one]));
-    const kept = new Set(wanted.map(placeOf));
-    const gone = [...known.values()].filter(
+    const known = new Map((local?.partitions ?? []).map((one) => [keyOf(one), one]));
+    const kept = new Set(wanted.map(keyOf));
+    const removed = [...known.values()].filter(
       (one) =>
         local?.mirrored === true &&
         names.has(one.topic) &&
-        !kept.has(placeOf(one)) &&
-        this.#missing.isDeleted(`${placeOf(one)}/${groupId}`),
+        !kept.has(keyOf(one)) &&
+        this.#missing.isDeleted(`${keyOf(one)}/${groupId}`),
     );
     // Kafka reports a deleted group as having no state, not as missing.
-    if (gone.length > 0 && gone.length === known.size && wanted.length === 0) {
-      await this.#unlessUsed(() => this.admin.shareGroups().delete([groupId]));
+    if (removed.length > 0 && removed.length === known.size && wanted.length === 0) {
+      await this.#unlessActive(() => this.admin.shareGroups().delete([groupId]));
       return;
     }
     const { settings, config } = remote ?? local ?? {};
@@ -63,12 +63,12 @@ export class SharePositions {
     };
     const isInSync = local !== undefined && isSame(state, { ...local, partitions: [] });
     const changed = wanted.filter((one) => {
-      const before = known.get(placeOf(one));
+      const before = known.get(keyOf(one));
       return before === undefined || !isSame(asState(one), asState(before));
     });
-    const partitions = [...changed, ...gone.map((one) => ({ ...one, startOffset: DISCARD_POSITION, pages: [] }))];
+    const partitions = [...changed, ...removed.map((one) => ({ ...one, startOffset: DISCARD_POSITION, pages: [] }))];
     if (partitions.length === 0 && (isInSync || wanted.length === 0)) return;
-    await this.#unlessUsed(() => writeShareGroupState(this.admin, { ...state, partitions }));
+    await this.#unlessActive(() => writeShareGroupState(this.admin, { ...state, partitions }));
   }
 
   async #clampToLogEnds(partitions: readonly v1.ShareGroupPartitionState[]): Promise<v1.ShareGroupPartitionState[]> {
@@ -79,7 +79,7 @@ export class SharePositions {
     return partitions.map((one, index) => clipped(one, ends[index]?.offset ?? 0));
   }
 
-  async #unlessUsed(write: () => Promise<void>): Promise<void> {
+  async #unlessActive(write: () => Promise<void>): Promise<void> {
     try {
       await write();
     } catch (error) {
@@ -133,7 +133,7 @@ function withMirrors(
   return settings === undefined || pair === undefined ? settings : { ...settings, deadLetterTopic: pair.mirror.name };
 }
 
-function placeOf({ topic, partition }: v1.ShareGroupPartitionState): string {
+function keyOf({ topic, partition }: v1.ShareGroupPartitionState): string {
   return `${partition}/${topic}`;
 }
 

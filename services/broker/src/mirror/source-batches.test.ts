@@ -18,7 +18,7 @@ function batch(baseOffset: number, values: readonly string[], partitionLeaderEpo
   return built;
 }
 
-function placesIn(batches: Buffer): readonly string[] {
+function rangesIn(batches: Buffer): readonly string[] {
   return [...splitBatches(batches)].map(
     ({ header }) => `${header.baseOffset}-${header.lastOffset}${header.recordCount === 0 ? ' empty' : ''}`,
   );
@@ -37,7 +37,7 @@ describe('batches from a source cluster', () => {
     const merged = fillerBatch({ baseOffset: 2, lastOffset: 8, partitionLeaderEpoch: 0 });
     const sent = Buffer.concat([batch(0, ['seen']), merged, batch(12, ['a'])]);
     const { batches, endOffset } = continuationOf(sent, 5, 0);
-    expect(placesIn(batches)).toEqual(['5-8 empty', '9-11 empty', '12-12']);
+    expect(rangesIn(batches)).toEqual(['5-8 empty', '9-11 empty', '12-12']);
     expect(endOffset).toBe(13);
   });
 
@@ -46,7 +46,7 @@ describe('batches from a source cluster', () => {
   });
 
   test('fills a gap that is too large for one batch with several empty batches', () => {
-    expect(placesIn(fillers(1, 2 ** 31 + 5))).toEqual([`1-${2 ** 31} empty`, `${2 ** 31 + 1}-${2 ** 31 + 4} empty`]);
+    expect(rangesIn(fillers(1, 2 ** 31 + 5))).toEqual([`1-${2 ** 31} empty`, `${2 ** 31 + 1}-${2 ** 31 + 4} empty`]);
   });
 });
 

@@ -27,7 +27,7 @@ export function continuationOf(sent: Buffer, logEndOffset: number, lastEpoch: nu
     if (lastOffset < endOffset) continue;
     if (baseOffset > endOffset) chunks.push(fillers(endOffset, baseOffset));
     if (baseOffset < endOffset) {
-      if (!isFiller(header)) throw doesNotFit(baseOffset, endOffset);
+      if (!isFiller(header)) throw misalignedBatch(baseOffset, endOffset);
       chunks.push(fillers(endOffset, lastOffset + 1));
     } else {
       chunks.push(bytes);
@@ -52,7 +52,7 @@ export function fillers(from: number, to: number): Buffer {
   return Buffer.concat(chunks);
 }
 
-function doesNotFit(baseOffset: number, logEndOffset: number): BarnabasError {
+function misalignedBatch(baseOffset: number, logEndOffset: number): BarnabasError {
   return new BarnabasError(
     'OFFSET_OUT_OF_RANGE',
     `The mirror ends at offset ${logEndOffset}, inside a non-empty source batch that starts at offset ${baseOffset}`,

@@ -14,7 +14,7 @@ import type { TopicImage } from '@barnabas/metadata';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { Connector, Environment, SecuritySettings } from '@barnabas/rpc';
 import { TokenBucket } from '../replication/throttle.js';
-import { SourceEnds } from './source-end-offsets.js';
+import { SourceEndOffsets } from './source-end-offsets.js';
 
 export type LinkConfig = ReturnType<typeof mirrorConfig.parse>;
 
@@ -59,7 +59,7 @@ export class SourceCluster {
   readonly config: LinkConfig;
   readonly session: FetchSession;
   readonly bucket: TokenBucket;
-  readonly ends: SourceEnds;
+  readonly ends: SourceEndOffsets;
   readonly #client: BarnabasClient;
   /** Undefined if the source is a Barnabas cluster. */
   readonly #kafka: KafkaLink | undefined;
@@ -90,7 +90,7 @@ export class SourceCluster {
       maxWaitMs: 0,
       isolationLevel: v1.IsolationLevel.READ_UNCOMMITTED,
     });
-    this.ends = new SourceEnds({ router: this.router, clock, timers, onFault });
+    this.ends = new SourceEndOffsets({ router: this.router, clock, timers, onFault });
     const rate = this.config['throttled.rate'];
     this.bucket = new TokenBucket(() => (rate === Number.MAX_SAFE_INTEGER ? Infinity : rate), clock);
   }

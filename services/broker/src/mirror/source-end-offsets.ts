@@ -24,25 +24,25 @@ const PAUSE_MS = 1_000;
 /** On a slow connection, a response queues behind all the data sent before it. */
 const TIMEOUT_MS = 60_000;
 
-export interface SourceEndsParts {
+export interface SourceEndOffsetsOptions {
   readonly router: ClusterRouter;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly onFault: (fault: Error) => void;
 }
 
-export class SourceEnds {
+export class SourceEndOffsets {
   readonly #followed = new Map<FollowedPartition, EndOffsetListener>();
   /** Addresses of the leaders with a request in flight. */
   readonly #inFlight = new Set<string>();
   #timer: Timer | undefined;
 
-  constructor(private readonly parts: SourceEndsParts) {}
+  constructor(private readonly parts: SourceEndOffsetsOptions) {}
 
   /** Starts polling a partition. Returns a function that stops it. */
   follow(followed: FollowedPartition, listener: EndOffsetListener): () => void {
     this.#followed.set(followed, listener);
-    this.#timer ??= this.parts.timers.after(0, () => this.#ask());
+    this.#timer ??= this.parts.timers.after(0, () => this.#poll());
     return () => {
       this.#followed.delete(followed);
       if (this.#followed.size > 0) return;
@@ -51,7 +51,7 @@ export class SourceEnds {
     };
   }
 
-  #ask(): void {
+  #poll(): void {
     const leaders = new Map<string, FollowedPartition[]>();
     for (const followed of this.#followed.keys()) {
       const address = this.parts.router.leader(followed.topic, followed.partition)?.address;
@@ -66,7 +66,7 @@ export class SourceEnds {
         })
         .finally(() => this.#inFlight.delete(address));
     }
-    this.#timer = this.parts.timers.after(PAUSE_MS, () => this.#ask());
+    this.#timer = this.parts.timers.after(PAUSE_MS, () => this.#poll());
   }
 
   async #queryLeader(address: string, partitions: readonly FollowedPartition[]): Promise<void> {

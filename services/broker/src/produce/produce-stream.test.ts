@@ -10,18 +10,18 @@ let broker: TestBroker;
 
 afterEach(() => broker.stop());
 
-type Answers = Recorded<v1.ProduceStreamResponse, v1.ProduceStreamRequest>;
+type Responses = Recorded<v1.ProduceStreamResponse, v1.ProduceStreamRequest>;
 
-function open(log = broker.log): Answers {
+function open(log = broker.log): Responses {
   return new Recorded(log.produceStream());
 }
 
-function send(answers: Answers, correlationId: number, request: v1.ProduceRequest | undefined): boolean {
-  return answers.stream.write({ correlationId, request, answerEarly: false });
+function send(responses: Responses, correlationId: number, request: v1.ProduceRequest | undefined): boolean {
+  return responses.stream.write({ correlationId, request, answerEarly: false });
 }
 
-const answerTo = (answers: Answers, correlationId: number) =>
-  answers.find((message) => message.correlationId === correlationId);
+const responseTo = (responses: Responses, correlationId: number) =>
+  responses.find((message) => message.correlationId === correlationId);
 
 async function endOf(topic: string): Promise<number | undefined> {
   const spec = { $case: 'latest' as const, latest: true };
@@ -36,27 +36,27 @@ describe('ProduceStream', () => {
   });
 
   it('appends requests in order, even before the log is open, and responds by correlation id', async () => {
-    const answers = open();
-    for (let id = 0; id < 20; id++) send(answers, id, produceRequest([recordsEntry('orders', ['a', 'b'])]));
+    const responses = open();
+    for (let id = 0; id < 20; id++) send(responses, id, produceRequest([recordsEntry('orders', ['a', 'b'])]));
     for (let id = 0; id < 20; id++) {
-      const { response } = await answerTo(answers, id);
+      const { response } = await responseTo(responses, id);
       expect(response?.results[0]).toMatchObject({ baseOffset: id * 2, error: undefined });
     }
-    answers.stream.end();
-    expect(await answers.end()).toBeUndefined();
+    responses.stream.end();
+    expect(await responses.end()).toBeUndefined();
   });
 
   it('responds with an error to an invalid request, and keeps the stream open', async () => {
-    const answers = open();
-    send(answers, 1, undefined);
-    send(answers, 2, produceRequest([]));
-    send(answers, 3, produceRequest([batchEntry('orders', Buffer.from('no batch'))]));
-    send(answers, 4, produceRequest([recordsEntry('orders', ['a'])]));
-    const good = await answerTo(answers, 4);
+    const responses = open();
+    send(responses, 1, undefined);
+    send(responses, 2, produceRequest([]));
+    send(responses, 3, produceRequest([batchEntry('orders', Buffer.from('no batch'))]));
+    send(responses, 4, produceRequest([recordsEntry('orders', ['a'])]));
+    const good = await responseTo(responses, 4);
     expect(good.response?.results[0]).toMatchObject({ baseOffset: 0, error: undefined });
-    expect(errorCodeOf((await answerTo(answers, 1)).error)).toBe('INVALID_REQUEST');
-    expect(errorCodeOf((await answerTo(answers, 2)).error)).toBe('INVALID_REQUEST');
-    const bad = await answerTo(answers, 3);
+    expect(errorCodeOf((await responseTo(responses, 1)).error)).toBe('INVALID_REQUEST');
+    expect(errorCodeOf((await responseTo(responses, 2)).error)).toBe('INVALID_REQUEST');
+    const bad = await responseTo(responses, 3);
     expect(bad.error).toBeUndefined();
     expect(errorCodeOf(bad.response?.results[0]?.error)).toBe('CORRUPT_MESSAGE');
   });
@@ -64,42 +64,42 @@ describe('ProduceStream', () => {
   it('with answer_early, responds to completed entries while others wait for replicas', async () => {
     broker.controller.createTopic('waiting', [{ leader: 1, replicas: [1, 2], isr: [1, 2] }]);
     await broker.caughtUp();
-    const answers = open();
+    const responses = open();
     const request = produceRequest([recordsEntry('waiting', ['a']), recordsEntry('orders', ['b'])]);
-    answers.stream.write({ correlationId: 1, request, answerEarly: true });
-    const { response, more } = await answerTo(answers, 1);
+    responses.stream.write({ correlationId: 1, request, answerEarly: true });
+    const { response, more } = await responseTo(responses, 1);
     expect(more).toBe(true);
     expect(response?.results).toMatchObject([{ entry: 1, topic: 'orders', baseOffset: 0, error: undefined }]);
   });
 
   it('sends no response for acks=none, even on failure', async () => {
-    const answers = open();
-    send(answers, 1, produceRequest([recordsEntry('orders', ['a'])], v1.Acks.NONE));
-    send(answers, 2, produceRequest([recordsEntry('missing', ['a'])], v1.Acks.NONE));
-    send(answers, 3, produceRequest([], v1.Acks.NONE));
-    send(answers, 4, produceRequest([recordsEntry('orders', ['b'])]));
-    expect((await answerTo(answers, 4)).response?.results[0]?.baseOffset).toBe(1);
-    answers.stream.end();
-    await answers.end();
-    expect(answers.messages.map((message) => message.correlationId)).toEqual([4]);
+    const responses = open();
+    send(responses, 1, produceRequest([recordsEntry('orders', ['a'])], v1.Acks.NONE));
+    send(responses, 2, produceRequest([recordsEntry('missing', ['a'])], v1.Acks.NONE));
+    send(responses, 3, produceRequest([], v1.Acks.NONE));
+    send(responses, 4, produceRequest([recordsEntry('orders', ['b'])]));
+    expect((await responseTo(responses, 4)).response?.results[0]?.baseOffset).toBe(1);
+    responses.stream.end();
+    await responses.end();
+    expect(responses.messages.map((message) => message.correlationId)).toEqual([4]);
   });
 
   it('responds to all requests before it ends a stream that the client has half-closed', async () => {
-    const answers = open();
-    for (let id = 0; id < 5; id++) send(answers, id, produceRequest([recordsEntry('orders', ['a'])]));
-    answers.stream.end();
-    expect(await answers.end()).toBeUndefined();
-    expect(answers.messages).toHaveLength(5);
+    const responses = open();
+    for (let id = 0; id < 5; id++) send(responses, id, produceRequest([recordsEntry('orders', ['a'])]));
+    responses.stream.end();
+    expect(await responses.end()).toBeUndefined();
+    expect(responses.messages).toHaveLength(5);
   });
 
   it('keeps the fully received requests of a client that cancels its stream', async () => {
-    const answers = open();
-    send(answers, 1, produceRequest([recordsEntry('orders', ['a'])]));
-    await answerTo(answers, 1);
-    send(answers, 2, produceRequest([recordsEntry('orders', ['b'])]));
+    const responses = open();
+    send(responses, 1, produceRequest([recordsEntry('orders', ['a'])]));
+    await responseTo(responses, 1);
+    send(responses, 2, produceRequest([recordsEntry('orders', ['b'])]));
     await until(() => broker.metrics.total('barnabas_messages_in_total') === 2, 'the second is appended');
-    answers.stream.cancel();
-    await answers.end();
+    responses.stream.cancel();
+    await responses.end();
     expect(await endOf('orders')).toBe(2);
     const { results } = await broker.log.produce(produceRequest([recordsEntry('orders', ['c'])]));
     expect(results[0]).toMatchObject({ baseOffset: 2, error: undefined });
@@ -109,12 +109,12 @@ describe('ProduceStream', () => {
   it('keeps serving after a client cancels its gRPC call', async () => {
     const connector = createConnector();
     const channel = connector.channel(await broker.serveGrpc());
-    const answers = open(channel.client(v1.LogServiceDefinition));
-    send(answers, 1, produceRequest([recordsEntry('orders', ['a'])]));
-    await answerTo(answers, 1);
-    send(answers, 2, produceRequest([batchEntry('orders', batchOf([Buffer.alloc(500 * KiB)]))]));
-    answers.stream.cancel();
-    expect(await answers.end()).toBeDefined();
+    const responses = open(channel.client(v1.LogServiceDefinition));
+    send(responses, 1, produceRequest([recordsEntry('orders', ['a'])]));
+    await responseTo(responses, 1);
+    send(responses, 2, produceRequest([batchEntry('orders', batchOf([Buffer.alloc(500 * KiB)]))]));
+    responses.stream.cancel();
+    expect(await responses.end()).toBeDefined();
     connector.close();
     const { results } = await broker.log.produce(produceRequest([recordsEntry('orders', ['c'])]));
     expect(results[0]).toMatchObject({ error: undefined });
@@ -136,10 +136,10 @@ describe('ProduceStream with a slow disk', () => {
     const streams = Array.from({ length: 4 }, () => open());
     const counts = streams.map(() => 0);
     // Each client sends until it gets backpressure.
-    streams.forEach((answers, index) => {
+    streams.forEach((responses, index) => {
       while (counts[index] !== undefined && counts[index] < 100) {
         counts[index] += 1;
-        if (!send(answers, counts[index], produceRequest([batchEntry('orders', batch())]))) break;
+        if (!send(responses, counts[index], produceRequest([batchEntry('orders', batch())]))) break;
       }
     });
     const queued = () => broker.metrics.sample('barnabas_queued_request_bytes');
@@ -148,12 +148,12 @@ describe('ProduceStream with a slow disk', () => {
     // Allow one message beyond the limit per stream, plus the messages in flight when it was paused.
     expect(queued()).toBeLessThanOrEqual(400 * KiB + 4 * (60 * KiB));
     release();
-    for (const [index, answers] of streams.entries()) {
-      const { response } = await answerTo(answers, counts[index] ?? 0);
+    for (const [index, responses] of streams.entries()) {
+      const { response } = await responseTo(responses, counts[index] ?? 0);
       expect(response?.results[0]?.error).toBeUndefined();
-      answers.stream.end();
-      await answers.end();
-      expect(answers.messages).toHaveLength(counts[index] ?? 0);
+      responses.stream.end();
+      await responses.end();
+      expect(responses.messages).toHaveLength(counts[index] ?? 0);
     }
     expect(queued()).toBe(0);
     expect(await endOf('orders')).toBe(1 + counts.reduce((sum, count) => sum + count, 0));
@@ -172,27 +172,27 @@ describe('ProduceStream with a slow disk', () => {
     );
     const other = open();
     send(other, 1, produceRequest([batchEntry('orders', batch())]));
-    expect((await answerTo(other, 1)).response?.results[0]).toMatchObject({ baseOffset: 0, error: undefined });
+    expect((await responseTo(other, 1)).response?.results[0]).toMatchObject({ baseOffset: 0, error: undefined });
     expect(broker.metrics.sample('barnabas_queued_request_bytes')).toBeLessThanOrEqual(200 * KiB + 60 * KiB);
     release();
-    await answerTo(greedy, 99);
+    await responseTo(greedy, 99);
     greedy.stream.cancel();
     other.stream.cancel();
   });
 
   it('stops reading from a client that does not read its responses', async () => {
     await broker.topic('orders');
-    const answers = open();
-    answers.stream.pause();
+    const responses = open();
+    responses.stream.pause();
     const request = produceRequest(Array.from({ length: 500 }, () => recordsEntry('missing', ['a'])));
     let sent = 0;
-    while (sent < 200 && send(answers, sent, request)) {
+    while (sent < 200 && send(responses, sent, request)) {
       sent += 1;
       await new Promise((resolve) => setImmediate(resolve));
     }
     expect(sent).toBeLessThan(200);
-    answers.stream.resume();
-    await answerTo(answers, sent);
-    answers.stream.cancel();
+    responses.stream.resume();
+    await responseTo(responses, sent);
+    responses.stream.cancel();
   });
 });

@@ -11,7 +11,7 @@ beforeEach(async () => {
 afterEach(() => broker.stop());
 
 /** Returns the error name for a request with a single entry. */
-async function refusalOf(entry: v1.ProduceEntry, acks = v1.Acks.ALL): Promise<string | undefined> {
+async function entryErrorOf(entry: v1.ProduceEntry, acks = v1.Acks.ALL): Promise<string | undefined> {
   const { results } = await broker.log.produce(produceRequest([entry], acks));
   expect(results).toHaveLength(1);
   expect(results[0]).toMatchObject({ entry: 0, baseOffset: -1, logStartOffset: -1 });
@@ -107,15 +107,15 @@ describe('Produce', () => {
     const topicId = await broker.topic('orders');
     await broker.log.produce(produceRequest([recordsEntry('orders', ['a'])]));
     const release = broker.store(topicId).stallWrites();
-    let answered = false;
-    const answer = broker.log.produce(produceRequest([recordsEntry('orders', ['b'])])).then((response) => {
-      answered = true;
+    let hasResponded = false;
+    const reply = broker.log.produce(produceRequest([recordsEntry('orders', ['b'])])).then((response) => {
+      hasResponded = true;
       return response;
     });
     await until(() => (broker.logs?.logs()[0]?.unstableBytes ?? 0) > 0, 'the append waits for the disk');
-    expect([answered, await endOf('orders')]).toEqual([false, 1]);
+    expect([hasResponded, await endOf('orders')]).toEqual([false, 1]);
     release();
-    expect((await answer).results[0]).toMatchObject({ baseOffset: 1, error: undefined });
+    expect((await reply).results[0]).toMatchObject({ baseOffset: 1, error: undefined });
     expect(await endOf('orders')).toBe(2);
   });
 
@@ -163,26 +163,26 @@ describe('Produce entry validation', () => {
 
   it('rejects an unknown topic or partition, and an invalid topic name', async () => {
     const batch = batchOf(['a']);
-    expect(await refusalOf(batchEntry('missing', batch))).toBe('UNKNOWN_TOPIC_OR_PARTITION');
-    expect(await refusalOf(batchEntry('orders', batch, 1))).toBe('UNKNOWN_TOPIC_OR_PARTITION');
-    expect(await refusalOf(batchEntry('orders', batch, -1))).toBe('UNKNOWN_TOPIC_OR_PARTITION');
-    expect(await refusalOf(batchEntry('no/slashes', batch))).toBe('INVALID_TOPIC_EXCEPTION');
-    expect(await refusalOf(batchEntry('', batch))).toBe('INVALID_TOPIC_EXCEPTION');
-    expect(await refusalOf(batchEntry('x'.repeat(250), batch))).toBe('INVALID_TOPIC_EXCEPTION');
+    expect(await entryErrorOf(batchEntry('missing', batch))).toBe('UNKNOWN_TOPIC_OR_PARTITION');
+    expect(await entryErrorOf(batchEntry('orders', batch, 1))).toBe('UNKNOWN_TOPIC_OR_PARTITION');
+    expect(await entryErrorOf(batchEntry('orders', batch, -1))).toBe('UNKNOWN_TOPIC_OR_PARTITION');
+    expect(await entryErrorOf(batchEntry('no/slashes', batch))).toBe('INVALID_TOPIC_EXCEPTION');
+    expect(await entryErrorOf(batchEntry('', batch))).toBe('INVALID_TOPIC_EXCEPTION');
+    expect(await entryErrorOf(batchEntry('x'.repeat(250), batch))).toBe('INVALID_TOPIC_EXCEPTION');
   });
 
   it('rejects an entry without a partition, or with a missing or empty payload', async () => {
     const payload = { $case: 'batch' as const, batch: batchOf(['a']) };
-    expect(await refusalOf({ topic: 'orders', partition: undefined, payload })).toBe('INVALID_REQUEST');
-    expect(await refusalOf({ topic: 'orders', partition: 0 })).toBe('INVALID_REQUEST');
-    expect(await refusalOf(batchEntry('orders', Buffer.alloc(0)))).toBe('INVALID_REQUEST');
-    expect(await refusalOf(recordsEntry('orders', []))).toBe('INVALID_REQUEST');
+    expect(await entryErrorOf({ topic: 'orders', partition: undefined, payload })).toBe('INVALID_REQUEST');
+    expect(await entryErrorOf({ topic: 'orders', partition: 0 })).toBe('INVALID_REQUEST');
+    expect(await entryErrorOf(batchEntry('orders', Buffer.alloc(0)))).toBe('INVALID_REQUEST');
+    expect(await entryErrorOf(recordsEntry('orders', []))).toBe('INVALID_REQUEST');
   });
 
   it('rejects a batch or a record larger than max.message.bytes', async () => {
     await broker.topic('small', 1, { 'max.message.bytes': '200' });
-    expect(await refusalOf(batchEntry('small', batchOf(['x'.repeat(300)])))).toBe('MESSAGE_TOO_LARGE');
-    expect(await refusalOf(recordsEntry('small', ['x'.repeat(300)]))).toBe('MESSAGE_TOO_LARGE');
+    expect(await entryErrorOf(batchEntry('small', batchOf(['x'.repeat(300)])))).toBe('MESSAGE_TOO_LARGE');
+    expect(await entryErrorOf(recordsEntry('small', ['x'.repeat(300)]))).toBe('MESSAGE_TOO_LARGE');
     const several = recordsEntry('small', ['x'.repeat(100), 'y'.repeat(100), 'z'.repeat(100)]);
     expect((await broker.log.produce(produceRequest([several]))).results[0]).toMatchObject({ baseOffset: 0 });
     expect(await endOf('small')).toBe(3);
@@ -194,12 +194,12 @@ describe('Produce entry validation', () => {
     damaged[batch.length - 1] = (damaged[batch.length - 1] ?? 0) ^ 1;
     const old = Buffer.from(batch);
     old[16] = 1;
-    expect(await refusalOf(batchEntry('orders', Buffer.from('not a batch at all')))).toBe('CORRUPT_MESSAGE');
-    expect(await refusalOf(batchEntry('orders', batch.subarray(0, 40)))).toBe('CORRUPT_MESSAGE');
-    expect(await refusalOf(batchEntry('orders', batch.subarray(0, -1)))).toBe('CORRUPT_MESSAGE');
-    expect(await refusalOf(batchEntry('orders', damaged))).toBe('CORRUPT_MESSAGE');
-    expect(await refusalOf(batchEntry('orders', Buffer.concat([batch, damaged])))).toBe('CORRUPT_MESSAGE');
-    expect(await refusalOf(batchEntry('orders', old))).toBe('UNSUPPORTED_FOR_MESSAGE_FORMAT');
+    expect(await entryErrorOf(batchEntry('orders', Buffer.from('not a batch at all')))).toBe('CORRUPT_MESSAGE');
+    expect(await entryErrorOf(batchEntry('orders', batch.subarray(0, 40)))).toBe('CORRUPT_MESSAGE');
+    expect(await entryErrorOf(batchEntry('orders', batch.subarray(0, -1)))).toBe('CORRUPT_MESSAGE');
+    expect(await entryErrorOf(batchEntry('orders', damaged))).toBe('CORRUPT_MESSAGE');
+    expect(await entryErrorOf(batchEntry('orders', Buffer.concat([batch, damaged])))).toBe('CORRUPT_MESSAGE');
+    expect(await entryErrorOf(batchEntry('orders', old))).toBe('UNSUPPORTED_FOR_MESSAGE_FORMAT');
     expect(await endOf('orders')).toBe(0);
   });
 
@@ -208,22 +208,22 @@ describe('Produce entry validation', () => {
     const builder = new BatchBuilder({ maxBytes: 1000 });
     builder.tryAppend({ key: null, value: null, headers: [], timestamp: 1 });
     const control = builder.build({ producerId: 1, producerEpoch: 0, baseSequence: 0, isControl: true });
-    expect(await refusalOf(batchEntry('orders', control))).toBe('INVALID_RECORD');
+    expect(await entryErrorOf(batchEntry('orders', control))).toBe('INVALID_RECORD');
   });
 
   it('rejects an out-of-order sequence number or a stale producer epoch', async () => {
     const batch = batchOf(['a'], { producerId: 7, producerEpoch: 1, baseSequence: 0 });
     await broker.log.produce(produceRequest([batchEntry('orders', batch)]));
     setProducerState(batch, 0, { producerId: 7, producerEpoch: 1, baseSequence: 5 });
-    expect(await refusalOf(batchEntry('orders', batch))).toBe('OUT_OF_ORDER_SEQUENCE_NUMBER');
+    expect(await entryErrorOf(batchEntry('orders', batch))).toBe('OUT_OF_ORDER_SEQUENCE_NUMBER');
     setProducerState(batch, 0, { producerId: 7, producerEpoch: 0, baseSequence: 1 });
-    expect(await refusalOf(batchEntry('orders', batch))).toBe('INVALID_PRODUCER_EPOCH');
+    expect(await entryErrorOf(batchEntry('orders', batch))).toBe('INVALID_PRODUCER_EPOCH');
   });
 
   it('rejects a timestamp that is too far in the future', async () => {
     const records = [v1.Record.create({ value: Buffer.from('a'), timestampMs: Date.now() + 7_200_000 })];
     const payload = { $case: 'records' as const, records: { records } };
-    expect(await refusalOf({ topic: 'orders', partition: 0, payload })).toBe('INVALID_TIMESTAMP');
+    expect(await entryErrorOf({ topic: 'orders', partition: 0, payload })).toBe('INVALID_TIMESTAMP');
   });
 
   it('rejects an entry for a partition that has another leader or none', async () => {
@@ -245,7 +245,7 @@ describe('Produce entry validation', () => {
     await broker.caughtUp();
     const epochs = [0, 1, 2].map((currentLeaderEpoch) => {
       const batch = batchOf(['late'], { producerId: 7, producerEpoch: 0, baseSequence: 3 });
-      return refusalOf({ ...batchEntry('led', batch), currentLeaderEpoch });
+      return entryErrorOf({ ...batchEntry('led', batch), currentLeaderEpoch });
     });
     expect(await Promise.all(epochs)).toEqual(['UNKNOWN_PRODUCER_ID', 'UNKNOWN_PRODUCER_ID', 'UNKNOWN_LEADER_EPOCH']);
   });
@@ -254,7 +254,7 @@ describe('Produce entry validation', () => {
     broker.controller.createTopic('safe', [{ leader: 1, replicas: [1, 2], isr: [1] }]);
     broker.controller.setConfig('safe', 'min.insync.replicas', '2');
     await broker.caughtUp();
-    expect(await refusalOf(recordsEntry('safe', ['a']))).toBe('NOT_ENOUGH_REPLICAS');
+    expect(await entryErrorOf(recordsEntry('safe', ['a']))).toBe('NOT_ENOUGH_REPLICAS');
     expect(await endOf('safe')).toBe(0);
     const leader = await broker.log.produce(produceRequest([recordsEntry('safe', ['a'])], v1.Acks.LEADER));
     expect(leader.results[0]).toMatchObject({ baseOffset: 0, error: undefined });

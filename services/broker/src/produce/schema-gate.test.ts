@@ -11,7 +11,7 @@ const schemas = [
 ];
 type State = Parameters<Parameters<SchemaRegistry['read']>[0]>[0];
 const state = { withId: (id: number) => schemas.filter((one) => one.id === id) } as unknown as State;
-const registry: Pick<SchemaRegistry, 'read'> = { read: async (look) => look(state) };
+const registry: Pick<SchemaRegistry, 'read'> = { read: async (query) => query(state) };
 const framed = (id: number): Buffer => Buffer.from([0, 0, 0, 0, id, 42]);
 
 function batch(...values: readonly (Buffer | null)[]): Buffer {
@@ -56,9 +56,9 @@ test('keeps the order of a partition’s entries, and a rejected entry does not 
   const gate = new SchemaGate({
     onFault: fail,
     registry: {
-      read: async (look) => {
+      read: async (query) => {
         if (reads++ === 0) await slow;
-        return look(state);
+        return query(state);
       },
     },
   });

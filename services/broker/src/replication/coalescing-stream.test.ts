@@ -6,7 +6,7 @@ import { CoalescingStream } from './coalescing-stream.js';
 /** A fake of the underlying stream, which records writes and control calls. */
 class Wire {
   readonly written: number[][] = [];
-  readonly said: string[] = [];
+  readonly calls: string[] = [];
   isFull = false;
   listener: StreamListener<{ parts: number[] }> | undefined;
   readonly bufferedBytes = 7;
@@ -19,37 +19,37 @@ class Wire {
     return !this.isFull;
   }
   end(error?: BarnabasError): void {
-    this.said.push(`end ${error?.errorName ?? ''}`);
+    this.calls.push(`end ${error?.errorName ?? ''}`);
   }
   cancel(): void {
-    this.said.push('cancel');
+    this.calls.push('cancel');
   }
   pause(): void {
-    this.said.push('pause');
+    this.calls.push('pause');
   }
   resume(): void {
-    this.said.push('resume');
+    this.calls.push('resume');
   }
 }
 
 let wire: Wire;
 let stream: CoalescingStream<number, number>;
-let heard: unknown[];
+let received: unknown[];
 let onPart: (part: number) => void;
 
 beforeEach(() => {
   wire = new Wire();
-  heard = [];
+  received = [];
   onPart = () => {};
   stream = new CoalescingStream(wire, new VirtualTime(), (bytes: number) => bytes);
   stream.handle({
     onMessage: (part) => {
-      heard.push(part);
+      received.push(part);
       onPart(part);
     },
-    onDrain: () => heard.push('drain'),
-    onEnd: () => heard.push('end'),
-    onClose: (error) => heard.push(error?.errorName ?? 'close'),
+    onDrain: () => received.push('drain'),
+    onEnd: () => received.push('end'),
+    onClose: (error) => received.push(error?.errorName ?? 'close'),
   });
 });
 
@@ -83,7 +83,7 @@ it('signals backpressure and drain from the underlying stream without dropping p
   expect(stream.write(2)).toBe(false);
   wire.isFull = false;
   wire.listener?.onDrain?.();
-  expect(heard).toEqual(['drain']);
+  expect(received).toEqual(['drain']);
   expect(stream.write(3)).toBe(true);
   await turn();
   expect(wire.written).toEqual([[1], [2, 3]]);
@@ -94,8 +94,8 @@ it('delivers parts one at a time, and none after the stream is ended locally', (
     if (part === 2) stream.end(new BarnabasError('STALE_BROKER_EPOCH', 'another stream'));
   };
   wire.listener?.onMessage({ parts: [1, 2, 3] });
-  expect(heard).toEqual([1, 2]);
-  expect(wire.said).toEqual(['end STALE_BROKER_EPOCH']);
+  expect(received).toEqual([1, 2]);
+  expect(wire.calls).toEqual(['end STALE_BROKER_EPOCH']);
 });
 
 it.each([
@@ -107,7 +107,7 @@ it.each([
   wire.listener?.onMessage({ parts: [1, 2] });
   stream.write(2);
   await turn();
-  expect(heard.filter((one) => typeof one === 'number')).toEqual([1]);
+  expect(received.filter((one) => typeof one === 'number')).toEqual([1]);
   expect(wire.written).toEqual([]);
 });
 
@@ -115,5 +115,5 @@ it('flushes pending parts before it ends', () => {
   stream.write(1);
   stream.end();
   expect(wire.written).toEqual([[1]]);
-  expect(wire.said).toEqual(['end ']);
+  expect(wire.calls).toEqual(['end ']);
 });

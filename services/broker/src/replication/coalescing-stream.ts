@@ -28,7 +28,7 @@ export class CoalescingStream<In, Out> implements MessageStream<In, Out> {
   #gatheredBytes = 0;
   #isDue = false;
   #isFull = false;
-  #isOver = false;
+  #isStopped = false;
 
   constructor(
     private readonly stream: MessageStream<Message<In>, Message<Out>>,
@@ -45,7 +45,7 @@ export class CoalescingStream<In, Out> implements MessageStream<In, Out> {
     this.stream.handle({
       onMessage: ({ parts }) => {
         for (const part of parts) {
-          if (this.#isOver) return;
+          if (this.#isStopped) return;
           listener.onMessage(part);
         }
       },
@@ -55,7 +55,7 @@ export class CoalescingStream<In, Out> implements MessageStream<In, Out> {
       },
       onEnd: () => listener.onEnd?.(),
       onClose: (error) => {
-        this.#isOver = true;
+        this.#isStopped = true;
         listener.onClose(error);
       },
     });
@@ -63,7 +63,7 @@ export class CoalescingStream<In, Out> implements MessageStream<In, Out> {
 
   /** Returns false if the transport's buffer was full when the last message was sent. */
   write(part: Out): boolean {
-    if (this.#isOver) return true;
+    if (this.#isStopped) return true;
     this.#buffered.push(part);
     this.#gatheredBytes += this.sizeOf(part);
     if (this.#gatheredBytes >= FLUSH_BYTES || this.#buffered.length >= FLUSH_PARTS) this.#send();
@@ -73,12 +73,12 @@ export class CoalescingStream<In, Out> implements MessageStream<In, Out> {
 
   end(error?: BarnabasError): void {
     this.#send();
-    this.#isOver = true;
+    this.#isStopped = true;
     this.stream.end(error);
   }
 
   cancel(): void {
-    this.#isOver = true;
+    this.#isStopped = true;
     this.stream.cancel();
   }
 
@@ -100,7 +100,7 @@ export class CoalescingStream<In, Out> implements MessageStream<In, Out> {
   }
 
   #send(): void {
-    if (this.#isOver || this.#buffered.length === 0) return;
+    if (this.#isStopped || this.#buffered.length === 0) return;
     const parts = this.#buffered;
     this.#buffered = [];
     this.#gatheredBytes = 0;

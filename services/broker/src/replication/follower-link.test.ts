@@ -15,7 +15,7 @@ const WINDOW = 800;
 const MARK = { handle: 0, highWatermark: 1, logStartOffset: 0, logEndOffset: 2 };
 
 class Leader {
-  readonly heard: internal.FollowerPart[] = [];
+  readonly received: internal.FollowerPart[] = [];
   listener: StreamListener<internal.LeaderPart> | undefined;
   isFull = false;
   cancelled = false;
@@ -23,7 +23,7 @@ class Leader {
   readonly stream = {
     handle: (listener: StreamListener<internal.LeaderPart>) => void (this.listener = listener),
     write: (message: internal.FollowerPart) => {
-      this.heard.push(message);
+      this.received.push(message);
       return !this.isFull;
     },
     end: () => {},
@@ -33,23 +33,23 @@ class Leader {
     bufferedBytes: 0,
   };
 
-  say(part: NonNullable<internal.LeaderPart['part']>): void {
+  send(part: NonNullable<internal.LeaderPart['part']>): void {
     this.listener?.onMessage(response(part));
   }
 
   hello(): void {
-    this.say({ $case: 'hello', hello: { leaderId: 2, leaderBrokerEpoch: 5 } });
+    this.send({ $case: 'hello', hello: { leaderId: 2, leaderBrokerEpoch: 5 } });
   }
 
   cases(): (string | undefined)[] {
-    return this.heard.map(({ part }) => part?.$case);
+    return this.received.map(({ part }) => part?.$case);
   }
 }
 
-class World {
+class Fixture {
   readonly time = new VirtualTime();
   readonly leaders: Leader[] = [];
-  readonly told: string[] = [];
+  readonly calls: string[] = [];
   readonly inbound: InboundBatches[] = [];
   brokerEpoch: number | undefined = 7;
   isKnown = true;
@@ -93,15 +93,15 @@ class World {
   }
 
   /** Attaches the partition, completes the handshake, and sends a follow request. */
-  asked(handle = 1): void {
+  startFollowing(handle = 1): void {
     this.link.attach(this.partition);
     this.leader.hello();
-    this.ask(handle);
+    this.sendFollow(handle);
   }
 
-  ask(handle: number): void {
-    const question = { leaderEpoch: 3, partitionEpoch: 3, lastEpoch: 2, logStartOffset: 1, logEndOffset: 4 };
-    this.link.ask(this.partition, handle, question);
+  sendFollow(handle: number): void {
+    const logState = { leaderEpoch: 3, partitionEpoch: 3, lastEpoch: 2, logStartOffset: 1, logEndOffset: 4 };
+    this.link.sendFollow(this.partition, handle, logState);
   }
 
   #open() {
@@ -111,38 +111,38 @@ class World {
   }
 
   #driver(): ReplicaDriver {
-    const note = (what: string) => (_partition: ReplicaPartition, handle?: number) => {
-      this.told.push(handle === undefined ? what : `${what} ${handle}`);
+    const recordCall = (call: string) => (_partition: ReplicaPartition, handle?: number) => {
+      this.calls.push(handle === undefined ? call : `${call} ${handle}`);
     };
     return {
-      linked: note('linked'),
+      linked: recordCall('linked'),
       unlinked: (partition: ReplicaPartition, handle: number) => {
-        note('unlinked')(partition, handle);
+        recordCall('unlinked')(partition, handle);
         this.onUnlinked();
       },
-      positioned: note('positioned'),
-      marked: note('marked'),
-      followEnded: note('ended'),
+      positioned: recordCall('positioned'),
+      marked: recordCall('marked'),
+      followEnded: recordCall('ended'),
       batches: (_partition: ReplicaPartition, handle: number, data: InboundBatches) => {
-        this.told.push(`batches ${handle}`);
+        this.calls.push(`batches ${handle}`);
         this.inbound.push(data);
       },
     } as unknown as ReplicaDriver;
   }
 }
 
-let world: World;
+let fixture: Fixture;
 beforeEach(() => {
-  world = new World();
+  fixture = new Fixture();
 });
-afterEach(() => world.link.stop());
+afterEach(() => fixture.link.stop());
 
 const turn = () => Promise.resolve();
 
 describe('a follower’s stream to its leader', () => {
   it('opens with a hello for the first partition, and links partitions after the leader’s hello', () => {
-    world.link.attach(world.partition);
-    expect(world.leader.heard).toEqual([
+    fixture.link.attach(fixture.partition);
+    expect(fixture.leader.received).toEqual([
       {
         part: {
           $case: 'hello',
@@ -150,132 +150,134 @@ describe('a follower’s stream to its leader', () => {
         },
       },
     ]);
-    expect(world.told).toEqual([]);
-    world.leader.hello();
-    expect(world.told).toEqual(['linked']);
-    expect(world.leader.heard[1]).toEqual({ part: { $case: 'credit', credit: { bytes: WINDOW, throttledBytes: 0 } } });
+    expect(fixture.calls).toEqual([]);
+    fixture.leader.hello();
+    expect(fixture.calls).toEqual(['linked']);
+    expect(fixture.leader.received[1]).toEqual({
+      part: { $case: 'credit', credit: { bytes: WINDOW, throttledBytes: 0 } },
+    });
     // Attaching again reuses the open stream.
-    world.link.attach(world.partition);
-    expect(world.told).toEqual(['linked', 'linked']);
+    fixture.link.attach(fixture.partition);
+    expect(fixture.calls).toEqual(['linked', 'linked']);
   });
 
   it('reconnects with exponential backoff and a new session number after the stream breaks', () => {
-    world.asked();
-    world.leader.listener?.onClose(undefined);
-    expect(world.told).toEqual(['linked', 'unlinked 1']);
+    fixture.startFollowing();
+    fixture.leader.listener?.onClose(undefined);
+    expect(fixture.calls).toEqual(['linked', 'unlinked 1']);
     const opened: number[] = [];
     for (let ms = 0; ms < 4_000; ms += 5) {
-      world.time.advance(5);
-      if (world.leaders.length > opened.length + 1) {
+      fixture.time.advance(5);
+      if (fixture.leaders.length > opened.length + 1) {
         opened.push(ms);
-        world.leader.listener?.onClose(new Error('down') as BarnabasError);
+        fixture.leader.listener?.onClose(new Error('down') as BarnabasError);
       }
     }
-    const pauses = opened.slice(1).map((at, index) => at - (opened[index] ?? 0));
+    const pauses = opened.slice(1).map((timeMs, index) => timeMs - (opened[index] ?? 0));
     expect(pauses.length).toBeGreaterThan(3);
     expect(pauses.at(-1)).toBeGreaterThan(10 * (pauses[0] ?? 0));
     for (const pause of pauses) expect(pause).toBeLessThanOrEqual(1_005);
-    const sessions = world.leaders.map(
-      ({ heard: [first] }) => first?.part?.$case === 'hello' && first.part.hello.session,
+    const sessions = fixture.leaders.map(
+      ({ received: [first] }) => first?.part?.$case === 'hello' && first.part.hello.session,
     );
     expect(sessions).toEqual(sessions.map((_, index) => index + 1));
   });
 
   it('connects only once the leader’s address and its own broker epoch are known', () => {
-    world.isKnown = false;
-    world.link.attach(world.partition);
-    world.time.advance(100);
-    world.isKnown = true;
-    world.brokerEpoch = undefined;
-    world.time.advance(1_000);
-    expect(world.leaders).toHaveLength(0);
-    world.brokerEpoch = 8;
-    world.time.advance(1_000);
-    expect(world.leaders).toHaveLength(1);
+    fixture.isKnown = false;
+    fixture.link.attach(fixture.partition);
+    fixture.time.advance(100);
+    fixture.isKnown = true;
+    fixture.brokerEpoch = undefined;
+    fixture.time.advance(1_000);
+    expect(fixture.leaders).toHaveLength(0);
+    fixture.brokerEpoch = 8;
+    fixture.time.advance(1_000);
+    expect(fixture.leaders).toHaveLength(1);
   });
 
   it('reconnects if the leader is silent for replica.socket.timeout.ms despite pings', () => {
-    world.asked();
-    const { leader } = world;
-    world.time.advance(TIMEOUT_MS / 2);
-    leader.say({ $case: 'pong', pong: { number: 1 } });
-    world.time.advance(TIMEOUT_MS - 1_000);
+    fixture.startFollowing();
+    const { leader } = fixture;
+    fixture.time.advance(TIMEOUT_MS / 2);
+    leader.send({ $case: 'pong', pong: { number: 1 } });
+    fixture.time.advance(TIMEOUT_MS - 1_000);
     expect(leader.cancelled).toBe(false);
     expect(leader.cases().filter((one) => one === 'ping').length).toBeGreaterThanOrEqual(3);
-    world.time.advance(TIMEOUT_MS);
+    fixture.time.advance(TIMEOUT_MS);
     expect(leader.cancelled).toBe(true);
-    expect(world.told).toContain('unlinked 1');
-    expect(world.leaders.length).toBeGreaterThan(1);
+    expect(fixture.calls).toContain('unlinked 1');
+    expect(fixture.leaders.length).toBeGreaterThan(1);
   });
 
   it('reconnects when the broker registers again, and closes with its last partition', () => {
-    world.asked();
-    world.link.registeredAs(7);
-    expect(world.leader.cancelled).toBe(false);
-    const first = world.leader;
-    world.brokerEpoch = 9;
-    world.link.registeredAs(9);
+    fixture.startFollowing();
+    fixture.link.registeredAs(7);
+    expect(fixture.leader.cancelled).toBe(false);
+    const first = fixture.leader;
+    fixture.brokerEpoch = 9;
+    fixture.link.registeredAs(9);
     expect(first.cancelled).toBe(true);
-    world.time.advance(1_000);
-    expect(world.leader.heard[0]).toMatchObject({ part: { hello: { followerEpoch: 9, session: 2 } } });
-    world.link.detach(world.partition);
-    expect(world.leader.cancelled).toBe(true);
-    world.time.advance(60_000);
-    expect(world.leaders).toHaveLength(2);
+    fixture.time.advance(1_000);
+    expect(fixture.leader.received[0]).toMatchObject({ part: { hello: { followerEpoch: 9, session: 2 } } });
+    fixture.link.detach(fixture.partition);
+    expect(fixture.leader.cancelled).toBe(true);
+    fixture.time.advance(60_000);
+    expect(fixture.leaders).toHaveLength(2);
   });
 
   it('does not reconnect after the link has stopped, even if partitions attach again', () => {
-    world.asked();
+    fixture.startFollowing();
     // Like the core, attach the partition again whenever it is unlinked.
-    world.onUnlinked = () => world.link.attach(world.partition);
-    world.link.stop();
-    expect(world.leader.cancelled).toBe(true);
-    world.time.advance(60_000);
-    expect(world.leaders).toHaveLength(1);
+    fixture.onUnlinked = () => fixture.link.attach(fixture.partition);
+    fixture.link.stop();
+    expect(fixture.leader.cancelled).toBe(true);
+    fixture.time.advance(60_000);
+    expect(fixture.leaders).toHaveLength(1);
   });
 
   it('reconnects only once if the stream ended while the leader’s address was unknown', () => {
-    world.asked();
-    world.isKnown = false;
+    fixture.startFollowing();
+    fixture.isKnown = false;
     // Like the core, attach in the same turn. That attempt fails at once, and starts its backoff during the close.
-    world.onUnlinked = () => world.link.attach(world.partition);
-    world.leader.listener?.onClose(undefined);
-    world.time.advance(100);
-    world.isKnown = true;
+    fixture.onUnlinked = () => fixture.link.attach(fixture.partition);
+    fixture.leader.listener?.onClose(undefined);
+    fixture.time.advance(100);
+    fixture.isKnown = true;
     for (let ms = 0; ms < TIMEOUT_MS / 2; ms += 10) {
-      world.time.advance(10);
-      if (world.leader.heard.length === 1) world.leader.hello();
+      fixture.time.advance(10);
+      if (fixture.leader.received.length === 1) fixture.leader.hello();
     }
-    expect(world.leaders).toHaveLength(2);
-    expect(world.told).toEqual(['linked', 'unlinked 1', 'linked']);
+    expect(fixture.leaders).toHaveLength(2);
+    expect(fixture.calls).toEqual(['linked', 'unlinked 1', 'linked']);
   });
 
   it('cancels the stream if the hello comes from the wrong broker', () => {
-    world.link.attach(world.partition);
-    world.leader.say({ $case: 'hello', hello: { leaderId: 3, leaderBrokerEpoch: 5 } });
-    expect(world.leader.cancelled).toBe(true);
-    expect(world.told).toEqual([]);
+    fixture.link.attach(fixture.partition);
+    fixture.leader.send({ $case: 'hello', hello: { leaderId: 3, leaderBrokerEpoch: 5 } });
+    expect(fixture.leader.cancelled).toBe(true);
+    expect(fixture.calls).toEqual([]);
   });
 });
 
 describe('a partition with an active follow request', () => {
   it('forwards the leader’s messages for the current handle only', () => {
-    world.asked(4);
-    const { leader } = world;
-    const answer = { $case: 'agreed', agreed: {} } as const;
+    fixture.startFollowing(4);
+    const { leader } = fixture;
+    const response = { $case: 'agreed', agreed: {} } as const;
     for (const handle of [3, 4]) {
-      leader.say({ $case: 'position', position: { handle, answer, mark: MARK } });
-      leader.say({ $case: 'batches', batches: { handle, batches: Buffer.alloc(10), mark: MARK } });
-      leader.say({ $case: 'marks', marks: { partitions: [{ ...MARK, handle }] } });
-      leader.say({ $case: 'ended', ended: { handle, error: undefined } });
+      leader.send({ $case: 'position', position: { handle, answer: response, mark: MARK } });
+      leader.send({ $case: 'batches', batches: { handle, batches: Buffer.alloc(10), mark: MARK } });
+      leader.send({ $case: 'marks', marks: { partitions: [{ ...MARK, handle }] } });
+      leader.send({ $case: 'ended', ended: { handle, error: undefined } });
     }
-    expect(world.told).toEqual(['linked', 'positioned 4', 'batches 4', 'marked 4', 'ended 4']);
+    expect(fixture.calls).toEqual(['linked', 'positioned 4', 'batches 4', 'marked 4', 'ended 4']);
   });
 
   it('cancels the previous follow request before it sends a new one', () => {
-    world.asked(4);
-    world.ask(5);
-    expect(world.leader.cases().filter((one) => one === 'follow' || one === 'unfollow')).toEqual([
+    fixture.startFollowing(4);
+    fixture.sendFollow(5);
+    expect(fixture.leader.cases().filter((one) => one === 'follow' || one === 'unfollow')).toEqual([
       'follow',
       'unfollow',
       'follow',
@@ -283,51 +285,53 @@ describe('a partition with an active follow request', () => {
   });
 
   it('sends one acknowledgement per event loop turn, with the latest offsets', async () => {
-    world.asked(4);
-    world.link.acknowledge(world.partition, 4);
-    world.link.acknowledge(world.partition, 4);
-    world.link.acknowledge(world.partition, 3);
-    Object.assign(world.partition, { stableEndOffset: 9 });
+    fixture.startFollowing(4);
+    fixture.link.acknowledge(fixture.partition, 4);
+    fixture.link.acknowledge(fixture.partition, 4);
+    fixture.link.acknowledge(fixture.partition, 3);
+    Object.assign(fixture.partition, { stableEndOffset: 9 });
     await turn();
     const partitions = [{ handle: 4, stableEndOffset: 9, logStartOffset: 1 }];
-    expect(world.leader.heard.slice(3)).toEqual([{ part: { $case: 'acknowledge', acknowledge: { partitions } } }]);
+    expect(fixture.leader.received.slice(3)).toEqual([{ part: { $case: 'acknowledge', acknowledge: { partitions } } }]);
   });
 
   it('reports a full disk in only one acknowledgement', async () => {
-    world.asked(4);
-    world.link.acknowledge(world.partition, 4, true);
-    world.link.acknowledge(world.partition, 4);
+    fixture.startFollowing(4);
+    fixture.link.acknowledge(fixture.partition, 4, true);
+    fixture.link.acknowledge(fixture.partition, 4);
     await turn();
-    world.link.acknowledge(world.partition, 4);
+    fixture.link.acknowledge(fixture.partition, 4);
     await turn();
-    const said = world.leader.heard.flatMap(({ part }) =>
+    const fullFlags = fixture.leader.received.flatMap(({ part }) =>
       part?.$case === 'acknowledge' ? part.acknowledge.partitions.map(({ full }) => full) : [],
     );
-    expect(said).toEqual([true, undefined]);
+    expect(fullFlags).toEqual([true, undefined]);
   });
 
   it('holds acknowledgements while the stream is full, and sends them when it drains', async () => {
-    world.asked(4);
-    world.leader.isFull = true;
-    world.link.acknowledge(world.partition, 4);
+    fixture.startFollowing(4);
+    fixture.leader.isFull = true;
+    fixture.link.acknowledge(fixture.partition, 4);
     await turn();
-    const heard = world.leader.heard.length;
-    world.link.acknowledge(world.partition, 4);
+    const received = fixture.leader.received.length;
+    fixture.link.acknowledge(fixture.partition, 4);
     await turn();
-    expect(world.leader.heard).toHaveLength(heard);
-    world.leader.isFull = false;
-    world.leader.listener?.onDrain?.();
-    expect(world.leader.cases().at(-1)).toBe('acknowledge');
+    expect(fixture.leader.received).toHaveLength(received);
+    fixture.leader.isFull = false;
+    fixture.leader.listener?.onDrain?.();
+    expect(fixture.leader.cases().at(-1)).toBe('acknowledge');
   });
 
   it('returns credit for written batches once it reaches a fraction of the window', () => {
-    world.asked(4);
+    fixture.startFollowing(4);
     for (let n = 0; n < 2; n++) {
-      world.leader.say({ $case: 'batches', batches: { handle: 4, batches: Buffer.alloc(60), mark: MARK } });
+      fixture.leader.send({ $case: 'batches', batches: { handle: 4, batches: Buffer.alloc(60), mark: MARK } });
     }
-    world.inbound[0]?.release();
-    expect(world.leader.cases().filter((one) => one === 'credit')).toHaveLength(1);
-    world.inbound[1]?.release();
-    expect(world.leader.heard.at(-1)).toEqual({ part: { $case: 'credit', credit: { bytes: 120, throttledBytes: 0 } } });
+    fixture.inbound[0]?.release();
+    expect(fixture.leader.cases().filter((one) => one === 'credit')).toHaveLength(1);
+    fixture.inbound[1]?.release();
+    expect(fixture.leader.received.at(-1)).toEqual({
+      part: { $case: 'credit', credit: { bytes: 120, throttledBytes: 0 } },
+    });
   });
 });

@@ -77,7 +77,7 @@ export class FollowerLink implements ConnectionUser {
     if (this.#partitions.size === 0) this.#connection.close();
   }
 
-  ask(partition: ReplicaPartition, handle: number, query: FollowerLogState): void {
+  sendFollow(partition: ReplicaPartition, handle: number, query: FollowerLogState): void {
     const { driver, isThrottled } = this.options;
     if (!this.#connection.isReady) {
       driver.unlinked(partition, handle);
@@ -135,7 +135,7 @@ export class FollowerLink implements ConnectionUser {
     this.#flush();
   }
 
-  onOver(): void {
+  onClosed(): void {
     this.#unacknowledged.clear();
     this.#full.clear();
     this.#throttled.end();

@@ -36,8 +36,8 @@ export class FollowerSide implements ReplicationPort {
     if (link?.partitions === 0) this.#links.delete(leader);
   }
 
-  ask(partition: ReplicaPartition, handle: number, query: FollowerLogState): void {
-    this.#links.get(partition.leader)?.ask(partition, handle, query);
+  sendFollow(partition: ReplicaPartition, handle: number, query: FollowerLogState): void {
+    this.#links.get(partition.leader)?.sendFollow(partition, handle, query);
   }
 
   acknowledge(partition: ReplicaPartition, handle: number, isFull?: boolean): void {

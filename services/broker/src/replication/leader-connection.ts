@@ -43,7 +43,7 @@ export interface ConnectionUser {
   /** The stream accepts messages again. */
   onDrain(): void;
   /** The stream has closed, which ends all requests made on it. */
-  onOver(): void;
+  onClosed(): void;
 }
 
 const BACKOFF = { minMs: 20, maxMs: 1_000 };
@@ -101,7 +101,7 @@ export class LeaderConnection {
   /** Called when this broker has registered again. A stream opened under the previous broker epoch is stale. */
   registeredAs(brokerEpoch: number): void {
     if (this.#open === undefined || this.#open.brokerEpoch === brokerEpoch) return;
-    this.#breakOff(new BarnabasError('STALE_BROKER_EPOCH', 'This broker has registered again'));
+    this.#abort(new BarnabasError('STALE_BROKER_EPOCH', 'This broker has registered again'));
   }
 
   /** Closes the stream once no partitions are followed from this leader. */
@@ -109,7 +109,7 @@ export class LeaderConnection {
     const open = this.#open;
     this.#clearStream();
     this.#failures = 0;
-    this.user.onOver();
+    this.user.onClosed();
     open?.stream.end();
     open?.stream.cancel();
   }
@@ -161,7 +161,7 @@ export class LeaderConnection {
       else if (message.part?.$case !== 'pong') this.user.onMessage(message);
     } catch (caught) {
       if (!(caught instanceof BarnabasError)) throw caught;
-      this.#breakOff(caught);
+      this.#abort(caught);
     }
   }
 
@@ -181,14 +181,14 @@ export class LeaderConnection {
     if (this.#open !== open) return;
     this.#clearStream();
     if (open.isReady) this.#failures = 0;
-    this.#note(error);
-    this.user.onOver();
+    this.#logClose(error);
+    this.user.onClosed();
     // onOver unlinks the partitions, which reattach in the same turn, so a new stream or backoff may already exist.
-    const isOver = this.#open === undefined && this.#timer === undefined;
-    if (this.user.partitions > 0 && !this.#stopped && isOver) this.#retryLater();
+    const isIdle = this.#open === undefined && this.#timer === undefined;
+    if (this.user.partitions > 0 && !this.#stopped && isIdle) this.#retryLater();
   }
 
-  #breakOff(error: BarnabasError): void {
+  #abort(error: BarnabasError): void {
     const open = this.#open;
     if (open === undefined) return;
     open.stream.cancel();
@@ -211,7 +211,7 @@ export class LeaderConnection {
     });
   }
 
-  #note(error: BarnabasError | undefined): void {
+  #logClose(error: BarnabasError | undefined): void {
     this.options.logger.debug('Replication stream to leader ended', {
       leader: this.leaderId,
       partitions: this.user.partitions,
@@ -226,7 +226,7 @@ export class LeaderConnection {
     this.#timer = timers.after(everyMs, () => {
       this.#timer = undefined;
       if (clock.monotonic() - this.#lastReceivedAt >= timeoutMs) {
-        this.#breakOff(
+        this.#abort(
           new BarnabasError('NETWORK_EXCEPTION', `No message was received from the leader for ${timeoutMs} ms`),
         );
         return;

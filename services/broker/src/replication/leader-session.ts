@@ -16,7 +16,7 @@ import type { Follow, FollowPosition } from '../core/index.js';
 import type { ReplicaDriver } from '../runtime/replica-driver.js';
 import { BatchSender } from './batch-sender.js';
 import type { BatchSenderOptions } from './batch-sender.js';
-import { MarkSender } from './watermark-sender.js';
+import { WatermarkSender } from './watermark-sender.js';
 import { ended, positionToProto, response } from './messages.js';
 import { ProbeSender } from './probe-sender.js';
 import { SendGate } from './send-gate.js';
@@ -43,7 +43,7 @@ export class LeaderSession implements ServedPartitionEvents {
   readonly #handles = new Map<number, ServedPartition>();
   readonly #outlet: SendGate;
   readonly #batches: BatchSender;
-  readonly #marks: MarkSender;
+  readonly #marks: WatermarkSender;
   readonly #probes: ProbeSender;
 
   constructor(
@@ -53,7 +53,7 @@ export class LeaderSession implements ServedPartitionEvents {
   ) {
     this.#outlet = new SendGate(send);
     this.#batches = new BatchSender(options, follower.brokerId, this.#outlet);
-    this.#marks = new MarkSender(this.#outlet);
+    this.#marks = new WatermarkSender(this.#outlet);
     this.#probes = new ProbeSender(this.#outlet);
   }
 
@@ -201,6 +201,6 @@ export class LeaderSession implements ServedPartitionEvents {
   }
 }
 
-function invalid(what: string): BarnabasError {
-  return new BarnabasError('INVALID_REQUEST', `Replication protocol violation: ${what}`);
+function invalid(problem: string): BarnabasError {
+  return new BarnabasError('INVALID_REQUEST', `Replication protocol violation: ${problem}`);
 }

@@ -65,7 +65,7 @@ async function following(session = 1): Promise<Follower> {
 
 const produce = (...values: string[]) => broker.log.produce(produceRequest([batchEntry('orders', batchOf(values))], 1));
 
-const answerOf = async (follower: Follower, handle = 7) => {
+const positionOf = async (follower: Follower, handle = 7) => {
   const message = await follower.find(({ part }) => part?.$case === 'position' && part.position.handle === handle);
   return message.part?.$case === 'position' ? message.part.position.answer : undefined;
 };
@@ -111,9 +111,9 @@ describe('follow requests', () => {
     follower.stream.write(follow({ handle: 1 }));
     follower.stream.write(follow({ handle: 2, lastEpoch: 0, logEndOffset: 2 }));
     follower.stream.write(follow({ handle: 3, lastEpoch: 0, logEndOffset: 9 }));
-    expect(await answerOf(follower, 1)).toMatchObject({ $case: 'agreed' });
-    expect(await answerOf(follower, 2)).toMatchObject({ $case: 'agreed' });
-    expect(await answerOf(follower, 3)).toEqual({ $case: 'diverging', diverging: { epoch: 0, endOffset: 2 } });
+    expect(await positionOf(follower, 1)).toMatchObject({ $case: 'agreed' });
+    expect(await positionOf(follower, 2)).toMatchObject({ $case: 'agreed' });
+    expect(await positionOf(follower, 3)).toEqual({ $case: 'diverging', diverging: { epoch: 0, endOffset: 2 } });
   });
 
   it('restarts a follower at the batch that contains the log start offset', async () => {
@@ -133,9 +133,9 @@ describe('follow requests', () => {
     expect((await broker.log.deleteRecords(request)).results[0]).toMatchObject({ logStartOffset: 2 });
     const follower = await following();
     follower.stream.write(follow({ handle: 1, lastEpoch: 0, logStartOffset: 0, logEndOffset: 1 }));
-    expect(await answerOf(follower, 1)).toEqual({ $case: 'restart', restart: { offset: 0 } });
+    expect(await positionOf(follower, 1)).toEqual({ $case: 'restart', restart: { offset: 0 } });
     follower.stream.write(follow({ handle: 2 }));
-    expect(await answerOf(follower, 2)).toMatchObject({ $case: 'agreed' });
+    expect(await positionOf(follower, 2)).toMatchObject({ $case: 'agreed' });
     follower.stream.write(credit(1000));
     await follower.until(() => batchesOf(follower).length > 0);
     expect(batchesOf(follower)[0]).toMatchObject({ handle: 2, mark: { logStartOffset: 2, logEndOffset: 3 } });
@@ -149,19 +149,19 @@ describe('follow requests', () => {
     follower.stream.write(follow({ handle: 1, ...change }));
     expect(await endOf(follower, 1)).toBe(code);
     follower.stream.write(follow({ handle: 2 }));
-    expect(await answerOf(follower, 2)).toMatchObject({ $case: 'agreed' });
+    expect(await positionOf(follower, 2)).toMatchObject({ $case: 'agreed' });
   });
 
   it('ends a follow request with FENCED_LEADER_EPOCH when the leader epoch changes', async () => {
     const follower = await following();
     follower.stream.write(follow());
-    await answerOf(follower);
+    await positionOf(follower);
     broker.controller.changePartition(topicId, 0, { leader: 1 });
     expect(await endOf(follower)).toBe('FENCED_LEADER_EPOCH');
     follower.stream.write(follow({ handle: 8, leaderEpoch: 0 }));
     expect(await endOf(follower, 8)).toBe('FENCED_LEADER_EPOCH');
     follower.stream.write(follow({ handle: 9, leaderEpoch: 1, partitionEpoch: 1 }));
-    expect(await answerOf(follower, 9)).toMatchObject({ $case: 'agreed' });
+    expect(await positionOf(follower, 9)).toMatchObject({ $case: 'agreed' });
   });
 });
 
@@ -170,7 +170,7 @@ describe('replicated batches', () => {
     await produce('a');
     const follower = await following();
     follower.stream.write(follow());
-    await answerOf(follower);
+    await positionOf(follower);
     expect(batchesOf(follower)).toEqual([]);
     follower.stream.write(credit(1));
     await follower.until(() => batchesOf(follower).length === 1);
@@ -196,14 +196,14 @@ it('an in-sync partition does not wait for credit that a lagging partition has u
   await produce('a');
   const follower = await following();
   follower.stream.write(follow({ handle: 1 }));
-  await answerOf(follower, 1);
+  await positionOf(follower, 1);
   follower.stream.write(credit(1));
   await follower.until(() => batchesOf(follower).length === 1);
   await produce('b');
   const inSync = broker.controller.createTopic('urgent', [{ leader: 1, replicas: [1, FOLLOWER], isr: [1, FOLLOWER] }]);
   await broker.caughtUp();
   follower.stream.write(follow({ handle: 2, topicId: inSync }));
-  await answerOf(follower, 2);
+  await positionOf(follower, 2);
   const produced = broker.log.produce(produceRequest([batchEntry('urgent', batchOf(['now']))]));
   await follower.until(() => batchesOf(follower).length === 2);
   expect(batchesOf(follower)[1]).toMatchObject({ handle: 2 });
@@ -216,7 +216,7 @@ describe('follower acknowledgements', () => {
   it('acknowledgements add the follower to the ISR and advance the high watermark, which it then receives', async () => {
     const follower = await following();
     follower.stream.write(follow());
-    await answerOf(follower);
+    await positionOf(follower);
     follower.stream.write(acknowledge(0));
     await until(() => broker.controller.proposals.length === 1, 'the follower is proposed');
     expect(broker.controller.proposals[0]).toMatchObject({
@@ -238,7 +238,7 @@ describe('follower acknowledgements', () => {
     const follower = await following();
     follower.stream.write(acknowledge(5, 99));
     follower.stream.write(follow());
-    await answerOf(follower);
+    await positionOf(follower);
     follower.stream.write(acknowledge(1));
     expect(await follower.end()).toMatchObject({ errorName: 'INVALID_REQUEST' });
     expect(broker.controller.proposals).toEqual([]);
@@ -248,7 +248,7 @@ describe('follower acknowledgements', () => {
     broker.controller.proposalErrors.push(new BarnabasError('INELIGIBLE_REPLICA', 'not now'));
     const follower = await following();
     follower.stream.write(follow());
-    await answerOf(follower);
+    await positionOf(follower);
     follower.stream.write(acknowledge(0));
     await until(() => broker.controller.proposals.length === 1, 'the follower is proposed');
     for (const fenced of [true, false]) {

@@ -8,10 +8,10 @@ import { response } from './messages.js';
 import type { SendGate } from './send-gate.js';
 
 /** Bounds memory use if the follower never responds, as in releases without probes. */
-const MAX_UNANSWERED = 1_000;
+const MAX_PENDING_PROBES = 1_000;
 
 export class ProbeSender {
-  readonly #unanswered = new Map<number, Deferred<boolean>>();
+  readonly #pending = new Map<number, Deferred<boolean>>();
   #unsent: Deferred<boolean> | undefined;
   #probes = 0;
 
@@ -20,25 +20,25 @@ export class ProbeSender {
   /** Resolves with true when the follower responds to a probe sent after this call, or false if none will be sent. */
   probe(): Promise<boolean> {
     if (this.#unsent !== undefined) return this.#unsent.promise;
-    if (this.sendGate.isClosed || this.#unanswered.size >= MAX_UNANSWERED) return Promise.resolve(false);
+    if (this.sendGate.isClosed || this.#pending.size >= MAX_PENDING_PROBES) return Promise.resolve(false);
     const probe = ++this.#probes;
-    const answered = deferred<boolean>();
-    this.#unsent = answered;
-    this.#unanswered.set(probe, answered);
+    const hasResponded = deferred<boolean>();
+    this.#unsent = hasResponded;
+    this.#pending.set(probe, hasResponded);
     void Promise.resolve().then(() => {
       this.#unsent = undefined;
       this.sendGate.send(response({ $case: 'marks', marks: { partitions: [], probe } }));
     });
-    return answered.promise;
+    return hasResponded.promise;
   }
 
   answered(probe: number): void {
-    this.#unanswered.get(probe)?.resolve(true);
-    this.#unanswered.delete(probe);
+    this.#pending.get(probe)?.resolve(true);
+    this.#pending.delete(probe);
   }
 
   close(): void {
-    for (const waiting of this.#unanswered.values()) waiting.resolve(false);
-    this.#unanswered.clear();
+    for (const waiting of this.#pending.values()) waiting.resolve(false);
+    this.#pending.clear();
   }
 }

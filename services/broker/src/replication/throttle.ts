@@ -48,9 +48,9 @@ export class TokenBucket {
   #fill(): void {
     const now = this.clock.monotonic();
     const rate = this.rate();
-    const earned = rate === Infinity ? Infinity : ((now - this.#filledAt) / 1000) * rate;
+    const refill = rate === Infinity ? Infinity : ((now - this.#filledAt) / 1000) * rate;
     this.#filledAt = now;
-    this.#tokens = Math.min(rate, this.#tokens + earned);
+    this.#tokens = Math.min(rate, this.#tokens + refill);
   }
 }
 

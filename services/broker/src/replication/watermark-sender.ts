@@ -7,7 +7,7 @@ import { markToProto, response } from './messages.js';
 import type { SendGate } from './send-gate.js';
 import type { ServedPartition } from './served-partition.js';
 
-export class MarkSender {
+export class WatermarkSender {
   readonly #marked: ServedPartition[] = [];
   #isDue = false;
 

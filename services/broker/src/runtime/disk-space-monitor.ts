@@ -67,21 +67,21 @@ export class DiskSpaceMonitor {
   constructor(private readonly options: DiskSpaceMonitorOptions) {}
 
   /** Returns an error if there is no space to append `bytes`. Otherwise deducts them from the free space. */
-  refusal(at: PartitionId, bytes: number, origin: ProduceOrigin = 'client'): BarnabasError | undefined {
-    const directory = this.options.logs()?.directoryOf?.(at.topicId, at.partition);
+  refusal(partition: PartitionId, bytes: number, origin: ProduceOrigin = 'client'): BarnabasError | undefined {
+    const directory = this.options.logs()?.directoryOf?.(partition.topicId, partition.partition);
     const space = directory === undefined ? undefined : this.#freeSpaceOf(directory, bytes);
     if (directory === undefined || space === undefined) return undefined;
-    if (takes(space, bytes, origin === 'coordinator' || isInternalTopic(at.topic))) {
+    if (hasSpaceFor(space, bytes, origin === 'coordinator' || isInternalTopic(partition.topic))) {
       space.leftBytes -= bytes;
       return undefined;
     }
     this.#fill(directory, space);
-    const error = replicaErrors.diskFull(at, {
+    const error = replicaErrors.diskFull(partition, {
       directory,
       brokerId: this.options.nodeId,
       reserveBytes: space.reserveBytes,
     });
-    this.#name(at, error);
+    this.#name(partition, error);
     return error;
   }
 
@@ -102,14 +102,14 @@ export class DiskSpaceMonitor {
   /** For the next heartbeat: the partitions that are rejecting writes and that another broker could lead. */
   fullReplicas(partitions: Iterable<PartitionId & Pick<ReplicaPartition, 'replicas'>>): internal.FullTopic[] {
     const topics = new Map<string, number[]>();
-    for (const at of partitions) {
-      if (at.replicas.length === 1) continue;
-      const directory = this.options.logs()?.directoryOf?.(at.topicId, at.partition);
+    for (const partition of partitions) {
+      if (partition.replicas.length === 1) continue;
+      const directory = this.options.logs()?.directoryOf?.(partition.topicId, partition.partition);
       const space = directory === undefined ? undefined : this.#freeSpaceOf(directory, 0);
-      if (space === undefined || takes(space, 0, isInternalTopic(at.topic))) continue;
-      const numbers = topics.get(at.topicId);
-      if (numbers === undefined) topics.set(at.topicId, [at.partition]);
-      else numbers.push(at.partition);
+      if (space === undefined || hasSpaceFor(space, 0, isInternalTopic(partition.topic))) continue;
+      const numbers = topics.get(partition.topicId);
+      if (numbers === undefined) topics.set(partition.topicId, [partition.partition]);
+      else numbers.push(partition.partition);
     }
     return [...topics].map(([topicId, numbers]) => ({ topicId, partitions: numbers }));
   }
@@ -119,9 +119,9 @@ export class DiskSpaceMonitor {
     const { logs, clock, minFreeBytes } = this.options;
     const known = this.#freeSpace.get(directory);
     const now = clock.monotonic();
-    const isShort =
+    const isLow =
       known !== undefined && (known.isFull ? now - known.checkedAt >= RECHECK_INTERVAL_MS : known.leftBytes < bytes);
-    if (known !== undefined && !isShort && now - known.checkedAt < CHECK_INTERVAL_MS) return known;
+    if (known !== undefined && !isLow && now - known.checkedAt < CHECK_INTERVAL_MS) return known;
     const manager = logs();
     const disk = manager?.diskNow?.(directory);
     if (disk === undefined) return undefined;
@@ -163,7 +163,7 @@ export class DiskSpaceMonitor {
   }
 }
 
-/** `isNeeded` marks coordinator writes, which may use half of the reserve. */
-function takes({ leftBytes, reserveBytes, isFull }: FreeSpace, bytes: number, isNeeded: boolean): boolean {
-  return isNeeded ? leftBytes + reserveBytes / 2 >= bytes : leftBytes >= bytes && !isFull;
+/** `mayUseReserve` marks coordinator writes, which may use half of the reserve. */
+function hasSpaceFor({ leftBytes, reserveBytes, isFull }: FreeSpace, bytes: number, mayUseReserve: boolean): boolean {
+  return mayUseReserve ? leftBytes + reserveBytes / 2 >= bytes : leftBytes >= bytes && !isFull;
 }

@@ -100,7 +100,11 @@ export class IsrProposals {
 
   async #call(brokerEpoch: number, sent: readonly [ReplicaPartition, IsrProposal][]): Promise<void> {
     const { nodeId: brokerId, controller, driver, timeoutMs, logger } = this.options;
-    const request = { brokerId, brokerEpoch, partitions: sent.map(([at, proposal]) => entryOf(at, proposal)) };
+    const request = {
+      brokerId,
+      brokerEpoch,
+      partitions: sent.map(([partition, proposal]) => entryOf(partition, proposal)),
+    };
     let responses: readonly IsrResponse[];
     try {
       const { signal } = this.#abort;

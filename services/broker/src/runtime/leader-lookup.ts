@@ -60,10 +60,10 @@ export class LeaderLookup {
     const found = this.image().topics.named(topic);
     if (found === undefined) return unknownTopic(topic);
     checkTopicId(requested, found.id);
-    const at = found.partitions[partition];
-    if (at === undefined) return replicaErrors.unknownPartition({ topic, partition });
-    if (at.leader === NO_LEADER) return replicaErrors.noLeader({ topic, partition });
-    return replicaErrors.notLeader({ topic, partition }, at.leader, at.leaderEpoch);
+    const partitionImage = found.partitions[partition];
+    if (partitionImage === undefined) return replicaErrors.unknownPartition({ topic, partition });
+    if (partitionImage.leader === NO_LEADER) return replicaErrors.noLeader({ topic, partition });
+    return replicaErrors.notLeader({ topic, partition }, partitionImage.leader, partitionImage.leaderEpoch);
   }
 }
 

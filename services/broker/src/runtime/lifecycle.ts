@@ -31,7 +31,7 @@ export type ConfirmLeadership = (sinceMs?: number) => Promise<void> | undefined;
 
 export interface TenantReports {
   usage(): internal.TenantUsage[];
-  heard(fullTenants: readonly string[]): void;
+  setFullTenants(fullTenants: readonly string[]): void;
 }
 
 export interface LifecycleOptions {
@@ -118,10 +118,10 @@ export class BrokerLifecycle {
     const earliestMs = sinceMs ?? clock.monotonic() - LEADERSHIP_LEASE_INTERVALS * heartbeatIntervalMs;
     if (this.#lastAckedHeartbeatSentAtMs >= earliestMs) return undefined;
     if (this.#over) return undefined;
-    const sure = deferred<void>();
-    this.#confirmationWaiters.push(sure);
+    const confirmed = deferred<void>();
+    this.#confirmationWaiters.push(confirmed);
     this.#wake();
-    return sure.promise;
+    return confirmed.promise;
   }
 
   /** Registers and waits until the metadata log shows this broker as unfenced. */
@@ -277,7 +277,7 @@ export class BrokerLifecycle {
     try {
       const response = await controller.brokerHeartbeat(request, this.#within(heartbeatIntervalMs));
       if (response.isMetadataOlder === true) this.options.onFault(metadataRolledBack());
-      tenants?.heard(response.fullTenants?.names ?? []);
+      tenants?.setFullTenants(response.fullTenants?.names ?? []);
       if (response.shouldShutDown) this.#left.resolve();
       this.#watch(request.brokerEpoch);
       void this.#onHeartbeatResponse(response, sentAtMs, waiters);

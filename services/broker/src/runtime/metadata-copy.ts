@@ -76,8 +76,8 @@ export class MetadataCopy implements MetadataPublisher {
    */
   async begin(): Promise<boolean> {
     const [previous, image] = [this.#previous, this.#latest];
-    const hasForgotten = previous !== undefined && image !== undefined && this.#isForgotten(previous, image);
-    if (hasForgotten) {
+    const isMetadataRolledBack = previous !== undefined && image !== undefined && this.#isForgotten(previous, image);
+    if (isMetadataRolledBack) {
       this.options.logger.error('The controllers have forgotten metadata that this broker had seen', {
         action:
           'unless that loss was accepted, stop the controllers and run "barnabas storage recover-quorum --from" with the data directories of the brokers',
@@ -87,7 +87,7 @@ export class MetadataCopy implements MetadataPublisher {
     if (this.#state === 'starting') this.#state = 'copying';
     this.#writeIfDue();
     await this.#writing;
-    return hasForgotten;
+    return isMetadataRolledBack;
   }
 
   /** Writes the latest image, if it has not been written yet. */
@@ -111,11 +111,11 @@ export class MetadataCopy implements MetadataPublisher {
     // The broker epoch is the offset at which the log ended when this process registered.
     if ((image.brokers.get(this.options.nodeId)?.epoch ?? Infinity) < previous.offset) return true;
     if (image.term < previous.term || fateInRecovery(previous, image) !== 'kept') return true;
-    const isGone = (id: string): boolean => image.topics.withId(id) === undefined && !wasDeleted(image, id);
+    const isMissing = (id: string): boolean => image.topics.withId(id) === undefined && !wasDeleted(image, id);
     return (
       hasControllerState(previous) &&
       hasControllerState(image) &&
-      [...previous.topics.values()].some(({ id }) => isGone(id))
+      [...previous.topics.values()].some(({ id }) => isMissing(id))
     );
   }
 

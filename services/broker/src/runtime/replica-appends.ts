@@ -38,7 +38,7 @@ export class ReplicaAppends {
 
   asLeader(partition: ReplicaPartition, produce: PendingProduce<ProduceToken>, leaderEpoch: number): void {
     const { eventLoop, clock, metrics, onLeaderAppend, onFailed } = this.options;
-    const log = this.options.logs.ofOnline(partition);
+    const log = this.options.logs.onlineLog(partition);
     const { token, ownsBuffer, origin, inTransaction, condition } = produce;
     let result;
     try {
@@ -65,7 +65,7 @@ export class ReplicaAppends {
   /** Appends the leader's batches unchanged. */
   asFollower(partition: ReplicaPartition, handle: number, data: InboundBatches): void {
     const { eventLoop, logger, metrics, diskSpace, onFailed, onFull } = this.options;
-    const log = this.options.logs.ofOnline(partition);
+    const log = this.options.logs.onlineLog(partition);
     if (diskSpace?.refusal(partition, data.bytes.length) !== undefined) {
       onFull(partition, handle);
       eventLoop.handleNow({ type: 'followEnded', partition, handle });

@@ -12,7 +12,7 @@ import type { ReplicaPartition } from './replica-driver.js';
 import type { ReplicationPort } from './replication-port.js';
 import { TopicConfigs } from './topic-configs.js';
 
-interface Driven {
+interface DriverFixture {
   readonly driver: ReplicaDriver;
   readonly partition: ReplicaPartition;
   readonly logs: LogManager;
@@ -33,7 +33,7 @@ const assignment = {
   config: { 'min.insync.replicas': 1 },
 };
 
-async function aDriver(): Promise<Driven> {
+async function createDriver(): Promise<DriverFixture> {
   const faults: Error[] = [];
   const time = new VirtualTime();
   const environment = { clock: time, timers: time, logger: silentLogger };
@@ -63,7 +63,7 @@ async function aDriver(): Promise<Driven> {
   return { driver, partition, logs, factory, faults };
 }
 
-function aBatch(): Buffer {
+function createBatch(): Buffer {
   const builder = new BatchBuilder({ maxBytes: 1000 });
   builder.tryAppend({ key: null, value: Buffer.from('a'), headers: [], timestamp: 1 });
   return builder.build({ producerId: -1, producerEpoch: -1, baseSequence: -1 });
@@ -72,24 +72,24 @@ function aBatch(): Buffer {
 const noReplication: ReplicationPort = {
   attach() {},
   detach() {},
-  ask() {},
+  sendFollow() {},
   acknowledge() {},
   reportOffline() {},
   propose() {},
 };
 
 /** Produces the batches, and resolves with the outcome. */
-function produced(driven: Driven, batches: Buffer, ownsBuffer = false): Promise<ProduceOutcome> {
+function produced(fixture: DriverFixture, batches: Buffer, ownsBuffer = false): Promise<ProduceOutcome> {
   const { promise, resolve } = deferred<ProduceOutcome>();
   const token = { answer: resolve, appended() {}, written() {} };
-  driven.driver.produce(driven.partition, { batches, ownsBuffer, acks: 'leader', deadline: 1000, token });
+  fixture.driver.produce(fixture.partition, { batches, ownsBuffer, acks: 'leader', deadline: 1000, token });
   return promise;
 }
 
 describe('a stopped replica driver', () => {
   // Otherwise a concurrent reader would get OFFSET_OUT_OF_RANGE from an empty log.
   it('returns no log after it stops, even if the log was already opening', async () => {
-    const { driver, partition } = await aDriver();
+    const { driver, partition } = await createDriver();
     const opening = driver.openLog(partition);
     const stopping = driver.stop();
     await expect(opening).rejects.toMatchObject({ errorName: 'BROKER_NOT_AVAILABLE' });
@@ -100,9 +100,9 @@ describe('a stopped replica driver', () => {
 
 describe('a log with batches from a future leader epoch', () => {
   it('takes the partition offline without failing the broker', async () => {
-    const { driver, partition, logs, faults } = await aDriver();
+    const { driver, partition, logs, faults } = await createDriver();
     const damaged = await logs.openLog(partition, DEFAULT_LOG_CONFIG);
-    await damaged.appendAsLeader(aBatch(), { leaderEpoch: 9, now: 1 }).stable;
+    await damaged.appendAsLeader(createBatch(), { leaderEpoch: 9, now: 1 }).stable;
     await logs.closeLog(partition.topicId, partition.partition);
     await expect(driver.openLog(partition)).rejects.toMatchObject({
       errorName: 'KAFKA_STORAGE_ERROR',
@@ -115,22 +115,22 @@ describe('a log with batches from a future leader epoch', () => {
 
 describe('a replica that is removed and assigned again', () => {
   it('starts with an empty log, unaffected by pending appends to the old one', async () => {
-    const driven = await aDriver();
-    const { driver, factory } = driven;
+    const fixture = await createDriver();
+    const { driver, factory } = fixture;
     driver.startReplication(noReplication);
-    await produced(driven, aBatch());
+    await produced(fixture, createBatch());
     const location = factory.locations().find((name) => name.includes('orders')) ?? '';
-    const goOn = present(factory.store(location), 'the store of an open log').stallWrites();
+    const resumeWrites = present(factory.store(location), 'the store of an open log').stallWrites();
     const written = deferred<void>();
     const token = { answer() {}, appended() {}, written: written.resolve };
-    const input = { batches: aBatch(), ownsBuffer: false, acks: 'all' as const, deadline: 1000, token };
-    driver.produce(driven.partition, input);
+    const input = { batches: createBatch(), ownsBuffer: false, acks: 'all' as const, deadline: 1000, token };
+    driver.produce(fixture.partition, input);
     driver.assigned([{ kind: 'unassign', topicId: assignment.topicId, partition: 0, deleted: false }]);
     driver.assigned([{ kind: 'assign', assignment }]);
     const again = present(driver.find('orders', 0), 'the partition that came back');
     const opening = driver.openLog(again);
     await Promise.resolve();
-    goOn();
+    resumeWrites();
     await written.promise;
     await expect(opening).resolves.toMatchObject({ logEndOffset: 0 });
     expect(again.log.kind).toBe('online');
@@ -145,10 +145,10 @@ describe('a produce entry', () => {
   ])(
     'modifies the batch buffer in place only if the caller transferred ownership: %s',
     async (handedOver, baseOffset) => {
-      const driven = await aDriver();
-      await produced(driven, aBatch());
-      const batch = aBatch();
-      await expect(produced(driven, batch, handedOver)).resolves.toMatchObject({ kind: 'appended', baseOffset: 1 });
+      const fixture = await createDriver();
+      await produced(fixture, createBatch());
+      const batch = createBatch();
+      await expect(produced(fixture, batch, handedOver)).resolves.toMatchObject({ kind: 'appended', baseOffset: 1 });
       expect(batch.readBigInt64BE(0)).toBe(baseOffset);
     },
   );

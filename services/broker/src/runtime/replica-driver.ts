@@ -268,10 +268,10 @@ export class ReplicaDriver {
     partition: ReplicaPartition,
     brokerId: number,
     sink: FollowSink,
-    said: Pick<EventOf<ProduceToken, 'followerProgress'>, 'logEndOffset' | 'logStartOffset' | 'isFull'>,
+    progress: Pick<EventOf<ProduceToken, 'followerProgress'>, 'logEndOffset' | 'logStartOffset' | 'isFull'>,
   ): void {
     const now = this.options.clock.monotonic();
-    const { logEndOffset, logStartOffset, isFull } = said;
+    const { logEndOffset, logStartOffset, isFull } = progress;
     this.#eventLoop.take({
       type: 'followerProgress',
       partition,
@@ -285,8 +285,14 @@ export class ReplicaDriver {
   }
 
   /** Reports the outcome of an ISR proposal. */
-  onIsrResponse(partition: ReplicaPartition, proposal: IsrProposal, answer: IsrResponse): void {
-    this.#eventLoop.take({ type: 'isrAnswered', partition, proposal, answer, now: this.options.clock.monotonic() });
+  onIsrResponse(partition: ReplicaPartition, proposal: IsrProposal, response: IsrResponse): void {
+    this.#eventLoop.take({
+      type: 'isrAnswered',
+      partition,
+      proposal,
+      answer: response,
+      now: this.options.clock.monotonic(),
+    });
   }
 
   // --- messages from leaders to a local follower ---
@@ -301,8 +307,8 @@ export class ReplicaDriver {
 
   positioned(partition: ReplicaPartition, handle: number, position: FollowPosition, mark: LeaderMark): void {
     const log = this.openedLog(partition);
-    const own = position.kind === 'diverging' ? log?.endOffsetForEpoch(position.epoch) : undefined;
-    this.#eventLoop.take({ type: 'positioned', partition, handle, position, mark, own });
+    const localEnd = position.kind === 'diverging' ? log?.endOffsetForEpoch(position.epoch) : undefined;
+    this.#eventLoop.take({ type: 'positioned', partition, handle, position, mark, own: localEnd });
   }
 
   batches(partition: ReplicaPartition, handle: number, data: InboundBatches, mark: LeaderMark): void {

@@ -104,7 +104,7 @@ export class ReplicaEffects {
       case 'detach':
         return this.#replication?.detach(effect.partition, effect.leader);
       case 'ask':
-        return this.#ask(effect.partition, effect.handle);
+        return this.#sendFollow(effect.partition, effect.handle);
       case 'truncateLog':
         return logs.truncate(effect.partition, effect.to);
       case 'cutLog':
@@ -176,7 +176,7 @@ export class ReplicaEffects {
   }
 
   #position(partition: ReplicaPartition, follow: Follow, sink: FollowSink): void {
-    const log = this.options.logs.ofOnline(partition);
+    const log = this.options.logs.onlineLog(partition);
     const found = log.endOffsetForEpoch(follow.lastEpoch);
     const position = positionOf(partition, follow, found);
     if (position.kind !== 'agreed' && partition.isOutdatedBy(follow, found?.endOffset)) {
@@ -203,12 +203,12 @@ export class ReplicaEffects {
 
   // --- follower effects ---
 
-  #ask(partition: ReplicaPartition, handle: number): void {
-    const { latestEpoch: lastEpoch, tombstonesExpiredTo, tier } = this.options.logs.ofOnline(partition);
+  #sendFollow(partition: ReplicaPartition, handle: number): void {
+    const { latestEpoch: lastEpoch, tombstonesExpiredTo, tier } = this.options.logs.onlineLog(partition);
     const { leaderEpoch, partitionEpoch, logStartOffset, logEndOffset } = partition;
     const query = { leaderEpoch, partitionEpoch, lastEpoch, logStartOffset, logEndOffset };
     const hasRemoteStorage = tier?.canAdoptRemotePart === true;
-    this.#replication?.ask(partition, handle, { ...query, tombstonesExpiredTo, hasRemoteStorage });
+    this.#replication?.sendFollow(partition, handle, { ...query, tombstonesExpiredTo, hasRemoteStorage });
   }
 
   #pause(partition: ReplicaPartition, handle: number, attempt: number): void {

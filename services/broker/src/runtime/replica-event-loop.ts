@@ -29,7 +29,7 @@ export interface ReplicaEventLoopOptions {
 
 export class ReplicaEventLoop {
   readonly #events: Event[] = [];
-  #inTurn = false;
+  #isProcessing = false;
   #over = false;
 
   constructor(private readonly options: ReplicaEventLoopOptions) {}
@@ -41,14 +41,14 @@ export class ReplicaEventLoop {
   take(event: Event): void {
     if (this.#over) return;
     this.#events.push(event);
-    if (this.#inTurn) return;
-    this.#inTurn = true;
+    if (this.#isProcessing) return;
+    this.#isProcessing = true;
     try {
       for (let next = this.#events.shift(); next !== undefined; next = this.#events.shift()) this.#turn(next);
     } catch (error) {
       this.fail(error);
     } finally {
-      this.#inTurn = false;
+      this.#isProcessing = false;
       this.options.onIdle();
     }
   }

@@ -43,7 +43,7 @@ export class ReplicaLogs {
     return this.#logs.get(partition);
   }
 
-  ofOnline(partition: ReplicaPartition): PartitionLog {
+  onlineLog(partition: ReplicaPartition): PartitionLog {
     return present(this.#logs.get(partition), 'the log of an online partition');
   }
 

@@ -22,10 +22,10 @@ export class ReplicaTimers {
   constructor(private readonly options: ReplicaTimersOptions) {}
 
   /** Sends `tick` at this time (monotonic milliseconds). Replaces any earlier call. */
-  wakeAt(at: number): void {
+  wakeAt(atMs: number): void {
     const { clock, timers, take } = this.options;
     this.#deadline?.cancel();
-    this.#deadline = timers.after(Math.max(0, at - clock.monotonic()), () => {
+    this.#deadline = timers.after(Math.max(0, atMs - clock.monotonic()), () => {
       this.#deadline = undefined;
       take({ type: 'tick', now: clock.monotonic() });
     });

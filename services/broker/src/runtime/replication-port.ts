@@ -9,7 +9,7 @@ export type FollowerLogState = Omit<Follow, 'brokerId' | 'brokerEpoch'>;
 export interface ReplicationPort {
   attach(partition: ReplicaPartition, leader: number): void;
   detach(partition: ReplicaPartition, leader: number): void;
-  ask(partition: ReplicaPartition, handle: number, query: FollowerLogState): void;
+  sendFollow(partition: ReplicaPartition, handle: number, query: FollowerLogState): void;
   /** `isFull` reports that there is no disk space for the leader's batches. */
   acknowledge(partition: ReplicaPartition, handle: number, isFull?: boolean): void;
   /** Reports an offline replica to the controller. */

@@ -20,19 +20,19 @@ export interface StrayLogOptions {
   /** barnabas.log.stray.delete.delay.ms. */
   readonly keepMs: number;
   /** The controllers are known to have lost changes, which may include reassignments. */
-  readonly hasForgotten: boolean;
+  readonly isMetadataRolledBack: boolean;
   readonly logger: Logger;
 }
 
 export async function quarantineStrayLogs(
   logs: Pick<LogManager, 'storedLogs' | 'deleteLog'>,
   image: MetadataImage,
-  { nodeId, keepMs, hasForgotten, logger }: StrayLogOptions,
+  { nodeId, keepMs, isMetadataRolledBack, logger }: StrayLogOptions,
 ): Promise<void> {
   for (const { topic, topicId, partition, directory } of await logs.storedLogs()) {
     const replicas = image.topics.partition(topicId, partition)?.replicas;
     if (replicas?.includes(nodeId) === true) continue;
-    const isObsolete = replicas === undefined ? wasDeleted(image, topicId) : !hasForgotten;
+    const isObsolete = replicas === undefined ? wasDeleted(image, topicId) : !isMetadataRolledBack;
     logger.warn('Moving a stray log aside because its partition is not assigned to this broker', {
       action: strayAction(isObsolete ? keepMs : KEEP_INDEFINITELY_MS),
       topic,

@@ -31,20 +31,20 @@ test('reports a tenant’s stored bytes and throughput for led partitions, openi
     driver: () => driver,
     image: () => ({ ...emptyImage, configs }),
   });
-  const told = () => meter.usage()[0];
+  const reported = () => meter.usage()[0];
   expect(meter.usage()).toEqual([{ name: 'shop', storedBytes: 12, writeRate: 0, readRate: 0 }]);
-  expect(told()?.storedBytes).toBe(42);
+  expect(reported()?.storedBytes).toBe(42);
   clock.advance(10_000);
   meter.appended('shop.a', 5_000);
   meter.appended('other', 5_000);
   meter.fetched('shop.b', 1_000);
-  expect(told()).toMatchObject({ writeRate: 500, readRate: 100 });
+  expect(reported()).toMatchObject({ writeRate: 500, readRate: 100 });
   // Writes from more than two windows ago no longer count.
   for (let window = 0; window < 3; window += 1) {
     clock.advance(15_000);
-    told();
+    reported();
   }
-  expect(told()?.writeRate).toBe(0);
+  expect(reported()?.writeRate).toBe(0);
 });
 
 test('rejects produce requests while the controller reports the tenant’s storage as full', () => {
@@ -54,9 +54,9 @@ test('rejects produce requests while the controller reports the tenant’s stora
     driver: () => driver,
     image: () => ({ ...emptyImage, configs }),
   });
-  meter.heard(['shop']);
+  meter.setFullTenants(['shop']);
   expect(() => meter.check('shop.a')).toThrow(/shop has reached its storage limit of 100 bytes \(max.stored.bytes\)/);
   expect(() => meter.check('other')).not.toThrow();
-  meter.heard([]);
+  meter.setFullTenants([]);
   expect(() => meter.check('shop.a')).not.toThrow();
 });

@@ -87,7 +87,7 @@ export class TenantMeter implements MetadataPublisher {
   }
 
   /** Applies the controller's response. */
-  heard(fullTenants: readonly string[]): void {
+  setFullTenants(fullTenants: readonly string[]): void {
     this.#full = new Set(fullTenants);
     this.hasFull = fullTenants.length > 0;
   }

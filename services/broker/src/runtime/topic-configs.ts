@@ -11,7 +11,7 @@ import type { ConfiguredBroker, ImageChanges, MetadataImage, TopicConfig } from 
 import type { LogConfig } from '@barnabas/log';
 import { logConfigOf } from './log-config.js';
 
-interface Known {
+interface CachedConfig {
   readonly topic: TopicConfig;
   readonly log: LogConfig;
   /** `partition:broker` of replicas whose replication may be throttled, or `*`. */
@@ -23,7 +23,7 @@ export type ReplicationSide = 'leader' | 'follower';
 
 export class TopicConfigs {
   #image: MetadataImage = emptyImage;
-  readonly #known = new Map<string, Known>();
+  readonly #known = new Map<string, CachedConfig>();
   readonly #rates = new Map<ReplicationSide, number>();
 
   /** `topic/partition` of the moves of self-healing, and their rate. */
@@ -44,7 +44,7 @@ export class TopicConfigs {
   }
 
   topicConfig(topic: string): TopicConfig {
-    return this.#of(topic).topic;
+    return this.#configOf(topic).topic;
   }
 
   /** In bytes per second, or Infinity if unlimited. A configured rate takes precedence over that of self-healing. */
@@ -66,7 +66,7 @@ export class TopicConfigs {
   isThrottled(side: ReplicationSide, topic: string, partition: number, brokerId: number): boolean {
     if (this.#healing?.moves.has(`${topic}/${partition}`) === true) return true;
     if (this.#healing !== undefined && this.#configuredRate(side) === Infinity) return false;
-    const replicas = this.#of(topic).throttled[side];
+    const replicas = this.#configOf(topic).throttled[side];
     return replicas.size > 0 && (replicas.has('*') || replicas.has(`${partition}:${brokerId}`));
   }
 
@@ -77,10 +77,10 @@ export class TopicConfigs {
   }
 
   logConfig(topic: string): LogConfig {
-    return this.#of(topic).log;
+    return this.#configOf(topic).log;
   }
 
-  #of(topic: string): Known {
+  #configOf(topic: string): CachedConfig {
     const known = this.#known.get(topic);
     if (known !== undefined) return known;
     const config = effectiveTopicConfig(this.#image, topic, this.broker);

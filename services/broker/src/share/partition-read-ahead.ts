@@ -8,7 +8,7 @@ import type { ClusterRouter, FetchedData } from '@barnabas/client/internals';
 import { v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { SharePartition } from './core/index.js';
-import { decodeBatches, isFor, toReadRecord } from './record-conversion.js';
+import { decodeBatches, isAddressedTo, toReadRecord } from './record-conversion.js';
 
 export interface ReadingPorts {
   readonly router: ClusterRouter;
@@ -30,7 +30,7 @@ export const SHARE_FETCH_LIMITS = {
   maxWaitMs: 0,
 };
 
-export class PartitionReading {
+export class PartitionReadAhead {
   readonly readsUncommitted: boolean;
   readonly #session: FetchSession;
   readonly #fetched: FetchedData[] = [];
@@ -68,12 +68,12 @@ export class PartitionReading {
         if (this.partition.progress.isFinished(offset)) this.#kept.delete(offset);
       }
     }
-    while (this.#fetched.length > 0 && this.partition.hasRoom) {
+    while (this.#fetched.length > 0 && this.partition.canBufferMore) {
       const data = this.#fetched.shift() as FetchedData;
       const { topic } = this;
       const { sharePartition, readOffset } = this.partition;
       const all = decodeBatches({ topic, partition: sharePartition.partition, from: readOffset }, data.batches);
-      const records = all.filter((record) => isFor(sharePartition.groupId, record));
+      const records = all.filter((record) => isAddressedTo(sharePartition.groupId, record));
       this.partition.offer(
         records.map((record) => toReadRecord(record, ordersByKey)),
         data.nextOffset,

@@ -34,7 +34,7 @@ export function decodeBatches(
   );
 }
 
-export function isFor(groupId: string, { headers }: v1.ConsumedRecord): boolean {
+export function isAddressedTo(groupId: string, { headers }: v1.ConsumedRecord): boolean {
   if (headers.length === 0) return true;
   const header = headers.find(({ key }) => key === GROUP_HEADER);
   return header?.value === undefined || header.value.toString() === groupId;

@@ -43,12 +43,12 @@ export class RecordLookup {
       else runs.push([offset]);
     }
     const found = new Map<number, v1.ConsumedRecord>();
-    const readOn = async (): Promise<void> => {
+    const readMore = async (): Promise<void> => {
       for (let run = runs.pop(); run !== undefined; run = runs.pop()) {
         for (const record of await this.#run(target, run)) found.set(record.offset, record);
       }
     };
-    await Promise.all(Array.from({ length: MAX_CONCURRENT_READS }, readOn));
+    await Promise.all(Array.from({ length: MAX_CONCURRENT_READS }, readMore));
     return found;
   }
 

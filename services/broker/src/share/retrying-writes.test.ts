@@ -10,7 +10,7 @@ import type { Entry } from './core/share-partition.js';
 import { SHARE_RECORDS } from './share-runner.js';
 import { RetryingWrites } from './retrying-writes.js';
 
-const PLACE = { groupId: 'g', topicId: 't', partition: 0 };
+const SHARE_PARTITION = { groupId: 'g', topicId: 't', partition: 0 };
 const LOCK_MS = 1_000;
 const COMMIT_MS = 500;
 
@@ -40,13 +40,13 @@ function group() {
     runtime,
     log,
     timers: time,
-    onRetried: () => void writes.decide((asked, now) => asked.expire(now)),
+    onRetried: () => void writes.decide((target, now) => target.expire(now)),
   });
   const settings = v1.ShareGroupSettings.create({ recordLockDurationMs: LOCK_MS, deliveryCountLimit: 3 });
   runtime.decide(() => ({
     records: [
       { type: 'group', groupId: 'g', value: { settings, config: undefined } },
-      { type: 'partition', ...PLACE, value: { startOffset: 0 } },
+      { type: 'partition', ...SHARE_PARTITION, value: { startOffset: 0 } },
     ],
     response: undefined,
   }));
@@ -70,11 +70,11 @@ function group() {
     2,
     0,
   );
-  runtime.decide((asked, now) => asked.dispatch('g', now));
+  runtime.decide((target, now) => target.dispatch('g', now));
   for (const entry of member.held) entry.partition.sent(entry, LOCK_MS);
   const acknowledge = (type: v1.AcknowledgeType): Promise<number[]> =>
-    writes.request((asked, now) =>
-      asked.acknowledge('g', 'm', { topicId: 't', partition: 0, offsets: [0], type, reason: '' }, now),
+    writes.request((target, now) =>
+      target.acknowledge('g', 'm', { topicId: 't', partition: 0, offsets: [0], type, reason: '' }, now),
     );
   return { time, state, shard, runtime, writes, partition, acknowledge };
 }
@@ -83,11 +83,11 @@ const lacksReplicas = new BarnabasError('NOT_ENOUGH_REPLICAS', 'one is not enoug
 
 test('an acknowledgement survives rejected appends, even if the record’s lock expires meanwhile', async () => {
   const { time, state, writes, partition, acknowledge } = group();
-  state.refusal = lacksReplicas;
+  state.appendError = lacksReplicas;
   const accepted = acknowledge(v1.AcknowledgeType.ACCEPT);
   time.advance(2 * LOCK_MS);
   expect([writes.isPaused, partition?.acquired]).toEqual([true, 1]);
-  state.refusal = undefined;
+  state.appendError = undefined;
   time.advance(LOCK_MS);
   expect(await accepted).toEqual([]);
   expect([writes.isPaused, partition?.startOffset, partition?.progress.tried(0)]).toEqual([false, 1, undefined]);
@@ -96,20 +96,20 @@ test('an acknowledgement survives rejected appends, even if the record’s lock 
 test('responds to an acknowledgement when it is committed, even after the commit timeout', async () => {
   const { time, state, acknowledge } = group();
   state.commits = false;
-  let answer: readonly number[] | undefined;
-  const accepted = acknowledge(v1.AcknowledgeType.ACCEPT).then((refused) => (answer = refused));
+  let response: readonly number[] | undefined;
+  const accepted = acknowledge(v1.AcknowledgeType.ACCEPT).then((rejected) => (response = rejected));
   for (let round = 0; round < 5; round++) {
     time.advance(COMMIT_MS);
     await new Promise((resolve) => setImmediate(resolve));
   }
-  expect(answer).toBeUndefined();
+  expect(response).toBeUndefined();
   state.commit();
   expect(await accepted).toEqual([]);
 });
 
 test('pending acknowledgements fail when the coordinator stops', async () => {
   const { state, runtime, writes, acknowledge } = group();
-  state.refusal = lacksReplicas;
+  state.appendError = lacksReplicas;
   const released = acknowledge(v1.AcknowledgeType.RELEASE);
   runtime.stop(new BarnabasError('NOT_COORDINATOR', 'another leads'));
   writes.stop();

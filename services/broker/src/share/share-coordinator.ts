@@ -43,7 +43,7 @@ export class ShareCoordinator extends Coordinator<ShareRunner> {
       () => this.sum(({ size }) => size),
       (topicId) => this.#retentionOf(topicId),
     );
-    if (!(await loadShard(shard, { log, codec: SHARE_RECORDS, clock, timers, isOver: location.isOver })))
+    if (!(await loadShard(shard, { log, codec: SHARE_RECORDS, clock, timers, isCancelled: location.isCancelled })))
       return undefined;
     return new ShareRunner({ ...this.options, shard, log });
   }

@@ -267,7 +267,7 @@ test('a draining consumer gets no more records, and still acknowledges those tha
 });
 
 /** Sets min.insync.replicas of the share state topic, which has one of its two replicas in sync. */
-async function stateNeeds(replicas: number): Promise<void> {
+async function setStateMinIsr(replicas: number): Promise<void> {
   broker.controller.setConfig(SHARE_GROUP_STATE_TOPIC, 'min.insync.replicas', String(replicas));
   await broker.caughtUp();
 }
@@ -281,12 +281,12 @@ test('while the state topic lacks replicas, consumers keep their records and ack
   await send('b', { key: 'k' });
   const one = new WireConsumer();
   await one.got(1);
-  await stateNeeds(2);
+  await setStateMinIsr(2);
   const other = new WireConsumer();
   await other.recorded.until(() => other.recorded.messages.length > 0);
   const accepted = one.acknowledge(0, ACCEPT);
   expect((await described()).partitions[0]).toMatchObject({ startOffset: 0, inFlight: 1 });
-  await stateNeeds(1);
+  await setStateMinIsr(1);
   expect(await accepted).toEqual([]);
   const [next] = await Promise.race([one.got(2), other.got(1)].map(async (got) => (await got).slice(-1)));
   expect(next).toBe('b/1');
@@ -295,18 +295,18 @@ test('while the state topic lacks replicas, consumers keep their records and ack
 test('keeps the locks of a consumer that disconnects while the state topic lacks replicas', async () => {
   stateTopic();
   for (const value of ['done', 'open']) await send(value);
-  const gone = new WireConsumer();
-  await gone.got(2);
+  const disconnected = new WireConsumer();
+  await disconnected.got(2);
   // The consumer has started processing both records.
-  await gone.acknowledge(1, RENEW);
-  await stateNeeds(2);
-  gone.recorded.stream.cancel();
+  await disconnected.acknowledge(1, RENEW);
+  await setStateMinIsr(2);
+  disconnected.recorded.stream.cancel();
   while ((await described()).members.length > 0) await broker.caughtUp();
   expect((await described()).partitions[0]).toMatchObject({ inFlight: 2 });
   const next = new WireConsumer();
   await next.recorded.until(() => next.recorded.messages.length > 0);
-  const accepted = next.acknowledge(0, ACCEPT, '', gone.records[0]);
-  await stateNeeds(1);
+  const accepted = next.acknowledge(0, ACCEPT, '', disconnected.records[0]);
+  await setStateMinIsr(1);
   expect(await accepted).toEqual([]);
   expect((await described()).partitions[0]).toMatchObject({ startOffset: 1, inFlight: 1 });
   expect(next.records).toEqual([]);
@@ -319,8 +319,8 @@ test('dead-letters a rejected record, resets and deletes the group, and rejects 
   expect(await consumer.acknowledge(0, REJECT)).toEqual([]);
   expect(await dead()).toHaveLength(1);
   const shares = broker.connector.channel(BROKER_ADDRESS).client(v1.ShareServiceDefinition);
-  const refused = await shares.deleteShareGroups({ groupIds: ['workers', 'none'] });
-  expect(refused.groups.map(({ error }) => errorCodeOf(error))).toEqual(['NON_EMPTY_GROUP', 'GROUP_ID_NOT_FOUND']);
+  const rejected = await shares.deleteShareGroups({ groupIds: ['workers', 'none'] });
+  expect(rejected.groups.map(({ error }) => errorCodeOf(error))).toEqual(['NON_EMPTY_GROUP', 'GROUP_ID_NOT_FOUND']);
   await consumer.close();
   const offsets = [{ topic: 'orders', partition: 0, startOffset: 0 }];
   expect(await shares.alterShareGroupOffsets({ groupId: 'workers', offsets })).toEqual({ error: undefined });

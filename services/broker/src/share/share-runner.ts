@@ -37,7 +37,7 @@ import type {
 import { DeadLetters } from './dead-letters.js';
 import type { SendDeadLetter } from './dead-letters.js';
 import { reportAbandoned } from './abandoned-records.js';
-import { PartitionReading } from './partition-read-ahead.js';
+import { PartitionReadAhead } from './partition-read-ahead.js';
 import { RecordLookup } from './record-lookup.js';
 import type { ShareMetrics } from './share-metrics.js';
 import { toReadRecord } from './record-conversion.js';
@@ -88,7 +88,7 @@ type OffsetLookupSpec = 'earliest' | 'latest' | { readonly timestamp: number };
 export class ShareRunner implements Runner {
   readonly #runtime: CoordinatorRuntime<ShareShard, ShareRecord>;
   readonly #consumers = new Map<ShareMember, ShareConsumer>();
-  readonly #readings = new Map<SharePartition, PartitionReading>();
+  readonly #readings = new Map<SharePartition, PartitionReadAhead>();
   /** Partitions with no subscribed consumer that still have locks whose release has not been persisted. */
   readonly #abandoned = new Set<SharePartition>();
   readonly #starting = new Set<string>();
@@ -288,7 +288,7 @@ export class ShareRunner implements Runner {
   #read(partition: SharePartition): void {
     const topic = this.options.image().topics.withId(partition.sharePartition.topicId)?.name;
     if (topic === undefined) return;
-    const reading = new PartitionReading(topic, partition, {
+    const reading = new PartitionReadAhead(topic, partition, {
       router: this.options.router,
       readsUncommitted: this.shard.group(partition.sharePartition.groupId)?.settings.readsUncommitted ?? false,
       onData: () => this.#scheduleDispatch(),
@@ -299,7 +299,7 @@ export class ShareRunner implements Runner {
   }
 
   /** Skips records that retention has deleted, and treats other errors as transient. Consumers keep their locks. */
-  #readingFailed(reading: PartitionReading, error: BarnabasError): void {
+  #readingFailed(reading: PartitionReadAhead, error: BarnabasError): void {
     const { partition } = reading;
     if (this.#readings.get(partition) !== reading) return;
     this.#readings.delete(partition);
@@ -339,11 +339,11 @@ export class ShareRunner implements Runner {
     const begin = async (): Promise<void> => {
       // A partition that is added to a topic holds only records that the group has not seen.
       const { start } = group.settings;
-      const ofKnown = typeof start === 'object' ? { timestamp: this.#timeBefore(start.maxAgeMs) } : start;
+      const knownTopicStart = typeof start === 'object' ? { timestamp: this.#timeBefore(start.maxAgeMs) } : start;
       const starts = await Promise.all(
         [true, false].map(async (areNew) => {
           const partitions = unstarted.filter(({ isNew }) => isNew === areNew).map(({ partition }) => partition);
-          const offsets = await this.#startsOf(partitions, areNew ? 'earliest' : ofKnown);
+          const offsets = await this.#startsOf(partitions, areNew ? 'earliest' : knownTopicStart);
           return partitions.map(({ sharePartition }, at) => ({ ...sharePartition, startOffset: offsets[at] ?? 0 }));
         }),
       );
@@ -484,9 +484,9 @@ export class ShareRunner implements Runner {
     if (missing.length > 0) {
       const found = await this.#lookup.find(this.#lookupTarget(partition), missing);
       for (const [offset, record] of found) records.set(offset, record);
-      const gone = missing.filter((offset) => !found.has(offset));
-      if (gone.length > 0)
-        await this.#writes.request((shard) => shard.markDeadLettered(partition.sharePartition, gone));
+      const removed = missing.filter((offset) => !found.has(offset));
+      if (removed.length > 0)
+        await this.#writes.request((shard) => shard.markDeadLettered(partition.sharePartition, removed));
     }
     const consumer = this.#consumers.get(member);
     if (consumer === undefined || records.size === 0) return;
@@ -497,8 +497,8 @@ export class ShareRunner implements Runner {
     const lockedUntilMs = this.options.clock.monotonic() + recordLockDurationMs;
     const shared = entries.flatMap((entry): v1.SharedRecord[] => {
       const [record, deliveryCount = 0] = [records.get(entry.offset), counts.get(entry.offset)];
-      const isOwn = entry.state === 'acquired' && entry.holder === member && entry.deliveries === deliveryCount;
-      if (record === undefined || !isOwn) return [];
+      const isHeld = entry.state === 'acquired' && entry.holder === member && entry.deliveries === deliveryCount;
+      if (record === undefined || !isHeld) return [];
       partition.sent(entry, lockedUntilMs);
       return [{ record, deliveryCount }];
     });
@@ -533,7 +533,7 @@ export class ShareRunner implements Runner {
   }
 
   /** Prefetches delayed records. Any that cannot be read now are read when they are due. */
-  #prepare(reading: PartitionReading, now: Now): void {
+  #prepare(reading: PartitionReadAhead, now: Now): void {
     const { partition } = reading;
     if (partition.firstUnpreparedMs - PREPARE_MS > now.wallMs) return;
     const offsets = partition.prepare(now.wallMs + PREPARE_FOR_MS);
@@ -547,7 +547,7 @@ export class ShareRunner implements Runner {
   }
 
   /** Makes due records ready. */
-  #readDue(reading: PartitionReading, now: Now): void {
+  #readDue(reading: PartitionReadAhead, now: Now): void {
     const { partition } = reading;
     const offsets = partition.takeDue(now.wallMs, MAX_DUE_PER_READ);
     const kept = offsets.flatMap((offset) => reading.take(offset) ?? []);
@@ -574,7 +574,7 @@ export class ShareRunner implements Runner {
     );
   }
 
-  #offerDue(reading: PartitionReading, records: readonly v1.ConsumedRecord[], requested: readonly number[]): void {
+  #offerDue(reading: PartitionReadAhead, records: readonly v1.ConsumedRecord[], requested: readonly number[]): void {
     const { partition } = reading;
     const ordersByKey = this.#ordersByKey(partition.sharePartition.groupId);
     const due = records.map((record) => toReadRecord(record, ordersByKey));
@@ -613,10 +613,10 @@ export class ShareRunner implements Runner {
     this.#scheduleDispatch();
     for (const { type, groupId } of records)
       if (type === 'group' && this.#hasIsolationMismatch(groupId)) this.#follow(groupId);
-    const hasDead = records.some(
+    const hasDeadLetters = records.some(
       (record) => record.type === 'page' && record.value?.tries.some(({ deadReason }) => deadReason !== ''),
     );
-    if (hasDead) this.#deadLetters.poll();
+    if (hasDeadLetters) this.#deadLetters.poll();
   }
 }
 

@@ -36,7 +36,7 @@ const MAX_OFFSETS = 10_000;
 export class ShareSession implements ShareConsumer {
   #isJoining = false;
   #isStarted = false;
-  #isOver = false;
+  #isStopped = false;
   #running: Running | undefined;
   /** Number of acknowledgements that have had no response yet. */
   #open = 0;
@@ -73,14 +73,14 @@ export class ShareSession implements ShareConsumer {
   // --- to the client ---
 
   send(records: readonly v1.SharedRecord[]): boolean {
-    if (this.#isOver) return true;
+    if (this.#isStopped) return true;
     this.#started();
     for (const record of records) this.#outgoing.add(record, sizeOf(record));
     return !this.#isFull;
   }
 
   end(error: BarnabasError | undefined): void {
-    if (this.#isOver) return;
+    if (this.#isStopped) return;
     this.#outgoing.flush();
     this.#leave(error !== undefined);
     this.stream.end(error);
@@ -127,7 +127,7 @@ export class ShareSession implements ShareConsumer {
     const request = { groupId, topics, maxRecords, settings, onDemand, clientId, memberId: this.#memberId };
     const member = await runner.join(request, this);
     this.#running = { groupId, runner, member };
-    if (this.#isOver) {
+    if (this.#isStopped) {
       runner.leave(groupId, member, false);
       return;
     }
@@ -183,8 +183,8 @@ export class ShareSession implements ShareConsumer {
   }
 
   #leave(isBroken: boolean): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#isStopped) return;
+    this.#isStopped = true;
     this.#outgoing.clear();
     if (this.#running === undefined) return;
     const { groupId, runner, member } = this.#running;

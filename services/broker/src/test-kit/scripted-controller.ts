@@ -23,7 +23,7 @@ export class ScriptedController {
   readonly heartbeats: internal.BrokerHeartbeatRequest[] = [];
   readonly registerRequests: internal.RegisterBrokerRequest[] = [];
   /** Errors for the next registrations. */
-  readonly refusals: BarnabasError[] = [];
+  readonly registrationErrors: BarnabasError[] = [];
   /** While set, heartbeats fail with this error. */
   heartbeatError: BarnabasError | undefined;
   mayLeave = true;
@@ -108,8 +108,8 @@ export class ScriptedController {
       ...rejectAll(internal.ControllerServiceDefinition),
       registerBroker: async (request) => {
         this.registerRequests.push(request);
-        const refusal = this.refusals.shift();
-        if (refusal !== undefined) throw refusal;
+        const rejection = this.registrationErrors.shift();
+        if (rejection !== undefined) throw rejection;
         return this.#register(request);
       },
       brokerHeartbeat: async (request) => this.#heartbeat(request),

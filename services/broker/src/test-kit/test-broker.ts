@@ -115,9 +115,9 @@ export class TestBroker {
   /** The memory store under a partition's log; its database must be open. */
   store(topicId: string, partition = 0): MemoryStore {
     for (const location of this.disks.locations()) {
-      const isIt = location.endsWith(`-${partition}.${topicId}`);
+      const isMatch = location.endsWith(`-${partition}.${topicId}`);
       const store = this.disks.store(location);
-      if (isIt && store !== undefined) return store;
+      if (isMatch && store !== undefined) return store;
     }
     throw new Error(`no open store of ${topicId}-${partition} among ${this.disks.locations().join(', ')}`);
   }

@@ -122,17 +122,17 @@ export async function writeMarker(
 }
 
 class MarkerToken implements ProduceToken {
-  readonly #answer = deferred<ProduceOutcome>();
+  readonly #response = deferred<ProduceOutcome>();
 
   constructor(readonly appended: () => void) {}
 
   get answered(): Promise<ProduceOutcome> {
-    return this.#answer.promise;
+    return this.#response.promise;
   }
 
   written(): void {}
 
   answer(outcome: ProduceOutcome): void {
-    this.#answer.resolve(outcome);
+    this.#response.resolve(outcome);
   }
 }

@@ -34,9 +34,9 @@ const REQUEST_TIMEOUT_MS = 5_000;
 interface Open {
   readonly producerId: number;
   readonly producerEpoch: number;
-  /** In monotonic milliseconds, as is `askAtMs`. */
+  /** In monotonic milliseconds, as is `nextCheckMs`. */
   readonly sinceMs: number;
-  askAtMs: number;
+  nextCheckMs: number;
 }
 
 interface CallResult {
@@ -48,12 +48,12 @@ export class OpenTransactions {
   /** By partition, producer and first offset; or by group, producer and epoch. */
   #open = new Map<string, Open>();
   #timer: Timer | undefined;
-  #isOver = false;
+  #isStopped = false;
 
   constructor(private readonly options: OpenTransactionsOptions) {}
 
   start(): void {
-    if (this.#isOver) return;
+    if (this.#isStopped) return;
     this.#timer = this.options.timers.after(CHECK_MS, () => {
       this.#check()
         .catch((fault: unknown) => this.options.onFault(fault as Error))
@@ -62,7 +62,7 @@ export class OpenTransactions {
   }
 
   stop(): void {
-    this.#isOver = true;
+    this.#isStopped = true;
     this.#timer?.cancel();
   }
 
@@ -71,12 +71,12 @@ export class OpenTransactions {
     if (!leadersMayCommit(image().features)) return;
     this.#scan();
     const now = clock.monotonic();
-    const due = [...this.#open.values()].filter(({ askAtMs: checkAtMs }) => checkAtMs <= now);
+    const due = [...this.#open.values()].filter(({ nextCheckMs: checkAtMs }) => checkAtMs <= now);
     if (due.length === 0) return;
-    const left = await this.#ask(due, now);
+    const left = await this.#checkWithCoordinator(due, now);
     for (const one of due) {
       const openMs = now - one.sinceMs;
-      one.askAtMs = now + Math.max(CHECK_MS, left.get(one.producerId) ?? openMs);
+      one.nextCheckMs = now + Math.max(CHECK_MS, left.get(one.producerId) ?? openMs);
     }
   }
 
@@ -87,7 +87,7 @@ export class OpenTransactions {
     const open = new Map<string, Open>();
     const isOpen = (key: string, { producerId, producerEpoch }: ProducerInEpoch): void => {
       const known = this.#open.get(key);
-      open.set(key, known ?? { producerId, producerEpoch, sinceMs, askAtMs: sinceMs + CHECK_MS });
+      open.set(key, known ?? { producerId, producerEpoch, sinceMs, nextCheckMs: sinceMs + CHECK_MS });
     };
     for (const partition of driver.partitions()) {
       // A mirror's producers belong to another cluster.
@@ -107,7 +107,7 @@ export class OpenTransactions {
   /**
    * Returns the milliseconds left until timeout, by producer id. Transactions that no coordinator knows are omitted.
    */
-  async #ask(due: readonly Open[], now: number): Promise<ReadonlyMap<number, number>> {
+  async #checkWithCoordinator(due: readonly Open[], now: number): Promise<ReadonlyMap<number, number>> {
     const { router, image } = this.options;
     const partitions = image().topics.named(TRANSACTION_STATE_TOPIC)?.partitions ?? [];
     const open = due.map(({ producerId, producerEpoch, sinceMs }) => {

@@ -61,7 +61,9 @@ export function participantNotifier({ router, image, timeoutMs }: ParticipantsOp
         );
         kept.push(...response.kept);
         keptGroups.push(...response.keptGroups);
-        return requested.map((part) => ({ error: response.failures.find((failure) => isOf(failure, part))?.error }));
+        return requested.map((part) => ({
+          error: response.failures.find((failure) => isFailureOf(failure, part))?.error,
+        }));
       },
     });
     const left = entries.filter((_, index) => outcomes[index] instanceof BarnabasError || outcomes[index]?.error);
@@ -98,7 +100,7 @@ function partitionsOf(parts: readonly Part[]): internal.GroupTopicPartitions[] {
   return [...topics.values()];
 }
 
-function isOf(failure: internal.EndPartFailure, { topicId, partition, groupId }: Part): boolean {
+function isFailureOf(failure: internal.EndPartFailure, { topicId, partition, groupId }: Part): boolean {
   if (groupId !== undefined) return failure.groupId === groupId;
   return failure.topicId === topicId && failure.partition === partition;
 }

@@ -21,8 +21,8 @@ const BEGIN: Request = { transactionalId: 'thin' };
 const COMMIT: Request = { commit: true };
 
 function records(...values: string[]): Request {
-  const made = values.map((value) => v1.Record.create({ value: Buffer.from(value) }));
-  return { records: [v1.TransactRecords.create({ topic: 'orders', partition: 0, records: made })] };
+  const created = values.map((value) => v1.Record.create({ value: Buffer.from(value) }));
+  return { records: [v1.TransactRecords.create({ topic: 'orders', partition: 0, records: created })] };
 }
 
 function offsets(offset: number): Request {

@@ -51,7 +51,9 @@ export class TransactionCoordinator extends Coordinator<TransactionRunner> {
   protected async load(log: CoordinatorLog, location: ShardLocation): Promise<TransactionRunner | undefined> {
     const { settings, clock, timers } = this.options;
     const shard = new TransactionShard(settings);
-    if (!(await loadShard(shard, { log, codec: TRANSACTION_RECORDS, clock, timers, isOver: location.isOver }))) {
+    if (
+      !(await loadShard(shard, { log, codec: TRANSACTION_RECORDS, clock, timers, isCancelled: location.isCancelled }))
+    ) {
       return undefined;
     }
     return new TransactionRunner({ ...this.options, shard, log, leaderEpoch: location.leaderEpoch });

@@ -37,7 +37,7 @@ export interface TransactionGateOptions {
 type Input = ProduceInput<ProduceToken>;
 
 /** Partitions and groups that are about to join one transaction. */
-interface Joining {
+interface PendingJoin {
   readonly request: internal.AddToTransactionRequest;
   readonly timeoutMs: number;
   readonly done: Deferred<internal.AddToTransactionResponse>;
@@ -54,7 +54,7 @@ export class TransactionGate {
   /** By partition, producer and epoch. */
   readonly #waiting = new Map<string, Input[]>();
   /** By transaction. */
-  readonly #joining = new Map<string, Joining>();
+  readonly #joining = new Map<string, PendingJoin>();
   readonly #verified: VerifiedProducers;
 
   constructor(private readonly options: TransactionGateOptions) {
@@ -144,8 +144,8 @@ export class TransactionGate {
 
   /** Verifies the producer and adds a partition or group to its transaction. Rejects with the coordinator's error. */
   join(
-    of: Producer,
-    what: {
+    producer: Producer,
+    participant: {
       readonly partition?: ReplicaPartition;
       readonly groupId?: string;
       readonly timeoutMs: number;
@@ -155,34 +155,34 @@ export class TransactionGate {
       readonly registers?: boolean;
     },
   ): Promise<internal.AddToTransactionResponse> {
-    const { direct = false, registers = false } = what;
-    const key = `${of.producerId}/${of.producerEpoch}/${direct}/${registers}/${of.transactionalId}`;
+    const { direct = false, registers = false } = participant;
+    const key = `${producer.producerId}/${producer.producerEpoch}/${direct}/${registers}/${producer.transactionalId}`;
     let joining = this.#joining.get(key);
     if (joining === undefined) {
-      const created: Joining = {
-        request: { ...of, partitions: [], groups: [], direct, registers },
-        timeoutMs: what.timeoutMs,
+      const created: PendingJoin = {
+        request: { ...producer, partitions: [], groups: [], direct, registers },
+        timeoutMs: participant.timeoutMs,
         done: deferred(),
       };
       joining = created;
       this.#joining.set(key, created);
       this.options.timers.after(0, () => {
         this.#joining.delete(key);
-        this.#ask(created).then(created.done.resolve, created.done.reject);
+        this.#send(created).then(created.done.resolve, created.done.reject);
       });
     }
     const { partitions, groups } = joining.request;
-    if (what.partition !== undefined) {
-      const { topicId, partition } = what.partition;
+    if (participant.partition !== undefined) {
+      const { topicId, partition } = participant.partition;
       const topic = partitions.find((one) => one.topicId === topicId);
       if (topic === undefined) partitions.push({ topicId, partitions: [partition], assignmentEpochs: [] });
       else if (!topic.partitions.includes(partition)) topic.partitions.push(partition);
     }
-    if (what.groupId !== undefined && !groups.includes(what.groupId)) groups.push(what.groupId);
+    if (participant.groupId !== undefined && !groups.includes(participant.groupId)) groups.push(participant.groupId);
     return joining.done.promise;
   }
 
-  #ask({ request, timeoutMs }: Joining): Promise<internal.AddToTransactionResponse> {
+  #send({ request, timeoutMs }: PendingJoin): Promise<internal.AddToTransactionResponse> {
     return callTransactionCoordinator(this.options.router, request.transactionalId, timeoutMs, (channel, options) =>
       channel.client(internal.TransactionParticipantServiceDefinition).addToTransaction(request, options),
     );

@@ -148,9 +148,9 @@ export class TransactionRunner implements Runner {
   }
 
   /** Decides the outcome, then waits briefly for the participants to be notified. */
-  async end(request: EndRequest): Promise<ProducerIdentity & { readonly isTold: boolean }> {
+  async end(request: EndRequest): Promise<ProducerIdentity & { readonly isNotified: boolean }> {
     const next = await this.request((shard, now) => shard.end(request, now));
-    return { ...next, isTold: await this.#settled(request.transactionalId, SETTLE_MS) };
+    return { ...next, isNotified: await this.#settled(request.transactionalId, SETTLE_MS) };
   }
 
   /** As `end`, for a client that sends the state of a prepared transaction. */
@@ -214,7 +214,7 @@ export class TransactionRunner implements Runner {
       if (this.#runtime.stopped !== undefined) throw this.#runtime.stopped;
       if (left !== undefined) await this.#pause(attempt);
     }
-    this.#runtime.learn((shard, now) => shard.markNotified(ending, { kept, keptGroups }, now));
+    this.#runtime.updateInMemory((shard, now) => shard.markNotified(ending, { kept, keptGroups }, now));
   }
 
   async #whenCommitted(endOffset: number): Promise<void> {

@@ -72,7 +72,7 @@ export function transactionServices(
         const { coordinator } = now();
         const runner = await coordinator.runnerFor(request.transactionalId);
         checkPreparedVersion(coordinator.image.features);
-        return { state: await runner.request((shard, at) => shard.prepare(request, at)), error: undefined };
+        return { state: await runner.request((shard, now) => shard.prepare(request, now)), error: undefined };
       }),
     completeTransaction: ({ transactionalId, state }) =>
       withErrorInResponse<{ committed: boolean | undefined }>({ committed: undefined }, async () => {
@@ -93,8 +93,8 @@ export function transactionServices(
       withErrorInResponse({}, async () => {
         const runner = await now().coordinator.runnerFor(request.transactionalId);
         const partitions = fromGroupTopicPartitions(request.partitions);
-        const since = await runner.request((shard, at, image) => {
-          const { records } = shard.add({ ...request, partitions }, at, image);
+        const since = await runner.request((shard, now, image) => {
+          const { records } = shard.add({ ...request, partitions }, now, image);
           const value = shard.find(request.transactionalId);
           return { records, response: value && sequencesSinceEpoch(value) };
         });
@@ -173,8 +173,8 @@ async function end(
 ): Promise<v1.EndTransactionResponse> {
   const runner = await coordinator.runnerFor(request.transactionalId);
   const keepsPartitions = request.keepsPartitions === true && leadersMayCommit(coordinator.image.features);
-  const { isTold, ...next } = await runner.end({ ...request, keepsPartitions });
-  return { ...usable(next), error: undefined, isTold };
+  const { isNotified, ...next } = await runner.end({ ...request, keepsPartitions });
+  return { ...usable(next), error: undefined, isTold: isNotified };
 }
 
 /** The maximum epoch cannot be used to write, so the producer needs a new id. */
@@ -265,8 +265,8 @@ async function describe(
       error: undefined,
     };
   } catch (error) {
-    const nothing = v1.DescribedTransaction.create({ transactionalId, coordinatorId: -1, startedMs: -1 });
-    return { ...nothing, error: errorOf(error) };
+    const emptyDescription = v1.DescribedTransaction.create({ transactionalId, coordinatorId: -1, startedMs: -1 });
+    return { ...emptyDescription, error: errorOf(error) };
   }
 }
 

@@ -30,10 +30,10 @@ class WireProducer {
 
   async init(timeoutMs = 0): Promise<this> {
     const request = { transactionalId: this.transactionalId, transactionTimeoutMs: timeoutMs };
-    const answer = await retried(() =>
+    const response = await retried(() =>
       transactions.initTransactions(v1.InitTransactionsRequest.create({ ...request })),
     );
-    this.#take(answer);
+    this.#take(response);
     return this;
   }
 
@@ -72,9 +72,9 @@ class WireProducer {
   async end(commit: boolean, keepsPartitions = false): Promise<string | undefined> {
     const { transactionalId, producerId, producerEpoch } = this;
     const request = { transactionalId, producerId, producerEpoch, commit, keepsPartitions };
-    const answer = await transactions.endTransaction(request);
-    if (answer.error === undefined) this.#take(answer);
-    return errorCodeOf(answer.error);
+    const response = await transactions.endTransaction(request);
+    if (response.error === undefined) this.#take(response);
+    return errorCodeOf(response.error);
   }
 
   #take({ producerId, producerEpoch, error }: v1.InitTransactionsResponse): void {
@@ -85,10 +85,10 @@ class WireProducer {
 }
 
 /** Retries a call while the coordinator is loading. */
-async function retried<T extends { error: v1.Error | undefined }>(ask: () => Promise<T>): Promise<T> {
+async function retried<T extends { error: v1.Error | undefined }>(call: () => Promise<T>): Promise<T> {
   for (;;) {
-    const answer = await ask();
-    if (errorCodeOf(answer.error) !== 'COORDINATOR_LOAD_IN_PROGRESS') return answer;
+    const response = await call();
+    if (errorCodeOf(response.error) !== 'COORDINATOR_LOAD_IN_PROGRESS') return response;
     await new Promise((resolve) => setImmediate(resolve));
   }
 }
@@ -156,10 +156,10 @@ test('a retried commit returns the same response, and a later abort is rejected'
   const producer = await new WireProducer('p').init();
   await producer.send('a');
   const { transactionalId, producerId, producerEpoch } = producer;
-  const ask = (commit: boolean) => transactions.endTransaction({ transactionalId, producerId, producerEpoch, commit });
-  const first = await ask(true);
-  expect(await ask(true)).toEqual(first);
-  expect(errorCodeOf((await ask(false)).error)).toBe('INVALID_TXN_STATE');
+  const call = (commit: boolean) => transactions.endTransaction({ transactionalId, producerId, producerEpoch, commit });
+  const first = await call(true);
+  expect(await call(true)).toEqual(first);
+  expect(errorCodeOf((await call(false)).error)).toBe('INVALID_TXN_STATE');
   expect(await read(READ_COMMITTED)).toEqual(['a']);
 });
 
@@ -167,11 +167,11 @@ test('aborts a transaction that exceeds its timeout', async () => {
   const producer = await new WireProducer('p').init(50);
   await producer.send('slow');
   let state: v1.TransactionState | undefined;
-  const look = async (): Promise<void> => {
+  const refreshState = async (): Promise<void> => {
     const { transactions: found } = await transactions.describeTransactions({ transactionalIds: ['p'] });
     state = found[0]?.state;
   };
-  while (state !== v1.TransactionState.COMPLETE_ABORT) await look();
+  while (state !== v1.TransactionState.COMPLETE_ABORT) await refreshState();
   expect(await producer.end(true)).toBe('INVALID_TXN_STATE');
   expect(await read(READ_COMMITTED)).toEqual([]);
 });
@@ -224,21 +224,24 @@ test('an operator can list, describe and abort a hanging transaction', async () 
 });
 
 test('a batch without the transactional flag commits by itself, unless its producer is fenced', async () => {
-  const whole = { isTransactional: false };
+  const singleBatch = { isTransactional: false };
   const early = await new WireProducer('p').init();
-  expect(await early.send('too early', 0, whole)).toBe('UNSUPPORTED_VERSION');
+  expect(await early.send('too early', 0, singleBatch)).toBe('UNSUPPORTED_VERSION');
   broker.controller.append({ $case: 'featureLevel', featureLevel: { name: TRANSACTION_VERSION, level: 4 } });
   await broker.caughtUp();
   const first = await new WireProducer('p').init();
-  expect([await first.send('a', 0, whole), await first.send('b', 0, whole)]).toEqual([undefined, undefined]);
+  expect([await first.send('a', 0, singleBatch), await first.send('b', 0, singleBatch)]).toEqual([
+    undefined,
+    undefined,
+  ]);
   expect(await read(READ_COMMITTED)).toEqual(['a', 'b']);
   // The sequence numbers continue in a regular transaction with the same epoch.
   await first.send('no');
   expect(await first.end(false)).toBeUndefined();
-  expect(await first.send('c', 0, whole)).toBeUndefined();
+  expect(await first.send('c', 0, singleBatch)).toBeUndefined();
   const second = await new WireProducer('p').init();
-  expect(await first.send('late', 0, whole)).toMatch(/PRODUCER_FENCED|INVALID_PRODUCER_EPOCH/);
-  expect(await second.send('d', 0, whole)).toBeUndefined();
+  expect(await first.send('late', 0, singleBatch)).toMatch(/PRODUCER_FENCED|INVALID_PRODUCER_EPOCH/);
+  expect(await second.send('d', 0, singleBatch)).toBeUndefined();
   expect(await read(READ_COMMITTED)).toEqual(['a', 'b', 'c', 'd']);
 });
 

@@ -60,19 +60,19 @@ export interface Balance {
 }
 
 const DISK = 0;
-const WRITTEN = 1;
-const LED = 2;
+const WRITE_RATE = 1;
+const LEADER_RATE = 2;
 const REPLICAS = 3;
 const LEADERS = 4;
-const KINDS = [DISK, WRITTEN, LED, REPLICAS, LEADERS] as const;
+const KINDS = [DISK, WRITE_RATE, LEADER_RATE, REPLICAS, LEADERS] as const;
 /** Idle partitions matter less than busy ones. */
 const WEIGHTS: Load = [1, 1, 1, 0.25, 0.25];
 /** Means below these thresholds (log size in bytes, and bytes per second) are treated as noise. */
-const LEAST_BYTES = 16 * 1024 * 1024;
-const LEAST_RATE = 10 * 1024;
+const MIN_BYTES = 16 * 1024 * 1024;
+const MIN_RATE = 10 * 1024;
 const MAX_DISK = 0.85;
 /** A change with a smaller gain is not worth the cost of copying. */
-const LEAST_GAIN = 1e-3;
+const MIN_GAIN = 1e-3;
 
 export function balance(partitions: readonly PartitionLoad[], options: BalanceOptions): Balance {
   const balancer = new Balancer(partitions, options);
@@ -104,8 +104,8 @@ class Balancer {
   readonly #capacities: ReadonlyMap<number, number>;
   readonly #changed = new Set<Draft>();
   /** Replicas by topic and broker. */
-  readonly #ofTopic = new Map<string, number>();
-  readonly #leastGain: number;
+  readonly #topicReplicaCounts = new Map<string, number>();
+  readonly #minGain: number;
   #copiedBytes = 0;
 
   constructor(
@@ -113,7 +113,7 @@ class Balancer {
     private readonly options: BalanceOptions,
   ) {
     const { brokers } = options;
-    this.#leastGain = options.oneMove === undefined ? LEAST_GAIN : 0;
+    this.#minGain = options.oneMove === undefined ? MIN_GAIN : 0;
     this.#racks = new Map(brokers.map(({ id, rack }) => [id, rack]));
     this.#machines = new Map(brokers.map((broker) => [broker.id, machineOf(broker)]));
     // Unless all disk capacities are known, treat them as equal.
@@ -125,8 +125,8 @@ class Balancer {
     const sum = (kind: number) => [...this.#loads.values()].reduce((total, load) => total + (load[kind] ?? 0), 0);
     const bytes = partitions.reduce((total, { sizeBytes, replicas }) => total + sizeBytes * replicas.length, 0);
     const isSeen = [
-      bytes >= LEAST_BYTES * brokers.length,
-      ...[WRITTEN, LED].map((kind) => sum(kind) >= LEAST_RATE * brokers.length),
+      bytes >= MIN_BYTES * brokers.length,
+      ...[WRITE_RATE, LEADER_RATE].map((kind) => sum(kind) >= MIN_RATE * brokers.length),
       true,
       true,
     ];
@@ -148,12 +148,12 @@ class Balancer {
   improve(): boolean {
     for (const { kind, broker } of this.#uneven()) {
       const found = this.#bestOfEach(kind, broker).sort((one, other) => rank(other) - rank(one));
-      const least = Math.max(this.#leastGain, (found[0]?.gain ?? 0) / 2);
+      const minGain = Math.max(this.#minGain, (found[0]?.gain ?? 0) / 2);
       let hasImproved = false;
       // Each change reduces the gain of the later ones.
       for (const { draft, replicas } of found) {
         const change = this.#change(draft, replicas);
-        if (change === undefined || change.gain < least) break;
+        if (change === undefined || change.gain < minGain) break;
         if (hasImproved && change.spread < 0) continue;
         this.#make(change);
         hasImproved = true;
@@ -176,7 +176,7 @@ class Balancer {
     this.#count(draft, draft.current, sign);
     for (const id of draft.current) {
       const key = `${id}/${draft.topic}`;
-      this.#ofTopic.set(key, (this.#ofTopic.get(key) ?? 0) + sign);
+      this.#topicReplicaCounts.set(key, (this.#topicReplicaCounts.get(key) ?? 0) + sign);
     }
   }
 
@@ -196,14 +196,14 @@ class Balancer {
 
   /** For each partition, finds the change that best corrects the broker's load. */
   #bestOfEach(kind: number, broker: number): Change[] {
-    const isTooMuch = (this.#loads.get(broker)?.[kind] ?? 0) > (this.#means[kind] ?? 0);
+    const isOverloaded = (this.#loads.get(broker)?.[kind] ?? 0) > (this.#means[kind] ?? 0);
     const found: Change[] = [];
     for (const draft of this.#drafts) {
-      if (draft.isBusy || (isTooMuch && !draft.current.includes(broker))) continue;
+      if (draft.isBusy || (isOverloaded && !draft.current.includes(broker))) continue;
       let best: Change | undefined;
-      for (const replicas of isTooMuch ? this.#away(draft, broker) : this.#towards(draft, broker)) {
+      for (const replicas of isOverloaded ? this.#movesFrom(draft, broker) : this.#movesTo(draft, broker)) {
         const change = this.#isPermitted(draft, replicas) ? this.#change(draft, replicas) : undefined;
-        if (change === undefined || change.gain <= this.#leastGain) continue;
+        if (change === undefined || change.gain <= this.#minGain) continue;
         if (best === undefined || rank(change) > rank(best)) best = change;
       }
       if (best !== undefined) found.push(best);
@@ -219,13 +219,13 @@ class Balancer {
     return from !== undefined && to !== undefined && oneMove(draft, from, to);
   }
 
-  #away({ current }: Draft, from: number): readonly (readonly number[])[] {
+  #movesFrom({ current }: Draft, from: number): readonly (readonly number[])[] {
     const led = current[0] === from ? current.slice(1).filter((id) => this.#loads.has(id)) : [];
     const others = [...this.#loads.keys()].filter((to) => this.#mayMove(current, from, to));
     return [...led.map((leader) => ledBy(current, leader)), ...others.map((to) => moved(current, from, to))];
   }
 
-  #towards({ current }: Draft, to: number): readonly (readonly number[])[] {
+  #movesTo({ current }: Draft, to: number): readonly (readonly number[])[] {
     if (current.includes(to)) return current[0] === to ? [] : [ledBy(current, to)];
     return current.filter((from) => this.#mayMove(current, from, to)).map((from) => moved(current, from, to));
   }
@@ -240,11 +240,11 @@ class Balancer {
   #change(draft: Draft, replicas: readonly number[]): Change | undefined {
     const { current, sizeBytes, replicas: original } = draft;
     // Moving a replica back to its original broker is free, and cancels the planned copy.
-    const copies = (of: readonly number[]) => of.filter((id) => !original.includes(id)).length;
+    const copies = (ids: readonly number[]) => ids.filter((id) => !original.includes(id)).length;
     const copiedBytes = (copies(replicas) - copies(current)) * sizeBytes;
     if (this.#copiedBytes + copiedBytes > this.options.maxBytes) return undefined;
     const added = replicas.find((id) => !current.includes(id));
-    if (added !== undefined && !this.#hasRoom(added, sizeBytes)) return undefined;
+    if (added !== undefined && !this.#hasSpace(added, sizeBytes)) return undefined;
     const touched = added === undefined ? current : [...current, added];
     const before = this.#unevenness(touched);
     this.#count(draft, current, -1);
@@ -253,7 +253,7 @@ class Balancer {
     this.#count(draft, replicas, -1);
     this.#count(draft, current, 1);
     const removed = current.find((id) => !replicas.includes(id));
-    const has = (id: number | undefined) => this.#ofTopic.get(`${id}/${draft.topic}`) ?? 0;
+    const has = (id: number | undefined) => this.#topicReplicaCounts.get(`${id}/${draft.topic}`) ?? 0;
     const spread = added === undefined ? 0 : has(removed) - 1 - (has(added) + 1);
     return { draft, replicas, copiedBytes, gain, spread };
   }
@@ -272,7 +272,7 @@ class Balancer {
     return sum;
   }
 
-  #hasRoom(id: number, bytes: number): boolean {
+  #hasSpace(id: number, bytes: number): boolean {
     const capacity = this.#capacities.get(id) ?? 1;
     return capacity === 1 || (this.#loads.get(id)?.[DISK] ?? 0) + bytes / capacity <= MAX_DISK;
   }
@@ -282,8 +282,8 @@ class Balancer {
       const load = this.#loads.get(id);
       if (load === undefined) return;
       const [isLeader, share] = [at === 0 ? 1 : 0, sizeBytes / (this.#capacities.get(id) ?? 1)];
-      const own: Load = [share, bytesPerSecond, isLeader * bytesPerSecond, 1, isLeader];
-      for (const kind of KINDS) load[kind] = (load[kind] ?? 0) + sign * own[kind];
+      const replicaLoad: Load = [share, bytesPerSecond, isLeader * bytesPerSecond, 1, isLeader];
+      for (const kind of KINDS) load[kind] = (load[kind] ?? 0) + sign * replicaLoad[kind];
     });
   }
 }
@@ -295,9 +295,9 @@ export function keepsSpread(
   from: number,
   to: number,
 ): boolean {
-  return domains.every((homes) => {
-    const [old, next] = [homes.get(from), homes.get(to)];
-    const on = (home: string | undefined) => replicas.filter((id) => homes.get(id) === home).length;
+  return domains.every((domainByBroker) => {
+    const [old, next] = [domainByBroker.get(from), domainByBroker.get(to)];
+    const on = (domain: string | undefined) => replicas.filter((id) => domainByBroker.get(id) === domain).length;
     return old === next || on(next) < on(old);
   });
 }

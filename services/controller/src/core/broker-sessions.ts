@@ -13,7 +13,7 @@ interface Session {
   readonly epoch: number;
   /** When the broker will be fenced unless a heartbeat arrives first. */
   deadlineMs: number;
-  heard: boolean;
+  hasHeartbeat: boolean;
   /** The metadata offset that the broker is known to have applied, exclusive. */
   metadataOffset: number;
   /** During controlled shutdown, the offset that the other brokers must apply before this one may stop. */
@@ -34,10 +34,10 @@ export class BrokerSessions {
   }
 
   /** Records contact from a registered broker and extends its session. */
-  heard(broker: Pick<BrokerImage, 'id' | 'epoch'>, metadataOffset: number, nowMs: number): void {
+  recordContact(broker: Pick<BrokerImage, 'id' | 'epoch'>, metadataOffset: number, nowMs: number): void {
     const session = this.#sessions.get(broker.id);
     const current = session?.epoch === broker.epoch ? session : this.#newSession(broker.epoch, nowMs);
-    current.heard = true;
+    current.hasHeartbeat = true;
     current.deadlineMs = nowMs + this.timeoutMs;
     current.metadataOffset = Math.max(current.metadataOffset, metadataOffset);
     this.#sessions.set(broker.id, current);
@@ -51,7 +51,9 @@ export class BrokerSessions {
 
   isAlive(broker: Pick<BrokerImage, 'id' | 'epoch'>, nowMs: number): boolean {
     const session = this.#sessions.get(broker.id);
-    return session !== undefined && session.epoch === broker.epoch && session.heard && session.deadlineMs > nowMs;
+    return (
+      session !== undefined && session.epoch === broker.epoch && session.hasHeartbeat && session.deadlineMs > nowMs
+    );
   }
 
   /** Returns the unfenced brokers whose sessions have expired. */
@@ -108,7 +110,7 @@ export class BrokerSessions {
     return {
       epoch,
       deadlineMs: nowMs + this.timeoutMs,
-      heard: false,
+      hasHeartbeat: false,
       metadataOffset: 0,
       shutdownOffset: undefined,
     };

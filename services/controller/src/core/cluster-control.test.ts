@@ -8,7 +8,7 @@ beforeEach(() => {
   core = new CoreCluster();
 });
 
-const refusedWith = (errorName: string) => expect.objectContaining({ errorName });
+const rejectedWith = (errorName: string) => expect.objectContaining({ errorName });
 
 test('a broker registers, is unfenced once caught up, shuts down and rejoins', () => {
   const first = core.registration(1);
@@ -71,7 +71,7 @@ test('controlled shutdown moves leaderships first, and completes once the other 
 
 describe('a broker whose disk is full', () => {
   /** Sends a heartbeat that reports these partitions of topic "a" as full. */
-  const beat = (id: number, ...partitions: number[]) =>
+  const heartbeat = (id: number, ...partitions: number[]) =>
     core.heartbeat(id, { fullReplicas: { topics: [{ topicId: 'id of a', partitions }] } });
   const leaders = () => core.image.topics.named('a')?.partitions.map(({ leader }) => leader);
   const elect = () => {
@@ -87,15 +87,15 @@ describe('a broker whose disk is full', () => {
 
   test('moves leaderships to in-sync replicas with free space, and back once space is freed', () => {
     core.writeTopic('a', [1, 2, 3], [1, 2], [1], [1, 2]);
-    beat(2, 0);
-    expect(beat(1, 0, 1, 2)).toEqual({ caughtUp: true, fenced: false, shouldShutDown: false });
+    heartbeat(2, 0);
+    expect(heartbeat(1, 0, 1, 2)).toEqual({ caughtUp: true, fenced: false, shouldShutDown: false });
     // The last partition is in another log directory.
     expect(leaders()).toEqual([3, 2, 1, 1]);
     expect(core.show('a', 0)).toBe('leader 3 at 1, isr 1,2,3');
     elect();
     expect(leaders()).toEqual([3, 2, 1, 1]);
     const { offset } = core.image;
-    beat(1, 0, 1, 2);
+    heartbeat(1, 0, 1, 2);
     expect(core.image.offset).toBe(offset);
     core.heartbeat(1);
     elect();
@@ -107,21 +107,21 @@ describe('a broker whose disk is full', () => {
     const resource = { type: v1.ConfigResourceType.TOPIC, name: 'a' };
     const ops = [{ key: 'min.insync.replicas', type: v1.AlterConfigOpType.SET, value: '2' }];
     core.run(alterConfigs(core.image, { resources: [{ resource, ops }], validateOnly: false }, core.settings));
-    beat(2, 0);
-    beat(3, 0);
-    beat(1, 0);
+    heartbeat(2, 0);
+    heartbeat(3, 0);
+    heartbeat(1, 0);
     expect(leaders()).toEqual([1]);
     core.heartbeat(3);
-    beat(1, 0);
+    heartbeat(1, 0);
     expect(leaders()).toEqual([1]);
     core.heartbeat(2);
-    beat(1, 0);
+    heartbeat(1, 0);
     expect(leaders()).toEqual([2]);
   });
 
   test('is elected leader only if no other replica is available', () => {
     core.writeTopic('a', [1, 2, 3]);
-    beat(2, 0);
+    heartbeat(2, 0);
     core.heartbeat(1, { wantFence: true });
     expect(leaders()).toEqual([3]);
     core.heartbeat(3, { wantFence: true });
@@ -202,7 +202,7 @@ describe('a second broker with the same id', () => {
   test('rejects a duplicate broker id while the first broker’s session is active', () => {
     core.join(1);
     core.now += SESSION_TIMEOUT_MS - 1;
-    expect(() => core.register(core.registration(1, elsewhere))).toThrow(refusedWith('DUPLICATE_BROKER_REGISTRATION'));
+    expect(() => core.register(core.registration(1, elsewhere))).toThrow(rejectedWith('DUPLICATE_BROKER_REGISTRATION'));
     core.now += 1;
     expect(core.register(core.registration(1, elsewhere)).brokerEpoch).toBeGreaterThan(0);
   });
@@ -289,12 +289,12 @@ test.each([
   ],
   ['a rack name that is too long', { rack: 'r'.repeat(256) }, 'INVALID_REGISTRATION'],
 ])('rejects a registration with %s', (_name, change, errorName) => {
-  expect(() => core.register(core.registration(1, change))).toThrow(refusedWith(errorName));
+  expect(() => core.register(core.registration(1, change))).toThrow(rejectedWith(errorName));
   expect(core.image.brokers.size).toBe(0);
 });
 
 test('rejects a heartbeat from an unregistered broker or with a stale broker epoch', () => {
-  expect(() => core.heartbeat(1)).toThrow(refusedWith('BROKER_ID_NOT_REGISTERED'));
+  expect(() => core.heartbeat(1)).toThrow(rejectedWith('BROKER_ID_NOT_REGISTERED'));
   core.join(1);
-  expect(() => core.heartbeat(1, { brokerEpoch: 0 })).toThrow(refusedWith('STALE_BROKER_EPOCH'));
+  expect(() => core.heartbeat(1, { brokerEpoch: 0 })).toThrow(rejectedWith('STALE_BROKER_EPOCH'));
 });

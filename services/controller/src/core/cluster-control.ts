@@ -1,6 +1,6 @@
 /**
  * Broker lifecycle: registration, heartbeats, fencing and controlled shutdown. Methods return decisions and modify only
- * the sessions, which are not replicated and learn of contacts through `heard` (broker-sessions.ts).
+ * the sessions, which are not replicated and learn of contacts through `recordContact` (broker-sessions.ts).
  * Protocol: docs/protocols/metadata.md, section 2.
  *
  * Broker states and all legal transitions:
@@ -92,7 +92,7 @@ export class ClusterControl {
   ): Decision<internal.BrokerHeartbeatResponse> {
     const broker = this.registered(image, request.brokerId, request.brokerEpoch);
     const caughtUp = request.metadataOffset > broker.epoch;
-    this.#generations.heard(broker, request.diskGeneration);
+    this.#generations.recordHeartbeat(broker, request.diskGeneration);
     if (request.diskGeneration !== undefined && request.metadataOffset > image.offset) {
       // A deposed controller may also lag behind a broker, but it cannot commit this record.
       const response = { caughtUp, fenced: broker.fenced, shouldShutDown: false, isMetadataOlder: true };
@@ -136,8 +136,8 @@ export class ClusterControl {
   #rejectDuplicate(existing: BrokerImage, request: internal.RegisterBrokerRequest, nowMs: number): void {
     // Two processes cannot bind the same address. A new incarnation with the same endpoints therefore proves that the
     // previous one is dead, and need not wait for its session to expire.
-    const isElsewhere = !sameEndpoints(existing.endpoints, request.endpoints);
-    if (isElsewhere && !existing.inControlledShutdown && this.sessions.isAlive(existing, nowMs)) {
+    const hasOtherEndpoints = !sameEndpoints(existing.endpoints, request.endpoints);
+    if (hasOtherEndpoints && !existing.inControlledShutdown && this.sessions.isAlive(existing, nowMs)) {
       const where = existing.machine === undefined ? '' : ` on machine ${existing.machine}`;
       throw new BarnabasError(
         'DUPLICATE_BROKER_REGISTRATION',

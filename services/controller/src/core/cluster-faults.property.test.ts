@@ -1,19 +1,19 @@
 import { runs } from '../../../../test/support/runs.js';
-import { ClusterLife } from '../test-kit/randomized-run.js';
-import type { LifeOptions } from '../test-kit/randomized-run.js';
+import { RandomizedClusterRun } from '../test-kit/randomized-run.js';
+import type { RunOptions } from '../test-kit/randomized-run.js';
 
 const SEEDS = 20;
 
-function live(seed: number, options: LifeOptions = {}): ClusterLife {
-  const life = new ClusterLife(seed, options);
-  life.run();
-  return life;
+function runCluster(seed: number, options: RunOptions = {}): RandomizedClusterRun {
+  const run = new RandomizedClusterRun(seed, options);
+  run.run();
+  return run;
 }
 
 test('invariants hold and no committed record is lost under random broker and replica failures', () => {
   const seen = { isr: 0, elr: 0, unclean: 0, reassignments: 0 };
   for (let seed = 1; seed <= runs(SEEDS); seed++) {
-    const { elections, endedReassignments } = live(seed);
+    const { elections, endedReassignments } = runCluster(seed);
     seen.isr += elections.isr;
     seen.elr += elections.elr;
     seen.unclean += elections.unclean;
@@ -23,9 +23,9 @@ test('invariants hold and no committed record is lost under random broker and re
   for (const count of Object.values(seen)) expect(count).toBeGreaterThan(runs(20, 0));
 });
 
-test.each(['watermark-below-min-isr', 'early-admission'] as const)('detects the injected bug %s', (plant) => {
+test.each(['watermark-below-min-isr', 'early-admission'] as const)('detects the injected bug %s', (bug) => {
   const find = () => {
-    for (let seed = 1; seed <= SEEDS; seed++) live(seed, { plant });
+    for (let seed = 1; seed <= SEEDS; seed++) runCluster(seed, { bug });
   };
   expect(find).toThrow(/a leader holds everything that was committed/);
 });

@@ -104,13 +104,13 @@ test('accepts only the quota keys that apply to the entity type', () => {
     request_percentage: '12.5',
   });
   expect(alter(change(quota('ips/10.0.0.1'), ['connection_creation_rate', SET, '5']))).toEqual([undefined]);
-  const refusals: readonly (readonly [string, Op])[] = [
+  const rejections: readonly (readonly [string, Op])[] = [
     ['users/olga', ['producer_byte_rate', SET, '0']],
     ['users/olga', ['connection_creation_rate', SET, '5']],
     ['ips/10.0.0.1', ['producer_byte_rate', SET, '5']],
     ['users/olga', ['byte_rate', DELETE]],
   ];
-  for (const [name, op] of refusals) expect(alter(change(quota(name), op))[0]?.code).toBe(ErrorCode.INVALID_CONFIG);
+  for (const [name, op] of rejections) expect(alter(change(quota(name), op))[0]?.code).toBe(ErrorCode.INVALID_CONFIG);
   expect(alter(change(quota('olga')))[0]?.code).toBe(ErrorCode.INVALID_REQUEST);
 });
 

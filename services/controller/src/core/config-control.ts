@@ -189,11 +189,11 @@ function entriesAfter(
   return after;
 }
 
-function checkVersion(image: MetadataImage, needed: number, what: string): void {
+function checkVersion(image: MetadataImage, needed: number, feature: string): void {
   if ((image.features.get(METADATA_VERSION) ?? 0) >= needed) return;
   throw new BarnabasError(
     'UNSUPPORTED_VERSION',
-    `${what} require metadata.version ${needed}. Upgrade all nodes to this release, then raise it with UpdateFeatures.`,
+    `${feature} require metadata.version ${needed}. Upgrade all nodes to this release, then raise it with UpdateFeatures.`,
   );
 }
 
@@ -244,8 +244,8 @@ function valueAfter(
       return checkedValue(kind, op.key, [...elements, ...added].join(','));
     }
     case v1.AlterConfigOpType.SUBTRACT: {
-      const gone = new Set(split(op.value));
-      const left = listOf(kind, op.key, current).filter((element) => !gone.has(element));
+      const removed = new Set(split(op.value));
+      const left = listOf(kind, op.key, current).filter((element) => !removed.has(element));
       return checkedValue(kind, op.key, left.join(','));
     }
     default:

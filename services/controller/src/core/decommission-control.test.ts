@@ -11,7 +11,7 @@ beforeEach(() => {
 
 const options = () => ({ defaults: core.settings.defaults, random: new SeededRandom(1) });
 const decommission = (id: number) => core.run(decommissionBroker(core.image, id, options()));
-const takeBack = (id: number) => core.run(cancelDecommission(core.image, id, options()));
+const cancel = (id: number) => core.run(cancelDecommission(core.image, id, options()));
 const unregister = (id: number) => core.run(unregisterBroker(core.image, id, core.sessions, core.now));
 
 /** Brings all added replicas into the ISR. */
@@ -24,7 +24,7 @@ function finishReassignments(): void {
   }
 }
 
-function lose(id: number): void {
+function expireBroker(id: number): void {
   core.now += SESSION_TIMEOUT_MS - 1;
   for (const broker of core.image.brokers.values()) if (broker.id !== id && !broker.fenced) core.heartbeat(broker.id);
   core.now += 1;
@@ -34,13 +34,14 @@ function lose(id: number): void {
 test('decommissioning moves every replica to other brokers, after which the broker can be unregistered', () => {
   for (const id of [4, 5]) core.join(id, { rack: 'rack-1' });
   core.createTopic('a', { partitions: 12, replicationFactor: 3 });
-  const onIt = core.image.topics.named('a')?.partitions.filter(({ replicas }) => replicas.includes(1)).length ?? 0;
-  expect(onIt).toBeGreaterThan(0);
-  expect(decommission(1)).toEqual({ remainingPartitions: onIt, stuck: [] });
+  const hostedCount =
+    core.image.topics.named('a')?.partitions.filter(({ replicas }) => replicas.includes(1)).length ?? 0;
+  expect(hostedCount).toBeGreaterThan(0);
+  expect(decommission(1)).toEqual({ remainingPartitions: hostedCount, stuck: [] });
   expect(core.broker(1).decommissioning).toBe(true);
   // Repeating the request changes nothing.
   const { image } = core;
-  expect(decommission(1)).toEqual({ remainingPartitions: onIt, stuck: [] });
+  expect(decommission(1)).toEqual({ remainingPartitions: hostedCount, stuck: [] });
   expect(core.image).toBe(image);
   for (const { replicas } of core.image.topics.named('a')?.partitions ?? []) {
     const racks = targetOf({ replicas, addingReplicas: [], removingReplicas: [1] }).map((id) => core.broker(id).rack);
@@ -53,7 +54,7 @@ test('decommissioning moves every replica to other brokers, after which the brok
   expect(Math.abs((held[0] ?? 0) - (held[1] ?? 0))).toBeLessThanOrEqual(1);
 
   expect(() => unregister(1)).toThrow(/is still running/);
-  lose(1);
+  expireBroker(1);
   unregister(1);
   expect(core.image.brokers.has(1)).toBe(false);
   expect(() => unregister(1)).toThrow(expect.objectContaining({ errorName: 'BROKER_ID_NOT_REGISTERED' }));
@@ -78,7 +79,7 @@ test('repeating the request replaces a target broker that has died', () => {
   const [holder = -1] = core.partition('a', 0).replicas;
   decommission(holder);
   const [chosen = -1] = core.partition('a', 0).addingReplicas;
-  lose(chosen);
+  expireBroker(chosen);
   decommission(holder);
   const { addingReplicas, removingReplicas } = core.partition('a', 0);
   expect(removingReplicas).toEqual([holder]);
@@ -98,12 +99,12 @@ test('cancelling a decommission keeps the replicas that have not moved yet', () 
   core.writeTopic('b', [1, 2], [1, 2]);
   decommission(1);
   core.alterPartition('b', 0, [...core.partition('b', 0).isr, ...core.partition('b', 0).addingReplicas]);
-  expect(takeBack(1)).toMatchObject({ stuck: [] });
+  expect(cancel(1)).toMatchObject({ stuck: [] });
   expect(core.broker(1).decommissioning).toBe(false);
   expect(core.partition('b', 0).replicas).not.toContain(1);
   expect(core.partition('b', 1)).toMatchObject({ replicas: expect.arrayContaining([1, 2]), addingReplicas: [] });
   const { image } = core;
-  takeBack(1);
+  cancel(1);
   expect(core.image).toBe(image);
 });
 
@@ -116,8 +117,8 @@ test('the decommissioning flag survives a broker restart', () => {
 test('does not unregister a broker that has replicas or is still running', () => {
   core.writeTopic('a', [1]);
   expect(() => decommission(9)).toThrow(expect.objectContaining({ errorName: 'BROKER_ID_NOT_REGISTERED' }));
-  expect(() => takeBack(9)).toThrow(expect.objectContaining({ errorName: 'BROKER_ID_NOT_REGISTERED' }));
-  lose(1);
+  expect(() => cancel(9)).toThrow(expect.objectContaining({ errorName: 'BROKER_ID_NOT_REGISTERED' }));
+  expireBroker(1);
   expect(() => unregister(1)).toThrow(/holds 1 replica\. Decommission it first/);
   // A broker that asked to be fenced is still running.
   core.heartbeat(2, { wantFence: true });
@@ -126,5 +127,5 @@ test('does not unregister a broker that has replicas or is still running', () =>
   unregister(2);
   core.write({ record: { $case: 'featureLevel', featureLevel: { name: 'metadata.version', level: 1 } } });
   expect(() => decommission(1)).toThrow(expect.objectContaining({ errorName: 'UNSUPPORTED_VERSION' }));
-  expect(() => takeBack(1)).toThrow(expect.objectContaining({ errorName: 'UNSUPPORTED_VERSION' }));
+  expect(() => cancel(1)).toThrow(expect.objectContaining({ errorName: 'UNSUPPORTED_VERSION' }));
 });

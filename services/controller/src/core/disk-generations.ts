@@ -13,7 +13,7 @@ const MAX_UNRECORDED_GENERATIONS = 60;
 export class DiskGenerations {
   readonly #reported = new Map<number, { readonly epoch: number; readonly generation: number }>();
 
-  heard(broker: BrokerImage, generation: number | undefined): void {
+  recordHeartbeat(broker: BrokerImage, generation: number | undefined): void {
     if (generation === undefined || generation <= (this.of(broker) ?? 0)) return;
     this.#reported.set(broker.id, { epoch: broker.epoch, generation });
   }

@@ -113,13 +113,13 @@ export function rebalanceLeaders(
 ): Decision<Rebalance> {
   const plan = new Plan(image);
   const elections = new PartitionElections(image, settings.defaults, full);
-  const lacking = imbalancedBrokers(image, settings.leaderImbalancePercentage);
+  const imbalanced = imbalancedBrokers(image, settings.leaderImbalancePercentage);
   const units: Unit[] = [];
   let hasMore = false;
   for (const topic of image.topics.values()) {
     for (const [number, partition] of topic.partitions.entries()) {
       const [preferred] = partition.replicas;
-      if (preferred === undefined || !lacking.has(preferred) || isReassigning(partition)) continue;
+      if (preferred === undefined || !imbalanced.has(preferred) || isReassigning(partition)) continue;
       if (!elections.canTakeOver({ topic, number, partition })) continue;
       hasMore = units.length >= MAX_REBALANCED_LEADERS;
       if (hasMore) break;

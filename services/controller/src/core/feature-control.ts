@@ -146,14 +146,14 @@ function replicationIn(image: MetadataImage): string | undefined {
     if (decommissioning) return `broker ${id} is being decommissioned`;
   }
   for (const { name, partitions } of image.topics.values()) {
-    if (partitions.some((partition) => !isPlain(partition))) {
+    if (partitions.some((partition) => !fitsFirstVersion(partition))) {
       return `topic ${name} has more than one replica, or other replication state`;
     }
   }
   return undefined;
 }
 
-function isPlain(partition: PartitionImage): boolean {
+function fitsFirstVersion(partition: PartitionImage): boolean {
   const { replicas, addingReplicas, removingReplicas, eligibleLeaderReplicas, lastKnownElr, offlineReplicas } =
     partition;
   const more = [addingReplicas, removingReplicas, eligibleLeaderReplicas, lastKnownElr, offlineReplicas];
@@ -176,15 +176,15 @@ function checkBrokers(image: MetadataImage, name: string, level: number): void {
 }
 
 function unsupported(
-  who: string,
+  node: string,
   supported: ReadonlyMap<string, FeatureRangeImage>,
   name: string,
   level: number,
 ): string {
   const range = supported.get(name);
-  const what =
+  const description =
     range === undefined ? 'does not support this feature' : `supports levels ${range.minLevel} to ${range.maxLevel}`;
-  return `Cannot set ${name} to ${level}: ${who} ${what}. Upgrade the node, or unregister it if it no longer exists.`;
+  return `Cannot set ${name} to ${level}: ${node} ${description}. Upgrade the node, or unregister it if it no longer exists.`;
 }
 
 function failed(text: string): BarnabasError {

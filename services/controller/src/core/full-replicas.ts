@@ -10,7 +10,7 @@ export class FullReplicas {
   readonly #failed = new Set<number>();
 
   /** Replaces the broker's previous report. */
-  heard(brokerId: number, topics: readonly internal.FullTopic[], haveAllDisksFailed = false): void {
+  recordHeartbeat(brokerId: number, topics: readonly internal.FullTopic[], haveAllDisksFailed = false): void {
     if (haveAllDisksFailed) this.#failed.add(brokerId);
     else this.#failed.delete(brokerId);
     if (topics.length === 0) this.#byBroker.delete(brokerId);

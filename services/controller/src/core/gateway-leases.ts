@@ -23,7 +23,7 @@ export class GatewayLeases {
   #listeningSinceMs = 0;
 
   /** Throws INVALID_REQUEST. */
-  heard(request: internal.GatewayHeartbeatRequest, nowMs: number): internal.GatewayHeartbeatResponse {
+  recordHeartbeat(request: internal.GatewayHeartbeatRequest, nowMs: number): internal.GatewayHeartbeatResponse {
     const { set, incarnationId, address, leaving } = request;
     if (incarnationId === '' || address === undefined || address.host === '' || address.port < 1) {
       throw new BarnabasError('INVALID_REQUEST', 'A gateway must specify its incarnation, host and port');

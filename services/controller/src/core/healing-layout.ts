@@ -48,7 +48,9 @@ export class HealingLayout {
       new Map(brokers.map((broker) => [broker.id, machineOf(broker)])),
       new Map(brokers.map(({ id, rack }) => [id, rack])),
     );
-    this.#openDomains = this.#domains.map((homes) => new Set(this.open.map(({ id }) => homes.get(id))).size);
+    this.#openDomains = this.#domains.map(
+      (domainByBroker) => new Set(this.open.map(({ id }) => domainByBroker.get(id))).size,
+    );
     this.partitions = [...image.topics.values()].flatMap((topic) =>
       topic.partitions.map((partition, number) => ({ topic, number, partition })),
     );
@@ -88,17 +90,18 @@ export class HealingLayout {
       .map(({ id }) => id)
       .filter((id) => !others.includes(id) && !at.partition.offlineReplicas.includes(id));
     let best = free;
-    for (const homes of this.#domains) {
-      const shared = (id: number): number => others.filter((other) => homes.get(other) === homes.get(id)).length;
-      const least = Math.min(...best.map(shared));
-      best = best.filter((id) => shared(id) === least);
+    for (const domainByBroker of this.#domains) {
+      const shared = (id: number): number =>
+        others.filter((other) => domainByBroker.get(other) === domainByBroker.get(id)).length;
+      const minShared = Math.min(...best.map(shared));
+      best = best.filter((id) => shared(id) === minShared);
     }
     const usage = (id: number): number => this.#usageWith(id, at);
-    const isPoor = (id: number): number =>
+    const penalty = (id: number): number =>
       Number(this.#suspect.has(id) || usage(id) > this.rules.settings.maxDiskUsage);
     return best
       .filter((id) => usage(id) <= MAX_REPAIR_USAGE)
-      .sort((one, other) => isPoor(one) - isPoor(other) || this.countOf(one) - this.countOf(other))[0];
+      .sort((one, other) => penalty(one) - penalty(other) || this.countOf(one) - this.countOf(other))[0];
   }
 
   /** Whether a move that is not a repair may take the replica from one broker to the other. */
@@ -121,9 +124,11 @@ export class HealingLayout {
 
   /** The number of machines and racks that the replicas could use in addition. */
   unusedDomains(replicas: readonly number[]): number {
-    return this.#domains.reduce((sum, homes, kind) => {
+    return this.#domains.reduce((sum, domainByBroker, kind) => {
       const possible = Math.min(replicas.length, this.#openDomains[kind] ?? 0);
-      return possible <= 1 ? sum : sum + Math.max(0, possible - new Set(replicas.map((id) => homes.get(id))).size);
+      return possible <= 1
+        ? sum
+        : sum + Math.max(0, possible - new Set(replicas.map((id) => domainByBroker.get(id))).size);
     }, 0);
   }
 

@@ -33,7 +33,7 @@ export class HealingRules {
   }
 
   /** How long a broker must be down before its replicas move. */
-  goneAfterMs(): number {
+  deadAfterMs(): number {
     return this.settings.delayMs;
   }
 
@@ -43,8 +43,8 @@ export class HealingRules {
   }
 
   /** So many missing brokers suggest a network or power failure, which copying would only make worse. */
-  isMassFailure(gone: number, brokers: number): boolean {
-    return gone > Math.max(1, Math.floor(brokers / 3));
+  isMassFailure(dead: number, brokers: number): boolean {
+    return dead > Math.max(1, Math.floor(brokers / 3));
   }
 
   mayMove(isManual: boolean): boolean {

@@ -70,7 +70,7 @@ class Step {
   readonly #elections: PartitionElections;
   readonly #moves = new Map<string, HealingMoveImage>();
   readonly #filling: Set<number>;
-  readonly #gone = new Set<number>();
+  readonly #dead = new Set<number>();
   readonly #records: internal.MetadataRecord[] = [];
   readonly #started: HealingMoveImage[] = [];
   readonly #problems: string[] = [];
@@ -99,11 +99,11 @@ class Step {
     if (hold === undefined) {
       this.#repair();
       // The other moves are optional, so they give way to repairs and to an operator's reassignments.
-      const isOwn = (at: PartitionAt): boolean => (this.#moves.get(keyOf(at))?.reason ?? 'gone') !== 'gone';
+      const isVoluntary = (at: PartitionAt): boolean => (this.#moves.get(keyOf(at))?.reason ?? 'gone') !== 'gone';
       const isBusy = (at: PartitionAt): boolean =>
-        isReassigning(at.partition) && at.partition.leader !== NO_LEADER && !isOwn(at);
+        isReassigning(at.partition) && at.partition.leader !== NO_LEADER && !isVoluntary(at);
       if (this.#started.length === 0 && !this.#layout.partitions.some(isBusy)) {
-        this.#relieveDisks();
+        this.#drainFullDisks();
         this.#spread();
         this.#fill();
       }
@@ -126,13 +126,13 @@ class Step {
     const holds = (id: number, counts: (at: PartitionAt) => boolean): boolean =>
       this.#layout.partitions.some((at) => at.partition.replicas.includes(id) && counts(at));
     for (const broker of down.filter(({ id }) => holds(id, () => true))) {
-      const leftMs = rules.goneAfterMs() - history.unchangedMs(broker, nowMs);
+      const leftMs = rules.deadAfterMs() - history.unchangedMs(broker, nowMs);
       if (leftMs > 0)
         return `Broker ${broker.id} is down. Its replicas move in ${duration(leftMs)}, unless it returns.`;
-      this.#gone.add(broker.id);
+      this.#dead.add(broker.id);
     }
     // A broker that has only replicas which can never move must not block all later repairs.
-    const missed = [...this.#gone].filter((id) =>
+    const missed = [...this.#dead].filter((id) =>
       holds(id, (at) => at.partition.replicas.length > 1 && this.#mayMove(at)),
     );
     const brokers = this.image.brokers.size - down.length + missed.length;
@@ -150,8 +150,8 @@ class Step {
       const { offlineReplicas } = at.partition;
       const move = this.#moves.size === 0 ? undefined : this.#moves.get(keyOf(at));
       // An offline replica keeps a move from completing.
-      const isStuck = move !== undefined && history.ageOf(move, nowMs) > rules.goneAfterMs();
-      return targetOf(at.partition).some((id) => this.#gone.has(id) || (isStuck && offlineReplicas.includes(id)));
+      const isStuck = move !== undefined && history.ageOf(move, nowMs) > rules.deadAfterMs();
+      return targetOf(at.partition).some((id) => this.#dead.has(id) || (isStuck && offlineReplicas.includes(id)));
     });
     for (const at of damaged.sort((one, other) => one.partition.isr.length - other.partition.isr.length)) {
       const problem = this.#repairOne(at);
@@ -163,16 +163,16 @@ class Step {
   #repairOne(at: PartitionAt): string | undefined {
     const { partition } = at;
     const { leader, isr, offlineReplicas, addingReplicas } = partition;
-    const isOwn = this.#moves.has(keyOf(at));
+    const isVoluntary = this.#moves.has(keyOf(at));
     if (!this.#mayMove(at))
       return `was placed by hand. Reassign it, or run "barnabas healing release ${at.topic.name}".`;
     if (leader === NO_LEADER || offlineReplicas.includes(leader))
       return 'has no leader to copy from. Start one of its brokers.';
-    if (isReassigning(partition) && !isOwn)
+    if (isReassigning(partition) && !isVoluntary)
       return 'is being reassigned to a broker that is gone. Change or cancel that reassignment.';
-    if (!isOwn && !this.#hasSlot()) return undefined;
+    if (!isVoluntary && !this.#hasSlot()) return undefined;
     const target = [...targetOf(partition)];
-    const isDead = (id: number): boolean => (this.#gone.has(id) || offlineReplicas.includes(id)) && !isr.includes(id);
+    const isDead = (id: number): boolean => (this.#dead.has(id) || offlineReplicas.includes(id)) && !isr.includes(id);
     for (const [index, id] of target.entries()) {
       if (!isDead(id)) continue;
       const replacement = this.#layout.replacementFor(
@@ -180,7 +180,7 @@ class Step {
         target.filter((other) => !isDead(other)),
       );
       if (replacement === undefined) {
-        if (isOwn && addingReplicas.every(isDead)) this.#cancel(at);
+        if (isVoluntary && addingReplicas.every(isDead)) this.#cancel(at);
         return 'needs another broker with free space, in a rack and on a machine that keep its replicas apart. Add a broker.';
       }
       target[index] = replacement;
@@ -189,7 +189,7 @@ class Step {
     return undefined;
   }
 
-  #relieveDisks(): void {
+  #drainFullDisks(): void {
     const { history, rules } = this.input;
     for (const [id, disks] of history.disks) {
       if (!serves(this.image.brokers.get(id))) continue;
@@ -236,21 +236,22 @@ class Step {
     for (;;) {
       const counts = ids.map((id) => layout.countOf(id));
       const mean = counts.reduce((sum, count) => sum + count, 0) / ids.length;
-      const lacks = (id: number, share: number): boolean =>
+      const isUnderfilled = (id: number, share: number): boolean =>
         layout.countOf(id) < share * mean && layout.countOf(id) + 2 <= Math.max(...counts);
-      for (const id of this.#filling) if (!ids.includes(id) || !lacks(id, 1 - FILL_TOLERANCE)) this.#filling.delete(id);
-      const needy = ids.filter((id) => this.#filling.has(id) || lacks(id, NEARLY_EMPTY));
-      if (needy.length === 0 || !this.#hasSlot() || !this.#fillOne(needy)) return;
+      for (const id of this.#filling)
+        if (!ids.includes(id) || !isUnderfilled(id, 1 - FILL_TOLERANCE)) this.#filling.delete(id);
+      const underfilled = ids.filter((id) => this.#filling.has(id) || isUnderfilled(id, NEARLY_EMPTY));
+      if (underfilled.length === 0 || !this.#hasSlot() || !this.#fillOne(underfilled)) return;
     }
   }
 
   /** Balances by replica and leader counts alone. Sizes and traffic change all the time, and would never settle. */
-  #fillOne(needy: readonly number[]): boolean {
+  #fillOne(underfilled: readonly number[]): boolean {
     const layout = this.#layout;
     const permits = (at: PartitionAt, from: number, to: number): boolean =>
-      needy.includes(to) && layout.countOf(from) >= layout.countOf(to) + 2 && layout.mayMove(at, from, to);
+      underfilled.includes(to) && layout.countOf(from) >= layout.countOf(to) + 2 && layout.mayMove(at, from, to);
     const movable = layout.partitions.filter(
-      (at) => this.#isIdle(at) && at.partition.replicas.some((from) => needy.some((to) => permits(at, from, to))),
+      (at) => this.#isIdle(at) && at.partition.replicas.some((from) => underfilled.some((to) => permits(at, from, to))),
     );
     if (movable.length === 0) return false;
     const stride = Math.ceil(movable.length / MAX_FILL_CANDIDATES);
@@ -276,7 +277,7 @@ class Step {
     }).changes;
     const at = change && candidate(change);
     if (change === undefined || at === undefined) return false;
-    for (const id of change.replicas) if (needy.includes(id)) this.#filling.add(id);
+    for (const id of change.replicas) if (underfilled.includes(id)) this.#filling.add(id);
     this.#start(at, change.replicas, 'fill');
     return true;
   }

@@ -16,7 +16,7 @@ const { defaults } = new CoreCluster().settings;
 const codeOf = (result: { readonly error?: { readonly code: number } | undefined }) => result.error?.code ?? 0;
 
 /** Expires one broker's session, while the others keep sending heartbeats. */
-function lose(id: number): void {
+function expireBroker(id: number): void {
   core.now += SESSION_TIMEOUT_MS - 1;
   for (const broker of core.image.brokers.values()) {
     if (broker.id !== id && !broker.fenced) core.heartbeat(broker.id);
@@ -108,7 +108,7 @@ describe('AlterPartition', () => {
   test('rejects ISR members that are fenced, have a stale broker epoch, or are new and shutting down', () => {
     core.alterPartition('a', 0, [1]);
     const stale = [1, 2].map((id) => ({ brokerId: id, brokerEpoch: core.broker(id).epoch }));
-    lose(2);
+    expireBroker(2);
     expect(codeOf(core.alterPartition('a', 0, [1, 2]))).toBe(ErrorCode.INELIGIBLE_REPLICA);
     core.join(2);
     expect(codeOf(core.alterPartition('a', 0, [], { isr: stale }))).toBe(ErrorCode.INELIGIBLE_REPLICA);
@@ -124,8 +124,8 @@ describe('AlterPartition', () => {
       return { topicId: 'id of a', partition, leaderEpoch: 0, partitionEpoch: 0, isr: members };
     };
     core.writeTopic('b', [1], [1]);
-    const ofB = (partition: number) => ({ ...entry(partition, [1]), topicId: 'id of b' });
-    const entries = [entry(0, [1]), entry(1, [1]), ofB(0), ofB(1), ofB(1)];
+    const entryOfB = (partition: number) => ({ ...entry(partition, [1]), topicId: 'id of b' });
+    const entries = [entry(0, [1]), entry(1, [1]), entryOfB(0), entryOfB(1), entryOfB(1)];
     const results = core.run(alterPartitions(core.image, core.broker(1), entries, defaults));
     expect(results.map(codeOf)).toEqual([
       0,
@@ -235,21 +235,21 @@ describe('a replica that has lost records', () => {
     const type = v1.ElectionType.UNCLEAN;
     core.run(electLeaders(core.image, { type, topics: [{ topic: 'a', partitions: [0] }] }, defaults));
   };
-  const lostOnes = () => core.partition('a', 0).lostReplicas?.map(({ brokerId }) => brokerId) ?? [];
+  const lostBrokerIds = () => core.partition('a', 0).lostReplicas?.map(({ brokerId }) => brokerId) ?? [];
 
   test('becomes an ordinary follower if other replicas have the records', () => {
     report();
     expect(core.show('a')).toBe('leader 2 at 1, isr 2,3, offline 1');
     core.join(1);
     expect(core.show('a')).toBe('leader 2 at 1, isr 2,3');
-    expect(lostOnes()).toEqual([]);
+    expect(lostBrokerIds()).toEqual([]);
   });
 
   test('stays offline as the last replica, even after a restart, until the loss is accepted', () => {
     setConfig('unclean.leader.election.enable', 'true');
     core.alterPartition('a', 0, [1]);
-    lose(2);
-    lose(3);
+    expireBroker(2);
+    expireBroker(3);
     report();
     core.join(1);
     core.run(core.cluster.repair(core.image));
@@ -268,12 +268,12 @@ describe('a replica that has lost records', () => {
       isr: [1],
       offlineReplicas: [],
     });
-    expect(lostOnes()).toEqual([1]);
+    expect(lostBrokerIds()).toEqual([1]);
     // It stays the leader when other brokers return, and then reports that it has recovered.
     core.join(2);
     core.run(core.cluster.repair(core.image));
     expect(core.alterPartition('a', 0, [1])).toMatchObject({ error: undefined, leader: 1 });
-    expect(lostOnes()).toEqual([]);
+    expect(lostBrokerIds()).toEqual([]);
   });
 
   test('marks unreplicated partitions as lost when their broker returns with another log directory', () => {
@@ -329,7 +329,7 @@ describe('a broker that restarts', () => {
 
   test('an eligible replica takes over from the last ISR member after its unclean restart', () => {
     setConfig('flush.messages', '1000');
-    lose(2);
+    expireBroker(2);
     core.join(1);
     expect(core.show('a')).toBe('leader 3 at 1, isr 3, elr 2');
   });

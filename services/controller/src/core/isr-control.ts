@@ -112,22 +112,22 @@ function epochBumpRecord({ topic, number, partition }: PartitionAt): internal.Me
   return { record: { $case: 'partitionChange', partitionChange } };
 }
 
-interface Named {
+interface PartitionId {
   readonly topicId: string;
   readonly partition: number;
 }
 
-function keyOf({ topicId, partition }: Named): string {
+function keyOf({ topicId, partition }: PartitionId): string {
   return `${partition}/${topicId}`;
 }
 
-function timesNamed(entries: readonly Named[]): ReadonlyMap<string, number> {
+function timesNamed(entries: readonly PartitionId[]): ReadonlyMap<string, number> {
   const times = new Map<string, number>();
   for (const entry of entries) times.set(keyOf(entry), (times.get(keyOf(entry)) ?? 0) + 1);
   return times;
 }
 
-function existing(image: MetadataImage, { topicId, partition: number }: Named): PartitionAt {
+function existing(image: MetadataImage, { topicId, partition: number }: PartitionId): PartitionAt {
   const topic = image.topics.withId(topicId);
   if (topic === undefined) {
     throw new BarnabasError('UNKNOWN_TOPIC_ID', `Topic id ${JSON.stringify(topicId)} does not exist`);

@@ -39,7 +39,7 @@ export function checkReplicationServed(image: MetadataImage): void {
 export class PartitionElections {
   readonly brokerStates: BrokerStates;
   readonly #rules = new Map<string, TopicRules>();
-  readonly #remembersLeaders: boolean;
+  readonly #tracksLastLeader: boolean;
 
   constructor(
     private readonly image: MetadataImage,
@@ -47,7 +47,7 @@ export class PartitionElections {
     private readonly full?: FullReplicas,
   ) {
     this.brokerStates = brokerStatesOf(image);
-    this.#remembersLeaders = isReplicationServed(image);
+    this.#tracksLastLeader = isReplicationServed(image);
   }
 
   rulesOf({ name }: TopicImage): TopicRules {
@@ -69,13 +69,13 @@ export class PartitionElections {
   /** Returns the record that results from the event, or undefined if nothing changes. */
   change({ topic, number, partition }: PartitionAt, event: PartitionEvent): internal.MetadataRecord | undefined {
     const { brokerStates, full } = this;
-    const surroundings = {
+    const context = {
       brokerStates,
       rules: this.rulesOf(topic),
-      remembersLeaders: this.#remembersLeaders,
+      tracksLastLeader: this.#tracksLastLeader,
       ...(full && { isFull: (id: number) => full.has(id, topic.id, number) }),
     };
-    const change = changePartition(partition, event, surroundings);
+    const change = changePartition(partition, event, context);
     return changeRecord({ topicId: topic.id, partition: number }, partition, change);
   }
 }

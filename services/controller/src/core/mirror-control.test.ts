@@ -72,7 +72,7 @@ test('stores the source epochs that a mirror leader reports, and bumps the leade
   const { id: topicId = '' } = topic('orders') ?? {};
   const broker = core.image.brokers.get(1);
   if (broker === undefined) throw new Error('the broker has joined');
-  const tell = (leaderEpoch: number, cutOffset?: number) =>
+  const report = (leaderEpoch: number, cutOffset?: number) =>
     core.run(
       alterMirrorPartition(core.image, broker, {
         brokerId: 1,
@@ -85,15 +85,15 @@ test('stores the source epochs that a mirror leader reports, and bumps the leade
         sourceEpochs: [{ leaderEpoch: 4, startOffset: 0 }],
       }),
     );
-  tell(0);
-  tell(0, 5);
+  report(0);
+  report(0, 5);
   expect(topic('orders')?.partitions[1]).toMatchObject({
     leaderEpoch: 1,
     mirror: { sourceEpochs: [{ leaderEpoch: 4, startOffset: 0 }], cut: { offset: 5, endOffset: 9, leaderEpoch: 1 } },
   });
-  expect(() => tell(0)).toThrow('in epoch 1');
+  expect(() => report(0)).toThrow('in epoch 1');
   alter(MirrorAction.PROMOTE);
-  expect(() => tell(2)).toThrow('is not currently a mirror');
+  expect(() => report(2)).toThrow('is not currently a mirror');
 });
 
 test('rejects a metadata.version downgrade while cluster links exist', () => {

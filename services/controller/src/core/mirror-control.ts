@@ -102,9 +102,9 @@ const CHANGES: Readonly<Partial<Record<v1.MirrorAction, Change>>> = {
 /** Returns all topics of the link to which the change applies. */
 function topicsOf(image: MetadataImage, link: string, change: Change): string[] {
   const state = change === resume ? 'paused' : 'mirroring';
-  const isMeant = ({ mirror }: TopicImage): boolean =>
+  const isSelected = ({ mirror }: TopicImage): boolean =>
     mirror?.link === link && (mirror.state === state || (change === promote && mirror.state === 'paused'));
-  return [...image.topics.values()].filter(isMeant).map(({ name }) => name);
+  return [...image.topics.values()].filter(isSelected).map(({ name }) => name);
 }
 
 function promote(topic: TopicImage, link: string): internal.MetadataRecord[] {

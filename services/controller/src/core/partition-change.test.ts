@@ -3,7 +3,7 @@ import { NO_LEADER } from '@barnabas/metadata';
 import { changePartition, isReassigning, targetOf } from './partition-change.js';
 import type { PartitionChange, PartitionEvent, PartitionState } from './partition-change.js';
 
-interface World {
+interface Conditions {
   /** The running brokers. Those in `leaving` are shutting down. */
   readonly up: readonly number[];
   readonly leaving?: readonly number[];
@@ -17,12 +17,12 @@ function state(change: Partial<PartitionState>): PartitionState {
   return { replicas, isr: replicas, leader: replicas[0] ?? NO_LEADER, offlineReplicas: [], ...none, ...change };
 }
 
-function after(partition: PartitionState, event: PartitionEvent, world: World): PartitionChange {
-  const { up, leaving = [], minIsr = 1, unclean = false } = world;
+function after(partition: PartitionState, event: PartitionEvent, conditions: Conditions): PartitionChange {
+  const { up, leaving = [], minIsr = 1, unclean = false } = conditions;
   return changePartition(partition, event, {
     brokerStates: { isUp: (id) => up.includes(id), serves: (id) => up.includes(id) && !leaving.includes(id) },
     rules: { minIsr: (replicas) => Math.min(minIsr, replicas), isUncleanAllowed: () => unclean },
-    remembersLeaders: true,
+    tracksLastLeader: true,
   });
 }
 
@@ -42,21 +42,21 @@ describe('broker failures and restarts', () => {
   });
 
   test('a replica that leaves an undersized ISR stays eligible, and is elected if no ISR member is left', () => {
-    const world = { minIsr: 2, up: [1, 2, 3] };
-    const first = after(state({}), {}, { ...world, up: [1, 2] });
+    const conditions = { minIsr: 2, up: [1, 2, 3] };
+    const first = after(state({}), {}, { ...conditions, up: [1, 2] });
     expect(show(first)).toBe('1 isr 1,2');
-    const second = after(first.next, {}, { ...world, up: [1] });
+    const second = after(first.next, {}, { ...conditions, up: [1] });
     expect(show(second)).toBe('1 isr 1, elr 2');
-    const third = after(second.next, {}, { ...world, up: [] });
+    const third = after(second.next, {}, { ...conditions, up: [] });
     expect(show(third)).toBe('-1* isr 1, elr 2, last 1');
     // Broker 3 left before the ISR became too small, so it may lack committed records.
-    expect(show(after(third.next, {}, { ...world, up: [3] }))).toBe('-1 isr 1, elr 2, last 1');
-    const fourth = after(third.next, {}, { ...world, up: [2, 3] });
+    expect(show(after(third.next, {}, { ...conditions, up: [3] }))).toBe('-1 isr 1, elr 2, last 1');
+    const fourth = after(third.next, {}, { ...conditions, up: [2, 3] });
     expect(show(fourth)).toBe('2* isr 2, elr 1');
     // Broker 1 had all records when the high watermark stopped advancing, so it may lead again too.
-    expect(show(after(fourth.next, {}, { ...world, up: [1, 3] }))).toBe('1* isr 1, elr 2');
+    expect(show(after(fourth.next, {}, { ...conditions, up: [1, 3] }))).toBe('1* isr 1, elr 2');
     const isr = [2, 1];
-    expect(show(after(fourth.next, { isr }, world))).toBe('2 isr 2,1');
+    expect(show(after(fourth.next, { isr }, conditions))).toBe('2 isr 2,1');
   });
 
   test('if all replicas fail at once, they stay in the ISR and any of them can be elected', () => {
@@ -135,10 +135,10 @@ describe('offline replicas and possible data loss', () => {
 
   test('a broker that may have lost records loses its eligibility, unless it is the last replica', () => {
     const shrunk = state({ isr: [1], leader: -1, eligibleLeaderReplicas: [2] });
-    const world = { up: [3], minIsr: 2 };
-    expect(show(after(shrunk, { mayMissRecords: 2 }, world))).toBe('-1 isr 1');
-    expect(show(after(shrunk, { mayMissRecords: 1 }, world))).toBe('-1 isr 2');
-    expect(show(after(state({ isr: [1], leader: -1 }), { mayMissRecords: 1 }, world))).toBe('-1 isr 1');
+    const conditions = { up: [3], minIsr: 2 };
+    expect(show(after(shrunk, { mayMissRecords: 2 }, conditions))).toBe('-1 isr 1');
+    expect(show(after(shrunk, { mayMissRecords: 1 }, conditions))).toBe('-1 isr 2');
+    expect(show(after(state({ isr: [1], leader: -1 }), { mayMissRecords: 1 }, conditions))).toBe('-1 isr 1');
     expect(show(after(state({}), { mayMissRecords: 1 }, { up: [2, 3] }))).toBe('2* isr 2,3');
   });
 });
@@ -192,7 +192,7 @@ test('a preferred election picks the preferred replica only if it is in sync and
 const ids = [1, 2, 3, 4, 5];
 
 /** Generates any state that the invariants allow, together with an event. */
-const anything = fc
+const anyCase = fc
   .record({
     replicas: fc.shuffledSubarray(ids, { minLength: 1 }),
     removing: fc.subarray(ids),
@@ -228,10 +228,12 @@ const anything = fc
     };
     // Mirror the checks of isr-control.ts: all members are running, and new ones are not shutting down.
     const mayStay = (id: number) => raw.up.includes(id) && (isr.includes(id) || !raw.leaving.includes(id));
-    const asked = raw.up.includes(leader) ? [...new Set([leader, ...within(raw.asked).filter(mayStay)])] : undefined;
+    const proposedIsr = raw.up.includes(leader)
+      ? [...new Set([leader, ...within(raw.asked).filter(mayStay)])]
+      : undefined;
     // A newly registered broker is fenced.
     const up = raw.kind === 'miss' ? raw.up.filter((id) => id !== raw.who) : raw.up;
-    return { partition, event: eventOf(raw.kind, raw.who, asked), world: { ...raw, up } };
+    return { partition, event: eventOf(raw.kind, raw.who, proposedIsr), world: { ...raw, up } };
   });
 
 function eventOf(kind: string, who: number, isr: readonly number[] | undefined): PartitionEvent {
@@ -254,7 +256,7 @@ function eventOf(kind: string, who: number, isr: readonly number[] | undefined):
 
 test('the partition invariants hold for every state, event and set of brokers', () => {
   fc.assert(
-    fc.property(anything, ({ partition, event, world }) => {
+    fc.property(anyCase, ({ partition, event, world }) => {
       const change = after(partition, event, world);
       const { next, newLeaderEpoch } = change;
       const serves = (id: number) => world.up.includes(id) && !world.leaving.includes(id);

@@ -69,7 +69,7 @@ export interface PartitionContext {
   readonly brokerStates: BrokerStates;
   readonly rules: PartitionRules;
   /** Whether metadata.version supports recording the last known leader. */
-  readonly remembersLeaders: boolean;
+  readonly tracksLastLeader: boolean;
   /** Whether the broker's disk is too full for this partition's records. If absent, no disk is full. */
   readonly isFull?: (brokerId: number) => boolean;
 }
@@ -92,9 +92,9 @@ export function isReassigning({ addingReplicas, removingReplicas }: Assignment):
 export function changePartition(
   partition: PartitionState,
   event: PartitionEvent,
-  surroundings: PartitionContext,
+  context: PartitionContext,
 ): PartitionChange {
-  const transition = new Transition(partition, event, surroundings);
+  const transition = new Transition(partition, event, context);
   const next = transition.next();
   assert(next.isr.length > 0, 'an ISR is never empty', { isr: partition.isr.join(), event: JSON.stringify(event) });
   const newLeaderEpoch =
@@ -118,7 +118,7 @@ interface Elected {
   readonly accepted?: number;
 }
 
-const isOf =
+const isOnBroker =
   (id: number) =>
   ({ brokerId }: LostReplicaImage): boolean =>
     brokerId === id;
@@ -157,7 +157,7 @@ class Transition {
     const { isr, leader, clean, accepted } = this.#elect(assignment, minIsr);
     const lostReplicas = this.#lost().filter(({ brokerId }) => isr.includes(brokerId));
     const isUnusable = (id: number) =>
-      this.#isOffline(id) && id !== accepted && (this.#isKnownOffline(id) || lostReplicas.some(isOf(id)));
+      this.#isOffline(id) && id !== accepted && (this.#isKnownOffline(id) || lostReplicas.some(isOnBroker(id)));
     return {
       replicas,
       addingReplicas,
@@ -182,8 +182,8 @@ class Transition {
 
     const canLead = (id: number) => brokerStates.serves(id) && !this.#isOffline(id);
     const eligible = this.#eligible(replicas, [], Infinity).filter((id) => !this.#wasInIsr(id));
-    const heir = replicas.find((id) => eligible.includes(id) && canLead(id));
-    if (heir !== undefined) return { isr: [heir], leader: heir, clean: true };
+    const successor = replicas.find((id) => eligible.includes(id) && canLead(id));
+    if (successor !== undefined) return { isr: [successor], leader: successor, clean: true };
 
     if (this.event.election === 'unclean' || rules.isUncleanAllowed()) {
       const uncleanLeader = [...this.#lastLeader(), ...replicas].find((id) => replicas.includes(id) && canLead(id));
@@ -191,10 +191,10 @@ class Transition {
     }
     const last = this.#lastKnownIsr(assignment, isr, eligible);
     // This leader rejects all clients with a description of its loss, until an unclean election accepts the loss.
-    const loser = last.find((id) => brokerStates.serves(id) && this.#lost().some(isOf(id)));
-    if (loser === undefined) return { isr: last, leader: NO_LEADER, clean: true };
-    if (this.event.election !== 'unclean') return { isr: last, leader: loser, clean: true };
-    return { isr: [loser], leader: loser, clean: false, accepted: loser };
+    const replicaWithLoss = last.find((id) => brokerStates.serves(id) && this.#lost().some(isOnBroker(id)));
+    if (replicaWithLoss === undefined) return { isr: last, leader: NO_LEADER, clean: true };
+    if (this.event.election !== 'unclean') return { isr: last, leader: replicaWithLoss, clean: true };
+    return { isr: [replicaWithLoss], leader: replicaWithLoss, clean: false, accepted: replicaWithLoss };
   }
 
   /** Returns the replicas with free space if there are enough of them to commit records, otherwise all replicas. */
@@ -255,7 +255,7 @@ class Transition {
 
   #lastLeader(): readonly number[] {
     const { leader, lastKnownElr } = this.partition;
-    if (!this.context.remembersLeaders) return [];
+    if (!this.context.tracksLastLeader) return [];
     return leader === NO_LEADER ? lastKnownElr : [leader];
   }
 
@@ -274,7 +274,7 @@ class Transition {
     if (id === offline || id === lost?.brokerId) return true;
     if (!this.partition.offlineReplicas.includes(id) || isr?.includes(id) === true) return false;
     // A restart does not recover lost records.
-    return id !== restarted || this.#lost().some(isOf(id));
+    return id !== restarted || this.#lost().some(isOnBroker(id));
   }
 
   /** Returns the replicas that have lost records and have not yet confirmed that they continue without them. */

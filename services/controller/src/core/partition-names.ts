@@ -10,9 +10,9 @@ export function partitionNamed(image: MetadataImage, name: string, number: numbe
   const topic = image.topics.named(name);
   const partition = topic?.partitions[number];
   if (topic !== undefined && partition !== undefined) return { topic, number, partition };
-  const what =
+  const description =
     topic === undefined ? `Topic ${JSON.stringify(name)} does not exist` : `Topic ${name} has no partition ${number}`;
-  throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', what);
+  throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', description);
 }
 
 /**

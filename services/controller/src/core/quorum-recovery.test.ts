@@ -14,8 +14,8 @@ test.each([
   ['a log that lags', at(3, 80), at(3, 90), 'copy'],
   ['the uncommitted entries of a deposed leader', at(2, 100), at(3, 90), 'copy'],
   ['a controller that started with an empty disk', at(5, 10), at(3, 90), 'copy'],
-])('picks the newer metadata between a broker’s copy and %s', (_, own, copied, expected) => {
-  const { newest, image } = recover([log(own), copy(copied)]);
+])('picks the newer metadata between a broker’s copy and %s', (_, logImage, copied, expected) => {
+  const { newest, image } = recover([log(logImage), copy(copied)]);
   expect(newest.name).toBe(expected);
   expect(fateInRecovery(copied, image)).toBe('kept');
   expect(image.offset).toBeGreaterThan(1_000_000);

@@ -50,7 +50,7 @@ export function recoverMetadata(
   checkOneCluster(sources);
   const newest = chosen ?? newestOf(sources);
   const images = sources.map(({ image }) => image);
-  const highest = (of: (image: MetadataImage) => number): number => Math.max(...images.map(of));
+  const highest = (valueOf: (image: MetadataImage) => number): number => Math.max(...images.map(valueOf));
   // The time orders recoveries that do not know of each other.
   const term = Math.max(highest((one) => one.term) + MARGINS.term, Math.floor((nowMs - START_OF_2020_MS) / 10_000));
   const epoch = recoveryEpochOf(newest.image);

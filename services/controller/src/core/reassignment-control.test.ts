@@ -29,7 +29,7 @@ function placement(partition = 0): string {
   return `${replicas.join()} +${addingReplicas.join()} -${removingReplicas.join()}`;
 }
 
-function lose(id: number): void {
+function expireBroker(id: number): void {
   core.now += SESSION_TIMEOUT_MS - 1;
   for (const broker of core.image.brokers.values()) if (broker.id !== id && !broker.fenced) core.heartbeat(broker.id);
   core.now += 1;
@@ -93,7 +93,7 @@ test('cancelling a reassignment restores the original replicas', () => {
 test('rejects a cancellation that would leave no in-sync replica, unless unclean elections are enabled', () => {
   move(3, 4);
   core.alterPartition('a', 0, [1, 3]);
-  lose(1);
+  expireBroker(1);
   expect(core.show('a')).toBe('leader 3 at 1, isr 3');
   expect(cancel()).toBe('INVALID_REPLICA_ASSIGNMENT');
   expect(move(4, 5)).toBe('INVALID_REPLICA_ASSIGNMENT');
@@ -107,8 +107,8 @@ test('rejects a cancellation that would leave no in-sync replica, unless unclean
 test('a failed target broker blocks a reassignment until it returns or is replaced', () => {
   move(3, 4);
   core.alterPartition('a', 0, [1, 2, 3]);
-  lose(4);
-  lose(3);
+  expireBroker(4);
+  expireBroker(3);
   expect([placement(), core.show('a')]).toEqual(['3,4,1,2 +3,4 -1,2', 'leader 1 at 0, isr 1,2']);
   // An existing target may stay, but new targets must be available.
   expect(move(3, 5)).toBe(0);

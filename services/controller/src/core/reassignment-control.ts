@@ -171,7 +171,7 @@ function electionFor(
 }
 
 /** Whether a reassignment to this target is in progress. */
-export function isUnderWay(partition: PartitionImage, target: readonly number[]): boolean {
+export function isReassigningTo(partition: PartitionImage, target: readonly number[]): boolean {
   return isReassigning(partition) && sameMembers(targetOf(partition), target);
 }
 

@@ -110,8 +110,8 @@ test('places added partitions so that they balance the topic’s existing replic
 test('spreads the next-in-line replicas of one broker’s partitions over many brokers', () => {
   const brokers = brokersOf([10], false);
   const lists = placeReplicas({ brokers, partitions: 200, replicationFactor: 2, random: new SeededRandom(5) });
-  const heirs = new Set(lists.filter(([leader]) => leader === 1).map(([, next]) => next));
-  expect(heirs.size).toBeGreaterThan(4);
+  const successors = new Set(lists.filter(([leader]) => leader === 1).map(([, next]) => next));
+  expect(successors.size).toBeGreaterThan(4);
 });
 
 test('the same seed gives the same placement', () => {
@@ -202,13 +202,13 @@ describe('several brokers on a machine', () => {
           const brokers = brokersOn(racks, (id) => !away.includes(id));
           const serving = new Map(brokers.filter((one) => one.serving).map((one) => [one.id, one]));
           fc.pre(serving.size >= given.replicationFactor);
-          const most = (keyOf: (broker: PlacementBroker) => string) =>
+          const maxDistinct = (keyOf: (broker: PlacementBroker) => string) =>
             Math.min(new Set([...serving.values()].map(keyOf)).size, given.replicationFactor);
           for (const replicas of place({ brokers, ...given })) {
             const used = replicas.flatMap((id) => serving.get(id) ?? []);
             expect(used).toHaveLength(given.replicationFactor);
-            expect(new Set(used.map(machineOf)).size).toBe(most(machineOf));
-            expect(new Set(used.map(({ rack }) => rack)).size).toBe(most(({ rack }) => rack));
+            expect(new Set(used.map(machineOf)).size).toBe(maxDistinct(machineOf));
+            expect(new Set(used.map(({ rack }) => rack)).size).toBe(maxDistinct(({ rack }) => rack));
           }
         },
       ),

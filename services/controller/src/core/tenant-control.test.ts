@@ -23,7 +23,7 @@ function set(name: string, entries: Readonly<Record<string, string>>): v1.Error 
   return core.run(alterConfigs(core.image, { resources, validateOnly: false }, core.settings))[0]?.error;
 }
 
-const refused = (code: v1.ErrorCode, message: RegExp) => ({
+const rejected = (code: v1.ErrorCode, message: RegExp) => ({
   code,
   retriable: false,
   message: expect.stringMatching(message) as string,
@@ -33,11 +33,11 @@ test('enforces max.topics and max.partitions for a tenant’s topics only', () =
   core.createTopic('shop.old', { partitions: 2 });
   expect(set('shop', { 'max.topics': '2', 'max.partitions': '5' })).toBeUndefined();
   expect(core.createTopic('shop.new', { partitions: 4 }).error).toEqual(
-    refused(ErrorCode.POLICY_VIOLATION, /shop would have 6 partitions.* 5 \(max.partitions\)/),
+    rejected(ErrorCode.POLICY_VIOLATION, /shop would have 6 partitions.* 5 \(max.partitions\)/),
   );
   expect(core.createTopic('shop.new', { partitions: 2 }).error).toBeUndefined();
   expect(core.createTopic('shop.third').error).toEqual(
-    refused(ErrorCode.POLICY_VIOLATION, /would have 3 topics.* 2 \(max.topics\)/),
+    rejected(ErrorCode.POLICY_VIOLATION, /would have 3 topics.* 2 \(max.topics\)/),
   );
   const grow = (totalCount: number) => {
     const request = { topics: [{ name: 'shop.new', totalCount, assignments: [] }], validateOnly: false, timeoutMs: 0 };
@@ -58,11 +58,11 @@ test('counts all topics of one request against the tenant’s limit', () => {
 test('rejects tenants with overlapping prefixes or shared users', () => {
   set('shop', { users: 'ann;bob' });
   expect(set('shops', { prefix: 'shop.eu.' })).toEqual(
-    refused(ErrorCode.INVALID_CONFIG, /overlaps with prefix shop\./),
+    rejected(ErrorCode.INVALID_CONFIG, /overlaps with prefix shop\./),
   );
-  expect(set('all', { prefix: 'sh' })).toEqual(refused(ErrorCode.INVALID_CONFIG, /overlaps with prefix shop\./));
+  expect(set('all', { prefix: 'sh' })).toEqual(rejected(ErrorCode.INVALID_CONFIG, /overlaps with prefix shop\./));
   expect(set('bank', { users: 'carl;bob' })).toEqual(
-    refused(ErrorCode.INVALID_CONFIG, /bob already belongs to tenant shop/),
+    rejected(ErrorCode.INVALID_CONFIG, /bob already belongs to tenant shop/),
   );
   expect(set('shop', { users: 'ann' })).toBeUndefined();
   expect(set('bank', { users: 'carl;bob' })).toBeUndefined();
@@ -75,12 +75,12 @@ test('sums the tenant usage that brokers report, excluding fenced brokers', () =
   core.createTopic('shop.a', { partitions: 3 });
   set('shop', { users: 'ann', 'max.stored.bytes': '100' });
   const usage = new TenantUsage();
-  const tells = (broker: number, storedBytes: number) =>
-    usage.heard(broker, [{ name: 'shop', storedBytes, writeRate: 1, readRate: 2 }]);
-  tells(1, 60);
-  tells(2, 39);
+  const report = (broker: number, storedBytes: number) =>
+    usage.recordHeartbeat(broker, [{ name: 'shop', storedBytes, writeRate: 1, readRate: 2 }]);
+  report(1, 60);
+  report(2, 39);
   expect(usage.full(core.image)).toEqual([]);
-  tells(2, 40);
+  report(2, 40);
   expect(usage.full(core.image)).toEqual(['shop']);
   expect(describeTenants(core.image, { names: [] }, usage)).toEqual([
     {

@@ -12,7 +12,7 @@ export class TenantUsage {
   readonly #byBroker = new Map<number, ReadonlyMap<string, Usage>>();
 
   /** Replaces the broker's previous report. */
-  heard(brokerId: number, tenants: readonly internal.TenantUsage[]): void {
+  recordHeartbeat(brokerId: number, tenants: readonly internal.TenantUsage[]): void {
     if (tenants.length === 0) this.#byBroker.delete(brokerId);
     else this.#byBroker.set(brokerId, new Map(tenants.map(({ name, ...usage }) => [name, usage])));
   }

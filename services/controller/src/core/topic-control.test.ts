@@ -75,9 +75,9 @@ test('uses the requested or default replication factor, with the unfenced replic
 test('rejects a replication factor above 1 at metadata.version 1', () => {
   for (const id of [2, 3]) core.join(id);
   core.write({ record: { $case: 'featureLevel', featureLevel: { name: 'metadata.version', level: 1 } } });
-  const refused = { code: ErrorCode.INVALID_REPLICATION_FACTOR, message: expect.stringMatching(/metadata.version 2/) };
-  expect(core.createTopic('a', { replicationFactor: 2 }).error).toMatchObject(refused);
-  expect(core.createTopic('a', { assignments: [{ replicas: [1, 2] }] }).error).toMatchObject(refused);
+  const rejected = { code: ErrorCode.INVALID_REPLICATION_FACTOR, message: expect.stringMatching(/metadata.version 2/) };
+  expect(core.createTopic('a', { replicationFactor: 2 }).error).toMatchObject(rejected);
+  expect(core.createTopic('a', { assignments: [{ replicas: [1, 2] }] }).error).toMatchObject(rejected);
   expect(core.createTopic('a', { replicationFactor: 1 }).error).toBeUndefined();
 });
 
@@ -94,7 +94,7 @@ test('a broker that is being decommissioned gets no replicas', () => {
 });
 
 test('a broker whose disks have all failed gets no new replicas while another can take them', () => {
-  core.full.heard(1, [], true);
+  core.full.recordHeartbeat(1, [], true);
   expect(core.createTopic('rejected').error?.message).toContain('The disks of all available brokers have failed (1)');
   core.join(2);
   core.createTopic('placed', { partitions: 4 });
@@ -205,8 +205,8 @@ test('one request creates at most 10,000 partitions', () => {
 
 test('accepts a manual replica assignment only if it includes an unfenced broker', () => {
   core.register(core.registration(2));
-  const refused = core.createTopic('a', { assignments: [{ replicas: [2] }] });
-  expect(refused.error?.code).toBe(ErrorCode.INVALID_REPLICA_ASSIGNMENT);
+  const rejected = core.createTopic('a', { assignments: [{ replicas: [2] }] });
+  expect(rejected.error?.code).toBe(ErrorCode.INVALID_REPLICA_ASSIGNMENT);
   core.heartbeat(2);
   expect(core.createTopic('a', { assignments: [{ replicas: [2] }, { replicas: [1] }] })).toMatchObject({
     partitions: 2,
@@ -282,8 +282,8 @@ describe('internal topics', () => {
   test('creates an internal topic once, with at most as many replicas as unfenced brokers', () => {
     core.join(2);
     core.register(core.registration(3));
-    const made = core.run(core.topics.createInternalTopic(core.image, request));
-    expect(made).toMatchObject({ created: true, result: { partitions: 5, replicationFactor: 2, error: undefined } });
+    const created = core.run(core.topics.createInternalTopic(core.image, request));
+    expect(created).toMatchObject({ created: true, result: { partitions: 5, replicationFactor: 2, error: undefined } });
     expect([...core.partition('__consumer_offsets', 4).isr].sort()).toEqual([1, 2]);
     expect(core.image.configs.of({ type: 'topic', name: '__consumer_offsets' }).get('cleanup.policy')).toBe('compact');
     const again = core.topics.createInternalTopic(core.image, { ...request, partitions: 7 });
@@ -299,14 +299,14 @@ describe('internal topics', () => {
     for (let id = 1; id <= brokers; id++) cluster.join(id);
     const configs = { 'min.insync.replicas': '2' };
     cluster.run(cluster.topics.createInternalTopic(cluster.image, { ...request, configs }));
-    const made = cluster.image.configs.of({ type: 'topic', name: request.name });
-    expect(made.get('min.insync.replicas')).toBe(minInSync);
+    const created = cluster.image.configs.of({ type: 'topic', name: request.name });
+    expect(created.get('min.insync.replicas')).toBe(minInSync);
   });
 
   test('rejects an internal topic without an unfenced broker, or with a non-internal name', () => {
     const empty = new CoreCluster();
-    const refused = empty.topics.createInternalTopic(empty.image, request).response;
-    expect(refused.result.error?.code).toBe(ErrorCode.INVALID_REPLICATION_FACTOR);
+    const rejected = empty.topics.createInternalTopic(empty.image, request).response;
+    expect(rejected.result.error?.code).toBe(ErrorCode.INVALID_REPLICATION_FACTOR);
     const other = core.topics.createInternalTopic(core.image, { ...request, name: 'orders' });
     expect(other).toMatchObject({ units: [], response: { created: false } });
     expect(other.response.result.error?.code).toBe(ErrorCode.INVALID_TOPIC_EXCEPTION);
@@ -318,18 +318,18 @@ describe('internal topics', () => {
     const early = growing.topics.createInternalTopic(growing.image, request).response;
     expect(early.result.error?.code).toBe(ErrorCode.INVALID_REPLICATION_FACTOR);
     growing.join(2);
-    const made = growing.topics.createInternalTopic(growing.image, request).response;
-    expect(made).toMatchObject({ created: true, result: { replicationFactor: 2, error: undefined } });
+    const created = growing.topics.createInternalTopic(growing.image, request).response;
+    expect(created).toMatchObject({ created: true, result: { replicationFactor: 2, error: undefined } });
   });
 
   test('clients cannot create, delete or expand an internal topic', () => {
-    const refused = { code: ErrorCode.INVALID_TOPIC_EXCEPTION, message: expect.stringMatching(/internal/) };
+    const rejected = { code: ErrorCode.INVALID_TOPIC_EXCEPTION, message: expect.stringMatching(/internal/) };
     const { name } = request;
-    expect(core.createTopic(name).error).toMatchObject(refused);
-    expect(core.run(core.topics.autoCreateTopics(core.image, [name]))[0]?.error).toMatchObject(refused);
+    expect(core.createTopic(name).error).toMatchObject(rejected);
+    expect(core.run(core.topics.autoCreateTopics(core.image, [name]))[0]?.error).toMatchObject(rejected);
     core.run(core.topics.createInternalTopic(core.image, request));
-    expect(core.run(core.topics.deleteTopics(core.image, [name]))[0]?.error).toMatchObject(refused);
-    expect(addPartitions(name, 9)[0]?.error).toMatchObject(refused);
+    expect(core.run(core.topics.deleteTopics(core.image, [name]))[0]?.error).toMatchObject(rejected);
+    expect(addPartitions(name, 9)[0]?.error).toMatchObject(rejected);
     expect(core.run(core.topics.autoCreateTopics(core.image, [name]))[0]?.error).toBeUndefined();
   });
 });

@@ -23,8 +23,8 @@ export function entriesRemovedWith({ configs }: MetadataImage, user: string, aft
   const principal = `User:${user}`;
   const tokens = [...configs.users].flatMap(([id, entries]) => {
     const token = delegationTokenOf(entries);
-    const isOfUser = token?.owner === principal || token?.requester === principal;
-    return isOfUser ? [...entries.keys()].map((key) => ({ user: id, key })) : [];
+    const belongsToUser = token?.owner === principal || token?.requester === principal;
+    return belongsToUser ? [...entries.keys()].map((key) => ({ user: id, key })) : [];
   });
   return after.has(USER_GROUPS) ? [...tokens, { user, key: USER_GROUPS }] : tokens;
 }

@@ -147,8 +147,11 @@ function describeConfig(
     return { resource, entries: describeBrokerConfig(image, keys, remoteBroker(name)), error: undefined };
   }
   if (type === v1.ConfigResourceType.CLIENT_METRICS || type === v1.ConfigResourceType.GROUP) {
-    const own = { type: type === v1.ConfigResourceType.GROUP ? ('group' as const) : ('client-metrics' as const), name };
-    return { resource, entries: describeOwnConfig(image, own, keys), error: undefined };
+    const configResource = {
+      type: type === v1.ConfigResourceType.GROUP ? ('group' as const) : ('client-metrics' as const),
+      name,
+    };
+    return { resource, entries: describeOwnConfig(image, configResource, keys), error: undefined };
   }
   const text = 'The type of a configuration resource must be TOPIC, BROKER, GROUP or CLIENT_METRICS';
   return rejected(resource, new BarnabasError('INVALID_REQUEST', text));

@@ -71,7 +71,7 @@ export function controllerService(
     },
     gatewayHeartbeat: async (request) => {
       runtime.checkActive();
-      return runtime.gateways.heard(request, runtime.now());
+      return runtime.gateways.recordHeartbeat(request, runtime.now());
     },
     describeQuorum: async ({ withVersions }) => ({
       ...describeQuorum(runtime),
@@ -94,7 +94,7 @@ async function registerBroker(
     (image) => runtime.cluster.register(image, request, runtime.now()),
     timeoutOf(context),
   );
-  runtime.sessions.heard({ id: request.brokerId, epoch: response.brokerEpoch }, 0, runtime.now());
+  runtime.sessions.recordContact({ id: request.brokerId, epoch: response.brokerEpoch }, 0, runtime.now());
   return response;
 }
 
@@ -108,10 +108,10 @@ async function brokerHeartbeat(
   const image = runtime.timeline.latest;
   const broker = runtime.cluster.registered(image, request.brokerId, request.brokerEpoch);
   // The heartbeat counts from its arrival, however long the response takes.
-  runtime.sessions.heard(broker, request.metadataOffset, now);
-  runtime.tenants.heard(broker.id, request.tenants?.usages ?? []);
+  runtime.sessions.recordContact(broker, request.metadataOffset, now);
+  runtime.tenants.recordHeartbeat(broker.id, request.tenants?.usages ?? []);
   if (request.disks !== undefined) runtime.healer.history.disks.set(broker.id, request.disks.disks);
-  runtime.full.heard(broker.id, request.fullReplicas?.topics ?? [], request.haveAllDisksFailed);
+  runtime.full.recordHeartbeat(broker.id, request.fullReplicas?.topics ?? [], request.haveAllDisksFailed);
   if (request.wantShutDown && broker.inControlledShutdown) runtime.sessions.shutsDownAt(broker, image.offset, now);
   const response = await runtime.submit(
     (latest) => runtime.cluster.heartbeat(latest, request, runtime.now()),

@@ -25,18 +25,18 @@ const STATUS: RaftNode['status'] = {
   snapshotIndex: 0,
 };
 
-let proof: Deferred<number>;
+let readBarrier: Deferred<number>;
 let runtime: ControllerRuntime;
 let faults: Error[];
 let connector: ReturnType<typeof createConnector>;
 
 beforeEach(async () => {
-  proof = deferred();
+  readBarrier = deferred();
   faults = [];
   let index = 0;
   const raft: Partial<RaftNode> = {
     status: STATUS,
-    readBarrier: () => proof.promise,
+    readBarrier: () => readBarrier.promise,
     propose: (commands) => {
       const firstIndex = index + 1;
       runtime.apply(commands.map((command) => ({ index: ++index, term: 1, command: Buffer.from(command) })));
@@ -69,18 +69,18 @@ const retention = ({ results }: v1.DescribeConfigsResponse) =>
   results[0]?.entries.find(({ key }) => key === 'log.retention.ms')?.value;
 
 test('waits for the Raft read barrier, and includes writes acknowledged in the meantime', async () => {
-  const answer = describeConfigs();
+  const response = describeConfigs();
   const ops = [{ key: 'log.retention.ms', value: '4711' }];
   const { results } = await admin().incrementalAlterConfigs(
     v1.IncrementalAlterConfigsRequest.create({ resources: [{ resource: BROKER, ops }] }),
   );
   expect(results[0]?.error).toBeUndefined();
-  proof.resolve(2);
-  expect(retention(await answer)).toBe('4711');
+  readBarrier.resolve(2);
+  expect(retention(await response)).toBe('4711');
 });
 
 test('returns NOT_CONTROLLER if the read barrier fails', async () => {
-  const refused = expect(describeConfigs()).rejects.toMatchObject({ errorName: 'NOT_CONTROLLER' });
-  proof.reject(new BarnabasError('NOT_CONTROLLER', 'another one leads'));
-  await refused;
+  const rejected = expect(describeConfigs()).rejects.toMatchObject({ errorName: 'NOT_CONTROLLER' });
+  readBarrier.reject(new BarnabasError('NOT_CONTROLLER', 'another one leads'));
+  await rejected;
 });

@@ -59,8 +59,8 @@ test('builds the image from a snapshot and the log entries after it', async () =
   expect(stored?.snapshotIndex).toBeGreaterThan(0);
   expect(stored?.lastIndex).toBeGreaterThanOrEqual(stored?.snapshotIndex ?? Infinity);
   expect(stored?.image.configs.groups.size).toBe(40);
-  const ofSnapshot = recordsOf(await dump(store)).filter(({ offset }) => offset === undefined);
-  expect(ofSnapshot.length).toBeGreaterThan(1);
+  const snapshotRecords = recordsOf(await dump(store)).filter(({ offset }) => offset === undefined);
+  expect(snapshotRecords.length).toBeGreaterThan(1);
 });
 
 test('reports a corrupt entry; the dump continues after it, but the image ends before it', async () => {

@@ -110,8 +110,8 @@ function aclTree({ configs }: MetadataImage): MetadataDirectory {
     [...types].map((type) => {
       const rules = all.filter(({ resourceType }) => resourceType === type);
       const names = new Set(rules.map(({ resourceName }) => resourceName));
-      const ofName = (name: string) => rules.filter(({ resourceName }) => resourceName === name);
-      return [type, files([...names].map((name) => [name, ofName(name)]))];
+      const rulesNamed = (name: string) => rules.filter(({ resourceName }) => resourceName === name);
+      return [type, files([...names].map((name) => [name, rulesNamed(name)]))];
     }),
   );
 }

@@ -22,13 +22,13 @@ function watching(...results: Result[]) {
     watch.add(BROKER, stream as never);
     return stream;
   };
-  const pass = async (ms: number) => {
+  const advance = async (ms: number) => {
     for (let left = ms; left >= 0; left -= 100) {
       await new Promise(setImmediate);
       time.advance(100);
     }
   };
-  return { watch, open, pass, gone };
+  return { watch, open, advance, gone };
 }
 
 test.each<[string, Result[], number[]]>([
@@ -39,32 +39,32 @@ test.each<[string, Result[], number[]]>([
   ['cannot be reached', ['accepted', 'unknown'], []],
   ['never accepted this controller', ['refused'], []],
 ])('decides whether a broker is dead when its stream closes and its port %s', async (_what, results, expected) => {
-  const { open, pass, gone } = watching(...results);
+  const { open, advance, gone } = watching(...results);
   open().end();
-  await pass(3_000);
+  await advance(3_000);
   expect(gone).toEqual(expected);
 });
 
 test('a broker whose stream stays open is never declared dead', async () => {
-  const { open, pass, gone } = watching('accepted', 'refused');
+  const { open, advance, gone } = watching('accepted', 'refused');
   open();
-  await pass(3_000);
+  await advance(3_000);
   expect(gone).toEqual([]);
 });
 
 test('a broker that opens a new stream is not declared dead', async () => {
-  const { open, pass, gone } = watching('accepted', 'refused');
+  const { open, advance, gone } = watching('accepted', 'refused');
   open().end();
-  await pass(0);
+  await advance(0);
   open();
-  await pass(3_000);
+  await advance(3_000);
   expect(gone).toEqual([]);
 });
 
 test('a controller that is no longer active declares no broker dead', async () => {
-  const { watch, open, pass, gone } = watching('accepted', 'refused');
+  const { watch, open, advance, gone } = watching('accepted', 'refused');
   open().end();
   watch.stop();
-  await pass(3_000);
+  await advance(3_000);
   expect(gone).toEqual([]);
 });

@@ -104,7 +104,7 @@ export class ControllerRuntime implements StateMachine {
       expire: () => this.#expireSessions(),
     });
     const { timers, probe } = environment;
-    this.brokerWatch = new BrokerWatch({ timers, probe, onGone: (broker) => this.#brokerGone(broker) });
+    this.brokerWatch = new BrokerWatch({ timers, probe, onGone: (broker) => this.#onBrokerGone(broker) });
     this.#elections = electionMetrics(environment.metrics);
     this.#commits = commitMetrics(environment.metrics);
     this.healer = new Healer({
@@ -205,9 +205,9 @@ export class ControllerRuntime implements StateMachine {
   apply(entries: readonly AppliedEntry[]): void {
     for (const { command, term } of entries) {
       if (command === null) continue;
-      const own = this.#queue.takeInFlight(command, term);
-      const committed = own ? this.timeline.commitStaged() : this.timeline.commit(decodeCommand(command));
-      if (own) this.#publishCommitted(committed);
+      const isOwnProposal = this.#queue.takeInFlight(command, term);
+      const committed = isOwnProposal ? this.timeline.commitStaged() : this.timeline.commit(decodeCommand(command));
+      if (isOwnProposal) this.#publishCommitted(committed);
       this.healer.history.observe(this.timeline.committed, this.now());
       this.feeds.append(committed.batch, command.length);
     }
@@ -311,7 +311,7 @@ export class ControllerRuntime implements StateMachine {
     }
   }
 
-  #brokerGone(broker: BrokerImage): void {
+  #onBrokerGone(broker: BrokerImage): void {
     this.sessions.end(broker, this.now());
     this.#expireSessions(broker.id);
   }

@@ -4,19 +4,19 @@ import { LeaderBalance } from './leader-balance.js';
 
 let time: VirtualTime;
 let steps: (Rebalance | undefined)[];
-let asked: number;
+let calls: number;
 let balance: LeaderBalance;
 
 beforeEach(() => {
   time = new VirtualTime();
   steps = [];
-  asked = 0;
+  calls = 0;
   balance = new LeaderBalance({
     timers: time,
     logger: silentLogger,
     intervalMs: 100,
     rebalance: async () => {
-      asked++;
+      calls++;
       return steps.length === 0 ? { moved: 0, hasMore: false } : steps.shift();
     },
   });
@@ -29,17 +29,17 @@ async function advance(ms: number): Promise<void> {
 
 test('checks the leader balance at every interval while it is running', async () => {
   await advance(500);
-  expect(asked).toBe(0);
+  expect(calls).toBe(0);
   balance.start();
   await advance(99);
-  expect(asked).toBe(0);
+  expect(calls).toBe(0);
   await advance(1);
-  expect(asked).toBe(1);
+  expect(calls).toBe(1);
   await advance(100);
-  expect(asked).toBe(2);
+  expect(calls).toBe(2);
   balance.stop();
   await advance(500);
-  expect(asked).toBe(2);
+  expect(calls).toBe(2);
 });
 
 test('repeats the rebalance at once while there are more leaders to move', async () => {
@@ -50,9 +50,9 @@ test('repeats the rebalance at once while there are more leaders to move', async
   ];
   balance.start();
   await advance(100);
-  expect(asked).toBe(3);
+  expect(calls).toBe(3);
   await advance(100);
-  expect(asked).toBe(4);
+  expect(calls).toBe(4);
 });
 
 test('stops when the controller loses leadership, even mid-rebalance, and can be restarted', async () => {
@@ -60,14 +60,14 @@ test('stops when the controller loses leadership, even mid-rebalance, and can be
   balance.start();
   await advance(100);
   await advance(500);
-  expect(asked).toBe(1);
+  expect(calls).toBe(1);
   steps = [{ moved: 1, hasMore: true }];
   balance.start();
   time.advance(100);
   balance.stop();
   await advance(500);
-  expect(asked).toBe(2);
+  expect(calls).toBe(2);
   balance.start();
   await advance(100);
-  expect(asked).toBe(3);
+  expect(calls).toBe(3);
 });

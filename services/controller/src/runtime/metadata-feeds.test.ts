@@ -41,8 +41,8 @@ function commitTopics(from: number, to: number): void {
   for (let n = from; n < to; n++) commit({ record: { $case: 'topic', topic: { name: `t${n}`, topicId: `id-${n}` } } });
 }
 
-function follow(fromOffset: number, room?: number, clusterId = ''): FakeStream<Response> {
-  const stream = new FakeStream<Response>(room);
+function follow(fromOffset: number, capacity?: number, clusterId = ''): FakeStream<Response> {
+  const stream = new FakeStream<Response>(capacity);
   feeds.add({ nodeId: 1, fromOffset, clusterId }, stream);
   return stream;
 }
@@ -95,8 +95,8 @@ test('a reconnecting follower gets a snapshot if its offset is no longer in the 
   stream.close();
   expect(feeds.size).toBe(0);
   commitTopics(0, 8);
-  const back = follow(1);
-  const messages = back.take();
+  const reconnected = follow(1);
+  const messages = reconnected.take();
   expect(kinds(messages).slice(0, 2)).toEqual(['leader', 'snapshot']);
   expect(plainImage(applied(messages))).toEqual(plainImage(timeline.committed));
 });

@@ -18,7 +18,7 @@ export interface RecoveryFenceOptions {
   readonly onSuperseded: () => void;
 }
 
-const ASK_INTERVAL_MS = 2_000;
+const POLL_INTERVAL_MS = 2_000;
 
 export class RecoveryFence {
   readonly #abort = new AbortController();
@@ -50,7 +50,7 @@ export class RecoveryFence {
     readonly recoveryEpoch?: number | undefined;
     readonly clusterId?: string;
   }): void {
-    if (clusterId === '' || clusterId === this.#clusterId) this.#heard(recoveryEpoch);
+    if (clusterId === '' || clusterId === this.#clusterId) this.#onEpoch(recoveryEpoch);
     if (this.#isSuperseded) throw new BarnabasError('NOT_CONTROLLER', "This controller's quorum has been replaced");
   }
 
@@ -59,13 +59,13 @@ export class RecoveryFence {
     const { connector, timers } = this.options;
     for (const endpoint of outOfContact(raft.status)) {
       const client = connector.channel(endpoint).client(internal.ControllerServiceDefinition);
-      client.describeQuorum({}, { timeoutMs: ASK_INTERVAL_MS, signal: this.#abort.signal }).then(
-        ({ clusterId, recoveryEpoch }) => clusterId === this.#clusterId && this.#heard(recoveryEpoch),
+      client.describeQuorum({}, { timeoutMs: POLL_INTERVAL_MS, signal: this.#abort.signal }).then(
+        ({ clusterId, recoveryEpoch }) => clusterId === this.#clusterId && this.#onEpoch(recoveryEpoch),
         // The Raft transport reports unreachable voters.
         () => {},
       );
     }
-    this.#timer = timers.after(ASK_INTERVAL_MS, () => this.watch(raft));
+    this.#timer = timers.after(POLL_INTERVAL_MS, () => this.watch(raft));
   }
 
   stop(): void {
@@ -73,7 +73,7 @@ export class RecoveryFence {
     this.#abort.abort();
   }
 
-  #heard(epoch = 0): void {
+  #onEpoch(epoch = 0): void {
     if (this.#isSuperseded || this.#abort.signal.aborted || epoch <= (this.epoch ?? Infinity)) return;
     this.#isSuperseded = true;
     this.options.onSuperseded();
@@ -82,7 +82,7 @@ export class RecoveryFence {
 
 function outOfContact({ voters, nodeId, leaderId, role }: RaftStatus): readonly string[] {
   if (leaderId !== undefined && role !== 'leader') return [];
-  const isSilent = (ms: number): boolean => role !== 'leader' || ms < 0 || ms > ASK_INTERVAL_MS;
+  const isSilent = (ms: number): boolean => role !== 'leader' || ms < 0 || ms > POLL_INTERVAL_MS;
   return voters
     .filter(({ id, lastContactMs }) => id !== nodeId && isSilent(lastContactMs))
     .map(({ endpoint }) => endpoint);

@@ -57,21 +57,21 @@ test('a controller whose timers are always late extends sessions only once', () 
 
 test('a check that runs on time allows the next stall to extend sessions again', () => {
   const watched = new Watched();
-  const standStill = (sessions: number) => {
+  const stall = (sessions: number) => {
     watched.watch.stop();
     watched.lateMs = 2 * SESSION_TIMEOUT_MS;
     watched.watch.arm();
     watched.lateMs = 0;
     watched.time.advance(sessions * SESSION_TIMEOUT_MS);
   };
-  const heard = () => {
+  const sendHeartbeat = () => {
     watched.core.now = watched.time.monotonic();
     watched.core.heartbeat(1);
   };
-  standStill(3);
-  heard();
+  stall(3);
+  sendHeartbeat();
   watched.time.advance(SESSION_TIMEOUT_MS / 2); // This check runs on time, and finds the session active.
-  standStill(2.5);
+  stall(2.5);
   expect(watched.expiredAt).toEqual([]);
   watched.time.advance(SESSION_TIMEOUT_MS / 2);
   expect(watched.expiredAt).toEqual([6.5 * SESSION_TIMEOUT_MS]);

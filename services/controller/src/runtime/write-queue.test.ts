@@ -50,9 +50,9 @@ function topic(name: string): (image: MetadataImage) => Decision<string> {
 /** Returns each promise's value, error name, or "pending". */
 async function outcomes(...promises: Promise<unknown>[]): Promise<string[]> {
   const pending = new Promise((resolve) => setImmediate(resolve, 'pending'));
-  const say = (promise: Promise<unknown>) =>
+  const describeOutcome = (promise: Promise<unknown>) =>
     Promise.race([promise, pending]).then(String, (error: BarnabasError) => error.errorName);
-  return Promise.all(promises.map(say));
+  return Promise.all(promises.map(describeOutcome));
 }
 
 function submit(name: string): Promise<string> {
@@ -73,13 +73,13 @@ function commit(proposal: Proposal | undefined): void {
 const names = (image: MetadataImage) => [...image.topics.idsByName.keys()].sort().join();
 
 test('batches concurrent requests into one proposal, each decided on the previous one’s result', async () => {
-  const answers = [submit('a'), submit('b'), submit('a')];
+  const responses = [submit('a'), submit('b'), submit('a')];
   // Errors wait too, because they depend on state that may never be committed.
-  expect(await outcomes(...answers)).toEqual(['pending', 'pending', 'pending']);
+  expect(await outcomes(...responses)).toEqual(['pending', 'pending', 'pending']);
   expect(proposals.map(({ commands, term }) => [commands.length, term])).toEqual([[1, 1]]);
   expect([names(timeline.committed), names(timeline.latest)]).toEqual(['', 'a,b']);
   commit(proposals[0]);
-  expect(await outcomes(...answers)).toEqual(['a', 'b', 'TOPIC_ALREADY_EXISTS']);
+  expect(await outcomes(...responses)).toEqual(['a', 'b', 'TOPIC_ALREADY_EXISTS']);
 });
 
 test('requests that arrive during a proposal form the next one', async () => {
@@ -104,32 +104,32 @@ test('splits a large batch of requests into several commands of one proposal', a
     }
     return plan.decide(prefix);
   };
-  const answers = [queue.submit(many('a'), 1000), queue.submit(many('b'), 1000)];
-  await outcomes(...answers);
+  const responses = [queue.submit(many('a'), 1000), queue.submit(many('b'), 1000)];
+  await outcomes(...responses);
   expect(proposals.map(({ commands }) => commands.length)).toEqual([2]);
   commit(proposals[0]);
-  expect(await outcomes(...answers)).toEqual(['a', 'b']);
+  expect(await outcomes(...responses)).toEqual(['a', 'b']);
   expect(timeline.committed.topics.size).toBe(8_000);
 });
 
 test('faults on a decision that has records but no resulting image', async () => {
   const unit = [{ record: { $case: 'topic', topic: { name: 'a', topicId: 'A' } } } as const];
-  const answer = queue.submit(() => ({ units: [unit], response: 'done' }), 1000);
-  expect(await outcomes(answer)).toEqual(['UNKNOWN_SERVER_ERROR']);
+  const response = queue.submit(() => ({ units: [unit], response: 'done' }), 1000);
+  expect(await outcomes(response)).toEqual(['UNKNOWN_SERVER_ERROR']);
   expect(faults).toHaveLength(1);
 });
 
 test('responds without a Raft proposal if no request writes records', async () => {
-  const answer = queue.submit(() => ({ units: [], response: 'nothing' }), 1000);
-  expect(await answer).toBe('nothing');
+  const response = queue.submit(() => ({ units: [], response: 'nothing' }), 1000);
+  expect(await response).toBe('nothing');
   expect(proposals).toEqual([]);
 });
 
 test('discards the staged state of a rejected proposal', async () => {
-  const answers = [submit('a'), submit('a')];
-  await outcomes(...answers);
+  const responses = [submit('a'), submit('a')];
+  await outcomes(...responses);
   proposals[0]?.done.reject(new BarnabasError('THROTTLING_QUOTA_EXCEEDED', 'later'));
-  expect(await outcomes(...answers)).toEqual(['THROTTLING_QUOTA_EXCEEDED', 'THROTTLING_QUOTA_EXCEEDED']);
+  expect(await outcomes(...responses)).toEqual(['THROTTLING_QUOTA_EXCEEDED', 'THROTTLING_QUOTA_EXCEEDED']);
   expect(timeline.latest).toBe(timeline.committed);
   const again = submit('a');
   await outcomes(again);
@@ -138,11 +138,11 @@ test('discards the staged state of a rejected proposal', async () => {
 });
 
 test('after a proposal with an unknown outcome, rejects requests until leadership is known again', async () => {
-  const answer = submit('a');
-  await outcomes(answer);
+  const response = submit('a');
+  await outcomes(response);
   const waiting = submit('b');
   proposals[0]?.done.reject(new BarnabasError('REQUEST_TIMED_OUT', 'who knows'));
-  expect(await outcomes(answer, waiting, submit('c'))).toEqual([
+  expect(await outcomes(response, waiting, submit('c'))).toEqual([
     'REQUEST_TIMED_OUT',
     'NOT_CONTROLLER',
     'NOT_CONTROLLER',

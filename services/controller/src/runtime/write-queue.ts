@@ -33,7 +33,7 @@ export interface WriteQueueOptions {
 interface Job {
   /** Throws only BarnabasError. The decision's response is a function that completes the request. */
   readonly decide: (image: MetadataImage) => Decision<() => void>;
-  readonly refuse: (error: BarnabasError) => void;
+  readonly fail: (error: BarnabasError) => void;
   readonly deadlineMs: number;
 }
 
@@ -79,7 +79,7 @@ export class WriteQueue {
     this.#term = undefined;
     this.#inFlight.length = 0;
     this.#recent.clear();
-    for (const job of this.#jobs.splice(0)) job.refuse(this.options.notController());
+    for (const job of this.#jobs.splice(0)) job.fail(this.options.notController());
   }
 
   /**
@@ -98,7 +98,7 @@ export class WriteQueue {
           const { response, ...rest } = this.#recent.decide(key, () => decide(image));
           return { ...rest, response: () => resolve(response) };
         },
-        refuse: reject,
+        fail: reject,
         deadlineMs: this.options.clock.monotonic() + timeoutMs,
       });
       this.#start();
@@ -130,7 +130,7 @@ export class WriteQueue {
   async #drain(): Promise<void> {
     try {
       for (let term = this.#term; term !== undefined && this.#jobs.length > 0; term = this.#term) {
-        await this.#carryOut(this.#nextGroup(), term);
+        await this.#execute(this.#nextGroup(), term);
       }
     } finally {
       // Reset in the same turn that found the queue empty, so that the next job restarts the loop.
@@ -144,14 +144,14 @@ export class WriteQueue {
     return group;
   }
 
-  async #carryOut(group: readonly Job[], term: number): Promise<void> {
+  async #execute(group: readonly Job[], term: number): Promise<void> {
     try {
       await this.#decideAndCommit(group, term);
     } catch (fault) {
       // The role is ending. Rejecting a job that has already completed has no effect.
       this.deactivate();
       const text = 'The controller is shutting down because of an internal error';
-      for (const job of group) job.refuse(new BarnabasError('UNKNOWN_SERVER_ERROR', text));
+      for (const job of group) job.fail(new BarnabasError('UNKNOWN_SERVER_ERROR', text));
       throw fault;
     }
   }
@@ -159,12 +159,12 @@ export class WriteQueue {
   async #decideAndCommit(group: readonly Job[], term: number): Promise<void> {
     this.#decidedAtMs = this.options.clock.monotonic();
     const draft: Draft = { image: this.options.timeline.latest, units: [] };
-    const decisions = group.map((job) => ({ job, give: this.#decide(job, draft) }));
+    const decisions = group.map((job) => ({ job, respond: this.#decide(job, draft) }));
     this.#stage(draft, term);
     const rejection = await this.#commit(term);
-    for (const { job, give } of decisions) {
-      if (rejection === undefined) give();
-      else job.refuse(rejection);
+    for (const { job, respond } of decisions) {
+      if (rejection === undefined) respond();
+      else job.fail(rejection);
     }
   }
 
@@ -175,7 +175,7 @@ export class WriteQueue {
         'REQUEST_TIMED_OUT',
         "The request timed out in the controller's queue and was not applied",
       );
-      return () => job.refuse(error);
+      return () => job.fail(error);
     }
     try {
       const { units, image, response } = job.decide(draft.image);
@@ -188,7 +188,7 @@ export class WriteQueue {
     } catch (error) {
       // An untyped error is a bug. It ends the role, and the caller gets no details.
       if (!(error instanceof BarnabasError)) throw error;
-      return () => job.refuse(error);
+      return () => job.fail(error);
     }
   }
 

@@ -59,13 +59,13 @@ export class CoreCluster {
     const incarnationId = randomUuid(this.#incarnations);
     const endpoints = [{ name: 'CLIENT', host: `host-${brokerId}`, port: 7700 }];
     const features = announcedFeatures();
-    const says = { clusterId: '', endpoints, rack: '', previousBrokerEpoch: -1, features, flushIntervalMessages: 1 };
-    return { brokerId, incarnationId, ...says, ...change };
+    const details = { clusterId: '', endpoints, rack: '', previousBrokerEpoch: -1, features, flushIntervalMessages: 1 };
+    return { brokerId, incarnationId, ...details, ...change };
   }
 
   register(request: internal.RegisterBrokerRequest): internal.RegisterBrokerResponse {
     const response = this.run(this.cluster.register(this.image, request, this.now));
-    this.sessions.heard({ id: request.brokerId, epoch: response.brokerEpoch }, 0, this.now);
+    this.sessions.recordContact({ id: request.brokerId, epoch: response.brokerEpoch }, 0, this.now);
     return response;
   }
 
@@ -75,8 +75,8 @@ export class CoreCluster {
     const metadataOffset = this.image.offset;
     const request = { brokerId, brokerEpoch, metadataOffset, wantFence: false, wantShutDown: false, ...change };
     const broker = this.cluster.registered(this.image, request.brokerId, request.brokerEpoch);
-    this.sessions.heard(broker, request.metadataOffset, this.now);
-    this.full.heard(brokerId, request.fullReplicas?.topics ?? []);
+    this.sessions.recordContact(broker, request.metadataOffset, this.now);
+    this.full.recordHeartbeat(brokerId, request.fullReplicas?.topics ?? []);
     if (request.wantShutDown && broker.inControlledShutdown) {
       this.sessions.shutsDownAt(broker, this.image.offset, this.now);
     }

@@ -6,10 +6,10 @@ export class FakeStream<Out> implements ResponseStream<Out> {
   readonly written: Out[] = [];
   ended: { readonly error: BarnabasError | undefined } | undefined;
   #listener: StreamListener<never> | undefined;
-  #room: number;
+  #capacity: number;
 
-  constructor(room = Number.MAX_SAFE_INTEGER) {
-    this.#room = room;
+  constructor(capacity = Number.MAX_SAFE_INTEGER) {
+    this.#capacity = capacity;
   }
 
   get bufferedBytes(): number {
@@ -22,17 +22,17 @@ export class FakeStream<Out> implements ResponseStream<Out> {
 
   write(message: Out): boolean {
     this.written.push(message);
-    this.#room--;
-    return this.#room > 0;
+    this.#capacity--;
+    return this.#capacity > 0;
   }
 
   end(error?: BarnabasError): void {
     this.ended ??= { error };
   }
 
-  /** The transport takes `room` more messages. */
-  drain(room: number): void {
-    this.#room = room;
+  /** The transport takes `capacity` more messages. */
+  drain(capacity: number): void {
+    this.#capacity = capacity;
     this.#listener?.onDrain?.();
   }
 

@@ -36,16 +36,16 @@ interface Data {
   leaderEpoch: number;
 }
 
-export interface LifeOptions {
+export interface RunOptions {
   readonly brokers?: number;
   readonly steps?: number;
   /** A replication bug to inject, to confirm that a check detects it. */
-  readonly plant?: 'watermark-below-min-isr' | 'early-admission' | undefined;
+  readonly bug?: 'watermark-below-min-isr' | 'early-admission' | undefined;
 }
 
 const NAMES = ['strict', 'lazy', 'unclean'] as const;
 
-export class ClusterLife {
+export class RandomizedClusterRun {
   readonly core = new CoreCluster({ leaderImbalancePercentage: 0 });
   readonly #random: SeededRandom;
   readonly #brokers: readonly number[];
@@ -61,7 +61,7 @@ export class ClusterLife {
 
   constructor(
     readonly seed: number,
-    private readonly options: LifeOptions = {},
+    private readonly options: RunOptions = {},
   ) {
     this.#random = new SeededRandom(seed);
     this.#brokers = Array.from({ length: options.brokers ?? 5 }, (_, index) => index + 1);
@@ -83,7 +83,7 @@ export class ClusterLife {
     try {
       for (let step = 0; step < (this.options.steps ?? 150); step++) {
         this.#step();
-        this.#look();
+        this.#checkAll();
       }
       this.#heal();
     } catch (error) {
@@ -101,7 +101,7 @@ export class ClusterLife {
       [8, () => this.#crash()],
       [this.#brokers.filter((id) => this.#runs(id)).length < 3 ? 60 : 14, () => this.#return()],
       [4, () => this.#shutDown()],
-      [2, () => this.#fenceItself()],
+      [2, () => this.#requestFencing()],
       [3, () => this.#failReplica()],
       [6, () => this.#reassign()],
       [3, () => this.#cancel()],
@@ -112,10 +112,10 @@ export class ClusterLife {
       [6, () => this.#fill()],
     ];
     let left = this.#random.below(weights.reduce((sum, [weight]) => sum + weight, 0));
-    for (const [weight, act] of weights) {
+    for (const [weight, action] of weights) {
       left -= weight;
       if (left < 0) {
-        this.#history.push(act());
+        this.#history.push(action());
         return;
       }
     }
@@ -157,10 +157,10 @@ export class ClusterLife {
     return `${leader} admits ${member} to ${at.name}: ${error === undefined ? 'done' : v1.ErrorCode[error.code]}`;
   }
 
-  #isCaughtUp({ data, partition }: At, id: number): boolean {
+  #isCaughtUp({ data, partition }: PartitionRef, id: number): boolean {
     const source = logOf(data, partition.leader);
     const log = logOf(data, id);
-    if (this.options.plant === 'early-admission') return true;
+    if (this.options.bug === 'early-admission') return true;
     const isPrefix = commonLength(source, log) === log.length;
     return isPrefix && log.length >= Math.max(data.committed.length, data.epochStart);
   }
@@ -181,7 +181,7 @@ export class ClusterLife {
     this.#silence([id, ...(this.#random.below(6) === 0 ? running : [])]);
     // A power loss discards unsynced data.
     for (const data of this.#data.values()) {
-      if (data.lazy && this.#random.below(2) === 0) loseSome(data, id, this.#random);
+      if (data.lazy && this.#random.below(2) === 0) loseUnsynced(data, id, this.#random);
     }
     return `${id} crashes`;
   }
@@ -207,13 +207,13 @@ export class ClusterLife {
     const crashed = this.#crashed.delete(id);
     const clean = broker.inControlledShutdown && broker.fenced && !crashed;
     if (!clean) {
-      for (const data of this.#data.values()) if (data.lazy) loseSome(data, id, this.#random);
+      for (const data of this.#data.values()) if (data.lazy) loseUnsynced(data, id, this.#random);
     }
     this.core.register(
       this.core.registration(id, { rack: broker.rack, previousBrokerEpoch: clean ? broker.epoch : -1 }),
     );
     this.#acceptLosses(id);
-    this.#look();
+    this.#checkAll();
     this.core.heartbeat(id);
     return `${id} returns ${clean ? 'after a clean stop' : 'after a crash'}`;
   }
@@ -231,7 +231,7 @@ export class ClusterLife {
     const id = this.#one(this.#brokers.filter((broker) => this.#serves(broker)));
     if (id === undefined) return 'no broker to shut down';
     this.core.heartbeat(id, { wantShutDown: true });
-    this.#look();
+    this.#checkAll();
     if (this.#random.below(3) === 0) return `${id} shuts down, and is still there`;
     for (const other of this.#brokers) if (this.#runs(other) && other !== id) this.core.heartbeat(other);
     this.core.heartbeat(id, { wantShutDown: true });
@@ -251,13 +251,13 @@ export class ClusterLife {
     for (const { partition, topic, name } of this.#all()) {
       if (!isFull || partition.leader !== id) continue;
       const rules = new TopicRules(this.core.image, topic, this.core.settings.defaults);
-      const roomy = partition.isr.filter((other) => this.#serves(other) && !this.core.full.isAnyOf(other));
-      assert(roomy.length < rules.minIsr(partition.replicas.length), 'a full leader hands over', { name });
+      const withSpace = partition.isr.filter((other) => this.#serves(other) && !this.core.full.isAnyOf(other));
+      assert(withSpace.length < rules.minIsr(partition.replicas.length), 'a full leader hands over', { name });
     }
     return `the disk of ${id} ${isFull ? 'is full' : 'has room'}`;
   }
 
-  #fenceItself(): string {
+  #requestFencing(): string {
     const id = this.#one(this.#brokers.filter((broker) => this.#serves(broker)));
     if (id === undefined) return 'no broker to fence';
     this.core.heartbeat(id, { wantFence: true });
@@ -289,7 +289,7 @@ export class ClusterLife {
     return `${at.name} is cancelled: ${this.#alterReassignment(at, [])}`;
   }
 
-  #alterReassignment(at: At, replicas: readonly number[]): string {
+  #alterReassignment(at: PartitionRef, replicas: readonly number[]): string {
     const partitions = [{ topic: at.topic, partition: at.number, replicas: [...replicas] }];
     const request = { partitions, forbidReplicationFactorChange: false };
     const [result] = this.core.run(alterReassignments(this.core.image, request, this.core.settings.defaults));
@@ -345,12 +345,12 @@ export class ClusterLife {
     this.#history.push('heal');
     for (const id of this.#brokers) {
       core.run(cancelDecommission(core.image, id, { defaults: core.settings.defaults, random: this.#random }));
-      this.#look();
+      this.#checkAll();
     }
     // Restart all of them, so that a last in-sync replica that was offline is retried.
     for (const id of this.#brokers) {
       this.#history.push(this.#restart(id));
-      this.#look();
+      this.#checkAll();
     }
     for (const { topic, number, name } of this.#all()) {
       const at = this.#at(topic, number);
@@ -361,7 +361,7 @@ export class ClusterLife {
       for (const id of at.partition.replicas) at.data.logs.set(id, [...logOf(at.data, at.partition.leader)]);
       const { error } = core.alterPartition(topic, number, at.partition.replicas);
       if (error !== undefined) this.#history.push(`${name}: ${v1.ErrorCode[error.code]}`);
-      this.#look();
+      this.#checkAll();
       const { partition } = this.#at(topic, number);
       assert(!isReassigning(partition), 'a reassignment ends', { name });
       const [isr, replicas] = [partition.isr.join(), partition.replicas.join()];
@@ -371,13 +371,13 @@ export class ClusterLife {
 
   // The methods below are checks.
 
-  #look(): void {
+  #checkAll(): void {
     const { image } = this.core;
     for (const at of this.#all()) this.#check(at, this.#previous.topics.named(at.topic)?.partitions[at.number]);
     this.#previous = image;
   }
 
-  #check(at: At, before: PartitionImage | undefined): void {
+  #check(at: PartitionRef, before: PartitionImage | undefined): void {
     const { partition, data, name } = at;
     const { replicas, isr, leader, eligibleLeaderReplicas: elr, addingReplicas, removingReplicas } = partition;
     const rules = new TopicRules(this.core.image, at.topic, this.core.settings.defaults);
@@ -401,7 +401,7 @@ export class ClusterLife {
     for (const id of data.logs.keys()) if (!replicas.includes(id)) data.logs.delete(id);
   }
 
-  #checkStep({ partition, name }: At, before: PartitionImage): void {
+  #checkStep({ partition, name }: PartitionRef, before: PartitionImage): void {
     assert(partition.partitionEpoch > before.partitionEpoch, 'partition epochs grow', { name });
     assert(partition.leaderEpoch >= before.leaderEpoch, 'leader epochs grow', { name });
     if (partition.leader !== before.leader || before.replicas.some((id) => !partition.replicas.includes(id))) {
@@ -412,18 +412,18 @@ export class ClusterLife {
     const ends = [targetOf(before), originalOf(before)];
     // A new reassignment may start and complete in one decision.
     const isNewTarget = / to |^decommission/.test(this.#history.at(-1) ?? '');
-    const own = isNewTarget || ends.some((end) => sameMembers(end, partition.replicas));
+    const isExpected = isNewTarget || ends.some((end) => sameMembers(end, partition.replicas));
     const isTarget =
       sameMembers(targetOf(before), partition.replicas) && !sameMembers(originalOf(before), partition.replicas);
     const isComplete = partition.replicas.every((id) => partition.isr.includes(id) || !this.#serves(id));
     assert(isNewTarget || !isTarget || isComplete, 'a reassignment ends when all of its target are in sync', { name });
-    assert(own, 'a reassignment ends with its target, or where it began', {
+    assert(isExpected, 'a reassignment ends with its target, or where it began', {
       name,
       replicas: partition.replicas.join(),
     });
   }
 
-  #checkData({ partition, data, name, topic }: At, before: PartitionImage | undefined): void {
+  #checkData({ partition, data, name, topic }: PartitionRef, before: PartitionImage | undefined): void {
     const { leader, leaderEpoch } = partition;
     if (leader === NO_LEADER) return;
     const log = logOf(data, leader);
@@ -455,21 +455,21 @@ export class ClusterLife {
   /** Advances the high watermark as a leader does (replication.md, R2). */
   #watermark(data: Data, { isr, leader, eligibleLeaderReplicas, replicas }: PartitionImage): number {
     const rules = new TopicRules(this.core.image, data.topic, this.core.settings.defaults);
-    const standsStill = isr.length < rules.minIsr(replicas.length) || eligibleLeaderReplicas.length > 0;
-    if (standsStill && this.options.plant !== 'watermark-below-min-isr') return 0;
+    const isStalled = isr.length < rules.minIsr(replicas.length) || eligibleLeaderReplicas.length > 0;
+    if (isStalled && this.options.bug !== 'watermark-below-min-isr') return 0;
     const source = logOf(data, leader);
     return Math.min(...isr.map((id) => commonLength(source, logOf(data, id))));
   }
 
-  #all(): At[] {
+  #all(): PartitionRef[] {
     return NAMES.flatMap((topic) => [0, 1, 2].map((number) => this.#at(topic, number)));
   }
 
-  #pick(): At {
+  #pick(): PartitionRef {
     return this.#at(NAMES[this.#random.below(NAMES.length)] ?? 'strict', this.#random.below(3));
   }
 
-  #at(topic: string, number: number): At {
+  #at(topic: string, number: number): PartitionRef {
     const data = this.#data.get(`${number}/${topic}`);
     if (data === undefined) throw new Error('data of each partition');
     return { topic, number, data, name: `${topic}-${number}`, partition: this.core.partition(topic, number) };
@@ -488,7 +488,7 @@ export class ClusterLife {
   }
 }
 
-interface At {
+interface PartitionRef {
   readonly topic: string;
   readonly number: number;
   readonly name: string;
@@ -506,7 +506,7 @@ function logOf(data: Data, id: number): number[] {
   return log;
 }
 
-function loseSome(data: Data, id: number, random: SeededRandom): void {
+function loseUnsynced(data: Data, id: number, random: SeededRandom): void {
   const log = logOf(data, id);
   log.length = random.below(log.length + 1);
 }

@@ -4,24 +4,24 @@ import type { internal } from '@barnabas/protocol';
 import { GatewaySet } from './gateway-set.js';
 
 const at = (hosts: string) => Array.from(hosts, (host) => ({ host, port: 1 }));
-const answerOf = (alive: string, { leaving = '', partial = false } = {}) => ({
+const responseOf = (alive: string, { leaving = '', partial = false } = {}) => ({
   alive: at(alive),
   leaving: at(leaving),
   partial,
 });
 
 let time: VirtualTime;
-let answer: internal.GatewayHeartbeatResponse | BarnabasError;
-let heard: internal.GatewayHeartbeatRequest[];
+let response: internal.GatewayHeartbeatResponse | BarnabasError;
+let requests: internal.GatewayHeartbeatRequest[];
 let actions: unknown[];
 let set: GatewaySet;
 
 beforeEach(() => {
-  [time, answer, heard, actions] = [new VirtualTime(), answerOf('abc'), [], []];
+  [time, response, requests, actions] = [new VirtualTime(), responseOf('abc'), [], []];
   const gatewayHeartbeat = async (request: internal.GatewayHeartbeatRequest) => {
-    heard.push(request);
-    if (answer instanceof BarnabasError) throw answer;
-    return answer;
+    requests.push(request);
+    if (response instanceof BarnabasError) throw response;
+    return response;
   };
   const logger = Object.assign(Object.create(silentLogger) as typeof silentLogger, {
     warn: (_: string, { action }: { readonly action?: unknown } = {}) => void actions.push(action),
@@ -34,8 +34,8 @@ beforeEach(() => {
 });
 
 /** Returns the known hosts after this many heartbeats. */
-async function after(beats: number): Promise<string> {
-  for (let beat = 0; beat < beats; beat++) {
+async function after(heartbeats: number): Promise<string> {
+  for (let beat = 0; beat < heartbeats; beat++) {
     time.advance(500);
     await new Promise(setImmediate);
   }
@@ -45,35 +45,35 @@ async function after(beats: number): Promise<string> {
 test('tracks the controller’s gateway list, and keeps the same array until the list changes', async () => {
   await set.join();
   const { alive } = set;
-  answer = answerOf('cba');
+  response = responseOf('cba');
   await after(1);
   expect(set.alive).toBe(alive);
-  answer = answerOf('ab');
+  response = responseOf('ab');
   expect(await after(1)).toBe('ab');
 });
 
 test('a partial response from a new controller removes only gateways that are leaving', async () => {
   await set.join();
-  answer = answerOf('ad', { leaving: 'c', partial: true });
+  response = responseOf('ad', { leaving: 'c', partial: true });
   expect(await after(1)).toBe('abd');
 });
 
 test('keeps the gateway list during an election, but clears it if the controllers stay unavailable', async () => {
   await set.join();
-  answer = new BarnabasError('NETWORK_EXCEPTION', 'away');
+  response = new BarnabasError('NETWORK_EXCEPTION', 'away');
   expect(await after(19)).toBe('abc');
   expect(await after(5)).toBe('');
   expect(actions).toEqual([expect.stringContaining('controllers are running')]);
-  answer = answerOf('ab');
+  response = responseOf('ab');
   expect(await after(1)).toBe('ab');
 });
 
 test('lists no gateways until controllers from an older release are upgraded', async () => {
-  answer = new BarnabasError('UNSUPPORTED_VERSION', 'no such method');
+  response = new BarnabasError('UNSUPPORTED_VERSION', 'no such method');
   await set.join();
   expect(await after(3)).toBe('');
   expect(actions).toEqual(['upgrade the controllers']);
-  answer = answerOf('ab');
+  response = responseOf('ab');
   expect(await after(1)).toBe('ab');
 });
 
@@ -83,5 +83,5 @@ test('announces at once that it is leaving, and keeps sending heartbeats until i
   await after(1);
   set.close();
   await after(2);
-  expect(heard.map(({ leaving }) => leaving)).toEqual([false, true, true]);
+  expect(requests.map(({ leaving }) => leaving)).toEqual([false, true, true]);
 });

@@ -22,12 +22,12 @@ export function checkTopicId({ name, topicId }: TopicMetadata, requested = ''): 
  * Throws UNKNOWN_LEADER_EPOCH if the client's leader epoch is newer than the gateway's. An older epoch is accepted,
  * because the gateway tracks leaders for the client.
  */
-export function checkNotBehind(topic: TopicMetadata, partition: number, said = -1): void {
+export function checkNotBehind(topic: TopicMetadata, partition: number, knownEpoch = -1): void {
   const leaderEpoch = topic.partitions[partition]?.leaderEpoch ?? -1;
-  if (said <= leaderEpoch) return;
+  if (knownEpoch <= leaderEpoch) return;
   throw new BarnabasError(
     'UNKNOWN_LEADER_EPOCH',
-    `Leader epoch ${said} of ${topic.name}-${partition} is newer than this gateway's epoch ${leaderEpoch}. Retry the call.`,
-    { topic: topic.name, partition, said, current: leaderEpoch },
+    `Leader epoch ${knownEpoch} of ${topic.name}-${partition} is newer than this gateway's epoch ${leaderEpoch}. Retry the call.`,
+    { topic: topic.name, partition, said: knownEpoch, current: leaderEpoch },
   );
 }

@@ -228,7 +228,7 @@ describe('a client that never reads', () => {
     subscribe(inbox, { subscriptionId: 1, partition: 0 });
     subscribe(inbox, { subscriptionId: 2, partition: 1 });
     credit(inbox, CREDIT);
-    await writeMuch();
+    await appendLargeBacklog();
     // The transport has its own windows and buffers. The metric counts only the gateway's buffer.
     const held = await bufferedBytes();
     expect(held).toBeGreaterThan(0);
@@ -244,7 +244,7 @@ describe('a client that never reads', () => {
     const inbox = new Inbox(cluster.log.fetch());
     subscribe(inbox, { subscriptionId: 1, partition: 0 });
     subscribe(inbox, { subscriptionId: 2, partition: 1 });
-    await writeMuch();
+    await appendLargeBacklog();
     expect(await bufferedBytes()).toBeLessThanOrEqual(BUFFER + 2 * (MESSAGE + 1_000));
     expect(cluster.broker(1).bytesSent + cluster.broker(2).bytesSent).toBeLessThanOrEqual(
       BUFFER + 2 * (MESSAGE + 1_000),
@@ -260,7 +260,7 @@ describe('a client that never reads', () => {
     );
     stream.pause();
     const inbox = new Inbox(stream);
-    await writeMuch();
+    await appendLargeBacklog();
     const held = await bufferedBytes();
     expect(held).toBeGreaterThan(0);
     expect(held).toBeLessThanOrEqual(BUFFER + 2 * (MESSAGE + 1_000));
@@ -270,7 +270,7 @@ describe('a client that never reads', () => {
   });
 
   /** Appends 25 MB on each leader, far more than all buffers together can hold. */
-  async function writeMuch(): Promise<void> {
+  async function appendLargeBacklog(): Promise<void> {
     const batch = batchOf(Buffer.alloc(MESSAGE));
     for (let index = 0; index < 800; index += 1) {
       cluster.broker(1).append('clicks', 0, batch);
@@ -422,11 +422,11 @@ describe('Consume through a gateway', () => {
   test('fails when its topic is deleted, and when the gateway stops', async () => {
     await twoBrokers();
     cluster.controller.createTopic('doomed', [1]);
-    const doomed = consume({ topic: 'doomed' });
+    const deleted = consume({ topic: 'doomed' });
     const other = consume({});
     await until(() => cluster.broker(1).subscribed.length === 2);
     cluster.controller.deleteTopic('doomed');
-    expect((await doomed.closed)?.errorName).toBe('UNKNOWN_TOPIC_OR_PARTITION');
+    expect((await deleted.closed)?.errorName).toBe('UNKNOWN_TOPIC_OR_PARTITION');
     await cluster.gateway.stop(1_000);
     expect((await other.closed)?.errorName).toBe('BROKER_NOT_AVAILABLE');
   });

@@ -30,7 +30,7 @@ const lists = (...groupIds: string[]): Partial<GroupHandlers> => ({
     }),
 });
 
-const refuses = (error: BarnabasError): Partial<GroupHandlers> => ({ listGroups: () => Promise.reject(error) });
+const failsWith = (error: BarnabasError): Partial<GroupHandlers> => ({ listGroups: () => Promise.reject(error) });
 
 test('lists the groups of all brokers, sorted and without duplicates', async () => {
   serves(1, lists('a', 'c'));
@@ -51,13 +51,13 @@ test('reports an unreachable broker, and lists the groups of the others', async 
 
 test('reports UNSUPPORTED_VERSION from an older broker without failing ListGroups', async () => {
   serves(1, lists('a'));
-  serves(2, refuses(new BarnabasError('UNSUPPORTED_VERSION', 'an earlier release')));
+  serves(2, failsWith(new BarnabasError('UNSUPPORTED_VERSION', 'an earlier release')));
   const listed = await groups().listGroups({ states: [] });
   expect(listed.errors.map(({ code }) => errorNameOf(code))).toEqual(['UNSUPPORTED_VERSION']);
 });
 
 test('fails ListGroups with INVALID_REQUEST for an unknown group state', async () => {
-  serves(1, refuses(new BarnabasError('INVALID_REQUEST', 'no such state')));
+  serves(1, failsWith(new BarnabasError('INVALID_REQUEST', 'no such state')));
   serves(2, lists());
   await expect(groups().listGroups({ states: [17 as v1.GroupState] })).rejects.toMatchObject({
     errorName: 'INVALID_REQUEST',
@@ -66,18 +66,18 @@ test('fails ListGroups with INVALID_REQUEST for an unknown group state', async (
 
 test('forwards a heartbeat to the coordinator with the client’s host, and returns its error', async () => {
   cluster.controller.createTopic(CONSUMER_OFFSETS_TOPIC, [2]);
-  const heard: v1.ConsumerGroupHeartbeatRequest[] = [];
+  const received: v1.ConsumerGroupHeartbeatRequest[] = [];
   const error = errorToProto(new BarnabasError('FENCED_MEMBER_EPOCH', 'join again'));
   serves(2, {
     consumerGroupHeartbeat: (request) => {
-      heard.push(request);
+      received.push(request);
       return Promise.resolve(v1.ConsumerGroupHeartbeatResponse.create({ error }));
     },
   });
   const request = v1.ConsumerGroupHeartbeatRequest.create({ groupId: 'g', memberId: 'm' });
-  const answer = await groups().consumerGroupHeartbeat(request);
-  expect(errorNameOf(answer.error?.code ?? 0)).toBe('FENCED_MEMBER_EPOCH');
-  expect(heard).toMatchObject([{ groupId: 'g', memberId: 'm', clientHost: 'local' }]);
+  const response = await groups().consumerGroupHeartbeat(request);
+  expect(errorNameOf(response.error?.code ?? 0)).toBe('FENCED_MEMBER_EPOCH');
+  expect(received).toMatchObject([{ groupId: 'g', memberId: 'm', clientHost: 'local' }]);
 });
 
 test.each(['describeGroups', 'deleteGroups'] as const)('rejects %s with no groups or too many', async (method) => {

@@ -33,16 +33,22 @@ export function groupRequests({ router }: GroupRequestParts): UnaryMethods {
       // The coordinator sees the gateway as its peer, so pass on the client's host when a member joins.
       const { clientHost = request.memberEpoch === 0 ? peerHost(context.peer) : undefined } = request;
       const located = { ...request, clientHost };
-      return ask(router, request.groupId, context, emptyHeartbeat, (client, options) =>
+      return callCoordinator(router, request.groupId, context, emptyHeartbeat, (client, options) =>
         client.consumerGroupHeartbeat(located, options),
       );
     },
     commitOffsets: (request, context) =>
-      ask(router, request.groupId, context, emptyResults, (client, options) => client.commitOffsets(request, options)),
+      callCoordinator(router, request.groupId, context, emptyResults, (client, options) =>
+        client.commitOffsets(request, options),
+      ),
     fetchOffsets: (request, context) =>
-      ask(router, request.groupId, context, emptyOffsets, (client, options) => client.fetchOffsets(request, options)),
+      callCoordinator(router, request.groupId, context, emptyOffsets, (client, options) =>
+        client.fetchOffsets(request, options),
+      ),
     deleteOffsets: (request, context) =>
-      ask(router, request.groupId, context, emptyResults, (client, options) => client.deleteOffsets(request, options)),
+      callCoordinator(router, request.groupId, context, emptyResults, (client, options) =>
+        client.deleteOffsets(request, options),
+      ),
     listGroups: (request, context) => listGroups(router, request, context),
     describeGroups: (request, context) => describeGroups(router, request, context),
     deleteGroups: (request, context) => deleteGroups(router, request, context),
@@ -52,7 +58,7 @@ export function groupRequests({ router }: GroupRequestParts): UnaryMethods {
       }),
     joinGroup: (request, context) => {
       const { clientHost = peerHost(context.peer) } = request;
-      return ask(
+      return callCoordinator(
         router,
         request.groupId,
         context,
@@ -61,7 +67,7 @@ export function groupRequests({ router }: GroupRequestParts): UnaryMethods {
       );
     },
     syncGroup: (request, context) =>
-      ask(
+      callCoordinator(
         router,
         request.groupId,
         context,
@@ -69,12 +75,16 @@ export function groupRequests({ router }: GroupRequestParts): UnaryMethods {
         (client, options) => client.syncGroup(request, options),
       ),
     heartbeat: (request, context) =>
-      ask(router, request.groupId, context, refusal, (client, options) => client.heartbeat(request, options)),
+      callCoordinator(router, request.groupId, context, toErrorResponse, (client, options) =>
+        client.heartbeat(request, options),
+      ),
     leaveGroup: (request, context) =>
-      ask(router, request.groupId, context, refusal, (client, options) => client.leaveGroup(request, options)),
+      callCoordinator(router, request.groupId, context, toErrorResponse, (client, options) =>
+        client.leaveGroup(request, options),
+      ),
     streamsGroupHeartbeat: (request, context) => {
       const { clientHost = request.memberEpoch === 0 ? peerHost(context.peer) : undefined } = request;
-      return ask(
+      return callCoordinator(
         router,
         request.groupId,
         context,
@@ -85,7 +95,7 @@ export function groupRequests({ router }: GroupRequestParts): UnaryMethods {
     describeStreamsGroups: async ({ groupIds }, context) => {
       checkCount(groupIds);
       const groups = groupIds.map((groupId) =>
-        ask(
+        callCoordinator(
           router,
           groupId,
           context,
@@ -106,7 +116,7 @@ interface ResponseWithError {
 }
 
 /** Calls the coordinator of one group. Errors are returned in the response rather than thrown. */
-async function ask<T extends ResponseWithError>(
+async function callCoordinator<T extends ResponseWithError>(
   router: ClusterRouter,
   groupId: string,
   context: Context,
@@ -138,7 +148,7 @@ async function describeGroups(
 
 async function describeGroup(router: ClusterRouter, groupId: string, context: Context): Promise<v1.DescribedGroup> {
   let group = v1.DescribedGroup.create({ groupId, coordinatorId: -1 });
-  const { error } = await ask<ResponseWithError>(
+  const { error } = await callCoordinator<ResponseWithError>(
     router,
     groupId,
     context,
@@ -161,7 +171,7 @@ async function deleteGroups(
   checkCount(groupIds);
   const results = await Promise.all(
     groupIds.map(async (groupId) => {
-      const { error } = await ask<ResponseWithError>(
+      const { error } = await callCoordinator<ResponseWithError>(
         router,
         groupId,
         context,
@@ -232,7 +242,7 @@ function emptyHeartbeat(error: v1.Error): v1.ConsumerGroupHeartbeatResponse {
   return v1.ConsumerGroupHeartbeatResponse.create({ error });
 }
 
-const refusal = (error: v1.Error): { readonly error: v1.Error } => ({ error });
+const toErrorResponse = (error: v1.Error): { readonly error: v1.Error } => ({ error });
 
 function emptyResults(error: v1.Error): { results: v1.CommittedOffsetResult[]; error: v1.Error } {
   return { results: [], error };

@@ -15,7 +15,7 @@ export async function readKey(
   context: Pick<CallContext, 'timeoutMs' | 'caller'>,
 ): Promise<v1.ReadKeyResponse> {
   const { topic, key } = request;
-  const nothing = { records: [], partition: request.partition ?? -1, nextOffset: -1, endOffset: -1 };
+  const emptyResponse = { records: [], partition: request.partition ?? -1, nextOffset: -1, endOffset: -1 };
   try {
     const partition = request.partition ?? partitionForKey(key, parts.view.knownTopic(topic).partitions.length);
     const entry = { ...request, partition };
@@ -30,6 +30,6 @@ export async function readKey(
       throw outcome ?? new Error('The response has no result');
     return outcome;
   } catch (error) {
-    return { ...nothing, error: errorToProto(toBarnabasError(error)) };
+    return { ...emptyResponse, error: errorToProto(toBarnabasError(error)) };
   }
 }

@@ -65,7 +65,7 @@ describe('a record that its topic rejects', () => {
   ];
 
   test.each(cases)('rejects only a record %s, and writes the rest of its entry and batch', async (...each) => {
-    const [, config, flaw, name] = each;
+    const [, config, defect, name] = each;
     await start({ 'linger.ms': 20 }, new VirtualTime(now));
     for (const [key, value] of Object.entries(config)) cluster.controller.setConfig('alive', key, value);
     const record = (value: string) => v1.Record.create({ key: Buffer.from('k'), value: Buffer.from(value) });
@@ -78,7 +78,7 @@ describe('a record that its topic rejects', () => {
     const responses = await cluster.run(
       Promise.all([
         client.produce(request(entry([record('a')]))),
-        client.produce(request(entry([record('b'), { ...record('bad'), ...flaw }, record('c')]))),
+        client.produce(request(entry([record('b'), { ...record('bad'), ...defect }, record('c')]))),
         client.produce(request(entry([record('d')]))),
       ]),
     );
@@ -90,7 +90,7 @@ describe('a record that its topic rejects', () => {
 
   test('isolates the record that a broker rejects, and writes the rest of its batch', async () => {
     await start({ 'linger.ms': 20 }, new VirtualTime());
-    cluster.broker(1).refuseValue = (value) =>
+    cluster.broker(1).errorForValue = (value) =>
       value === 'bad' ? new BarnabasError('INVALID_RECORD', 'a rule of the broker') : undefined;
     const client = cluster.client('one');
     const values = ['a', 'b', 'bad', 'c', 'd', 'e', 'f'];
@@ -135,7 +135,7 @@ describe('record size limits', () => {
   test.each([
     ['of the topic', '3000000', 4_000_000, "topic alive's max.message.bytes (3000000 bytes)"],
     ['of the gateway', undefined, 1_100_000, "this gateway's message.max.bytes (1048588 bytes)"],
-  ])('the error states the record size and the limit %s', async (_whose, own, size, limit) => {
+  ])('the error states the record size and the limit %s', async (_name, own, size, limit) => {
     await start();
     if (own !== undefined) cluster.controller.setConfig('alive', 'max.message.bytes', own);
     const { results } = await cluster.log.produce(request(recordsEntry('alive', ['x'.repeat(size)])));

@@ -33,9 +33,9 @@ describe('producing batches', () => {
 
   test('keeps the order of a stream’s batches across retries', async () => {
     await twoBrokers();
-    let refusals = 3;
-    cluster.broker(1).refuse = () =>
-      refusals-- > 0 ? new BarnabasError('NOT_LEADER_OR_FOLLOWER', 'not yet') : undefined;
+    let rejections = 3;
+    cluster.broker(1).appendError = () =>
+      rejections-- > 0 ? new BarnabasError('NOT_LEADER_OR_FOLLOWER', 'not yet') : undefined;
     const inbox = new Inbox(cluster.log.produceStream());
     const sent = Array.from({ length: 50 }, (_, index) => `value ${index}`);
     sent.forEach((value, index) =>
@@ -58,10 +58,10 @@ describe('producing batches', () => {
   test('waits for a leader election, and sends the batch to the new leader', async () => {
     await twoBrokers();
     cluster.controller.moveLeader('clicks', 0, -1);
-    const answer = cluster.log.produce(request(batchEntry('clicks', 0, batchOf('x'))));
+    const response = cluster.log.produce(request(batchEntry('clicks', 0, batchOf('x'))));
     await settled();
     cluster.controller.moveLeader('clicks', 0, 2);
-    expect(codes(await answer)).toEqual([0]);
+    expect(codes(await response)).toEqual([0]);
     expect(cluster.broker(2).values('clicks', 0)).toEqual(['x']);
   });
 
@@ -82,7 +82,7 @@ describe('producing batches', () => {
 
   test('returns a non-retriable error at once', async () => {
     await twoBrokers();
-    cluster.broker(1).refuse = () => new BarnabasError('MESSAGE_TOO_LARGE', 'too large');
+    cluster.broker(1).appendError = () => new BarnabasError('MESSAGE_TOO_LARGE', 'too large');
     const response = await cluster.log.produce(request(batchEntry('clicks', 0, batchOf('x'))));
     expect(codes(response)).toEqual([code('MESSAGE_TOO_LARGE')]);
     expect(response.results[0]).toMatchObject({ baseOffset: -1, logStartOffset: -1, partition: 0 });
@@ -92,10 +92,10 @@ describe('producing batches', () => {
     await twoBrokers();
     const broker = cluster.broker(1);
     broker.hold();
-    const answer = cluster.log.produce(request(batchEntry('clicks', 0, batchOf('once'))));
+    const response = cluster.log.produce(request(batchEntry('clicks', 0, batchOf('once'))));
     await until(() => broker.values('clicks', 0).length === 1);
     cluster.kill(broker);
-    expect(codes(await answer)).toEqual([code('NETWORK_EXCEPTION')]);
+    expect(codes(await response)).toEqual([code('NETWORK_EXCEPTION')]);
     cluster.revive(broker);
     await settled();
     expect(broker.values('clicks', 0)).toEqual(['once']);
@@ -219,7 +219,7 @@ describe('producing records', () => {
   test('returns NOT_ENOUGH_REPLICAS after a few retries, then without retries while it persists', async () => {
     await twoBrokers({}, new VirtualTime());
     let attempts = 0;
-    cluster.broker(1).refuse = () => {
+    cluster.broker(1).appendError = () => {
       attempts += 1;
       return new BarnabasError('NOT_ENOUGH_REPLICAS', 'one is not enough');
     };
@@ -237,11 +237,11 @@ describe('producing records', () => {
     const send = (timeoutMs: number) =>
       cluster.run(cluster.log.produce({ ...request(recordsEntry('clicks', ['a'], { partition: 0 })), timeoutMs }));
     expect(codes(await send(50))).toEqual([code('REQUEST_TIMED_OUT')]);
-    broker.refuse = () => new BarnabasError('NOT_ENOUGH_REPLICAS', 'one is not enough');
+    broker.appendError = () => new BarnabasError('NOT_ENOUGH_REPLICAS', 'one is not enough');
     for (let time = 0; time < 3; time++) expect(codes(await send(20_000))).toEqual([code('NOT_ENOUGH_REPLICAS')]);
-    broker.refuse = undefined;
-    const ofOther = request(recordsEntry('clicks', ['b'], { partition: 0 }));
-    expect(codes(await cluster.run(cluster.client('other').produce(ofOther)))).toEqual([0]);
+    broker.appendError = undefined;
+    const otherRequest = request(recordsEntry('clicks', ['b'], { partition: 0 }));
+    expect(codes(await cluster.run(cluster.client('other').produce(otherRequest)))).toEqual([0]);
     broker.release();
     await until(async () => codes(await send(20_000))[0] === 0);
     expect(broker.values('clicks', 0)).toEqual(['a', 'b', 'a']);
@@ -249,7 +249,7 @@ describe('producing records', () => {
 
   test('keeps the order in one partition while another partition lacks replicas', async () => {
     await twoBrokers();
-    const [lacking, sound] = [cluster.broker(1), cluster.broker(2)];
+    const [underReplicated, healthy] = [cluster.broker(1), cluster.broker(2)];
     const inbox = new Inbox(cluster.log.produceStream());
     const send = (partition: number, value: string) =>
       inbox.stream.write({
@@ -258,29 +258,29 @@ describe('producing records', () => {
         request: request(recordsEntry('clicks', [value], { partition })),
       });
     // The gateway backs off before it retries `first`.
-    sound.refuse = () => new BarnabasError('LEADER_NOT_AVAILABLE', 'wait for it');
+    healthy.appendError = () => new BarnabasError('LEADER_NOT_AVAILABLE', 'wait for it');
     send(1, 'first');
-    await until(() => sound.produceRequests >= 3);
-    lacking.hold(1);
+    await until(() => healthy.produceRequests >= 3);
+    underReplicated.hold(1);
     send(0, 'held');
-    await until(() => lacking.produceRequests === 1);
-    lacking.refuse = () => new BarnabasError('NOT_ENOUGH_REPLICAS', 'one is not enough');
+    await until(() => underReplicated.produceRequests === 1);
+    underReplicated.appendError = () => new BarnabasError('NOT_ENOUGH_REPLICAS', 'one is not enough');
     send(0, 'refused');
     await inbox.until(() => inbox.messages.length === 1);
-    sound.refuse = undefined;
+    healthy.appendError = undefined;
     send(1, 'second');
     await inbox.until(() => inbox.messages.length === 3);
-    lacking.release();
+    underReplicated.release();
     inbox.stream.end();
     await inbox.closed;
-    expect(sound.values('clicks', 1)).toEqual(['first', 'second']);
+    expect(healthy.values('clicks', 1)).toEqual(['first', 'second']);
   });
 
   test('includes the last retriable error in the timeout message', async () => {
     await twoBrokers({}, new VirtualTime());
-    cluster.broker(1).refuse = () => new BarnabasError('LEADER_NOT_AVAILABLE', 'wait for it');
-    const asked = request(recordsEntry('clicks', ['a'], { partition: 0 }));
-    const response = await cluster.run(cluster.log.produce(asked, { timeoutMs: 1_000 }));
+    cluster.broker(1).appendError = () => new BarnabasError('LEADER_NOT_AVAILABLE', 'wait for it');
+    const produceRequest = request(recordsEntry('clicks', ['a'], { partition: 0 }));
+    const response = await cluster.run(cluster.log.produce(produceRequest, { timeoutMs: 1_000 }));
     expect(codes(response)).toEqual([code('REQUEST_TIMED_OUT')]);
     expect(response.results[0]?.error?.message).toMatch(
       /within \d+ ms.* The last error was LEADER_NOT_AVAILABLE: wait/,
@@ -308,9 +308,9 @@ describe('producing records', () => {
 describe('a topic that is being created', () => {
   test('keeps request order even if the topic appears in metadata before the creation response', async () => {
     cluster = await new TestCluster().start(1);
-    const answered = deferred<void>();
+    const hasResponded = deferred<void>();
     cluster.controller.autoCreate = (name) => cluster.controller.createTopic(name, [1]);
-    cluster.controller.autoCreateAnswer = answered.promise;
+    cluster.controller.autoCreateAnswer = hasResponded.promise;
     const inbox = new Inbox(cluster.log.produceStream());
     const send = (value: string) =>
       inbox.stream.write({
@@ -323,7 +323,7 @@ describe('a topic that is being created', () => {
     await until(async () => (await cluster.metadata.getMetadata(known)).topics.length > 0);
     send('second');
     await settled();
-    answered.resolve();
+    hasResponded.resolve();
     await inbox.until(() => inbox.messages.length === 2);
     expect(cluster.broker(1).values('fresh', 0)).toEqual(['first', 'second']);
     inbox.stream.cancel();
@@ -448,26 +448,26 @@ describe('backpressure', () => {
     const inbox = new Inbox(cluster.log.produceStream());
     const batch = batchOf(Buffer.alloc(50_000));
     const total = 100;
-    let refusedAt = -1;
+    let blockedAt = -1;
     for (let index = 0; index < total; index += 1) {
       const isTaken = inbox.stream.write({
         correlationId: index,
         answerEarly: false,
         request: request(batchEntry('clicks', 0, batch)),
       });
-      if (!isTaken && refusedAt < 0) refusedAt = index;
+      if (!isTaken && blockedAt < 0) blockedAt = index;
       await settled();
-      if (refusedAt >= 0) break;
+      if (blockedAt >= 0) break;
     }
     // The writer gets backpressure after the per-stream limit plus one transport buffer.
-    expect(refusedAt).toBeGreaterThan(0);
-    expect(refusedAt).toBeLessThan(40);
+    expect(blockedAt).toBeGreaterThan(0);
+    expect(blockedAt).toBeLessThan(40);
     const samples = await cluster.metrics.expose();
     const queued = Number(/barnabas_gateway_queued_request_bytes (\d+)/.exec(samples)?.[1]);
     expect(queued).toBeGreaterThan(200_000);
     expect(queued).toBeLessThan(350_000);
     broker.release();
-    await inbox.until(() => inbox.messages.length === refusedAt + 1);
+    await inbox.until(() => inbox.messages.length === blockedAt + 1);
     inbox.stream.end();
     expect(await inbox.closed).toBeUndefined();
   });
@@ -527,11 +527,11 @@ describe('backpressure', () => {
     await until(() => cluster.broker(1).values('clicks', 0).length === 2);
     await cluster.gateway.stop(30);
     expect(await inbox.closed).toBeUndefined();
-    const answered = inbox.messages.map(({ correlationId, response }) => [
+    const hasResponded = inbox.messages.map(({ correlationId, response }) => [
       correlationId,
       codes(response ?? { results: [] }),
     ]);
-    expect(answered.sort()).toEqual([
+    expect(hasResponded.sort()).toEqual([
       [1, [code('NETWORK_EXCEPTION')]],
       [2, [code('REQUEST_TIMED_OUT')]],
     ]);

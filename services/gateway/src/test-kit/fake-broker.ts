@@ -60,9 +60,9 @@ export class FakeBroker {
    * Returns the error for appends to a partition. Called once per request, because a real broker decides a whole
    * request in one turn.
    */
-  refuse: ((topic: string, partition: number) => BarnabasError | undefined) | undefined;
+  appendError: ((topic: string, partition: number) => BarnabasError | undefined) | undefined;
   /** Returns the error for a whole batch that contains this value. */
-  refuseValue: ((value: string) => BarnabasError | undefined) | undefined;
+  errorForValue: ((value: string) => BarnabasError | undefined) | undefined;
   /** The log append time to report, as for a topic with LogAppendTime, or -1 for none. */
   logAppendTimeMs = -1;
   /** Every subscription asked for, as `topic-partition@offset`. */
@@ -104,7 +104,7 @@ export class FakeBroker {
   release(): void {
     const held = this.#held ?? [];
     this.#held = undefined;
-    for (const answer of held) answer();
+    for (const response of held) response();
   }
 
   /** Ends every subscription, as a broker does when it loses leadership. */
@@ -117,7 +117,7 @@ export class FakeBroker {
   readonly services: readonly ServiceRegistration[] = [
     service(v1.MetadataServiceDefinition, {
       getMetadata: async () => ({ clusterId: CLUSTER_ID, controllerId: 1, brokers: [], topics: [], metadataOffset: 0 }),
-      describeCluster: unserved,
+      describeCluster: notImplemented,
       watchMetadata: (_request, stream) => {
         stream.handle({ onMessage() {}, onClose() {} });
         stream.end(new BarnabasError('UNSUPPORTED_VERSION', 'no watch'));
@@ -143,10 +143,10 @@ export class FakeBroker {
             this.produceRequests += 1;
             if (request === undefined) return;
             const response = this.#produce(request);
-            const answer = () => void stream.write({ correlationId, response, error: undefined, more: false });
+            const reply = () => void stream.write({ correlationId, response, error: undefined, more: false });
             if (request.acks === v1.Acks.NONE) return;
-            if (this.#held === undefined || this.#held.length >= this.#toHold) answer();
-            else this.#held.push(answer);
+            if (this.#held === undefined || this.#held.length >= this.#toHold) reply();
+            else this.#held.push(reply);
           },
           onEnd: () => stream.end(),
           onClose() {},
@@ -174,23 +174,23 @@ export class FakeBroker {
   ];
 
   #produce({ entries }: v1.ProduceRequest): v1.ProduceResponse {
-    const refusals = new Map<string, BarnabasError | undefined>();
-    const refusalOf = (topic: string, partition: number) => {
+    const errors = new Map<string, BarnabasError | undefined>();
+    const errorOf = (topic: string, partition: number) => {
       const name = `${topic}-${partition}`;
-      if (!refusals.has(name)) refusals.set(name, this.refuse?.(topic, partition));
-      return refusals.get(name);
+      if (!errors.has(name)) errors.set(name, this.appendError?.(topic, partition));
+      return errors.get(name);
     };
     const results = entries.map((entry, index): v1.ProduceResult => {
       const { topic, partition = -1, payload } = entry;
       const { logAppendTimeMs } = this;
       const result = { entry: index, topic, partition, logAppendTimeMs, recordIndexes: [] };
       try {
-        const refusal = refusalOf(topic, partition);
-        if (refusal !== undefined) throw refusal;
+        const rejection = errorOf(topic, partition);
+        if (rejection !== undefined) throw rejection;
         if (payload?.$case !== 'batch') throw new BarnabasError('INVALID_REQUEST', 'gateways send batches');
         for (const { bytes } of splitBatches(payload.batch)) {
           for (const { value } of decodeRecords(bytes)) {
-            const error = this.refuseValue?.(Buffer.from(value ?? []).toString());
+            const error = this.errorForValue?.(Buffer.from(value ?? []).toString());
             if (error !== undefined) throw error;
           }
         }
@@ -302,6 +302,6 @@ export class FakeBroker {
   }
 }
 
-async function unserved(): Promise<never> {
+async function notImplemented(): Promise<never> {
   throw new BarnabasError('UNSUPPORTED_VERSION', 'the fake broker does not do this');
 }

@@ -9,13 +9,13 @@ import type { MessageStream, ServiceRegistration } from '@barnabas/rpc';
 export const CLUSTER_ID = 'test-cluster-000000000';
 
 type Follower = MessageStream<never, internal.FollowMetadataResponse>;
-type Fact = NonNullable<internal.MetadataRecord['record']>;
+type RecordBody = NonNullable<internal.MetadataRecord['record']>;
 
 export class FakeController {
   readonly #records: internal.MetadataRecord[] = [];
   readonly #followers = new Set<Follower>();
   readonly #topicIds = new Map<string, string>();
-  #topicsMade = 0;
+  #topicsCreated = 0;
   /** Handles topic auto-creation. If undefined, auto-creation is rejected. */
   autoCreate: ((name: string) => void) | undefined;
   /** Delays the response to an auto-creation. The topic appears in the log immediately. */
@@ -102,18 +102,18 @@ export class FakeController {
     });
   }
 
-  write(...facts: readonly Fact[]): void {
+  write(...facts: readonly RecordBody[]): void {
     const baseOffset = this.#records.length;
     this.#records.push(...facts.map((record) => ({ record })));
     for (const follower of this.#followers) follower.write(this.#from(baseOffset));
   }
 
-  #creation(name: string, leaders: readonly number[]): Fact[] {
-    this.#topicsMade += 1;
-    const topicId = Buffer.from(`topic-id-${String(this.#topicsMade).padStart(7, '0')}`).toString('base64url');
+  #creation(name: string, leaders: readonly number[]): RecordBody[] {
+    this.#topicsCreated += 1;
+    const topicId = Buffer.from(`topic-id-${String(this.#topicsCreated).padStart(7, '0')}`).toString('base64url');
     this.#topicIds.set(name, topicId);
     const partitions = leaders.map(
-      (leader, partition): Fact => ({
+      (leader, partition): RecordBody => ({
         $case: 'partition',
         partition: internal.PartitionRecord.create({ topicId, partition, replicas: [leader], isr: [leader], leader }),
       }),
@@ -121,7 +121,7 @@ export class FakeController {
     return [{ $case: 'topic', topic: { name, topicId } }, ...partitions];
   }
 
-  #removal(name: string): Fact {
+  #removal(name: string): RecordBody {
     const topicId = this.#topicIds.get(name) ?? '';
     this.#topicIds.delete(name);
     return { $case: 'removeTopic', removeTopic: { topicId } };

@@ -20,7 +20,7 @@ export function transactionRequests(
   transact: TransactService,
 ): Handlers<typeof v1.TransactionServiceDefinition> {
   /** Calls the coordinator of one transactional id. Errors are returned in the response rather than thrown. */
-  const ask = async <T extends { error: v1.Error | undefined }>(
+  const callCoordinator = async <T extends { error: v1.Error | undefined }>(
     transactionalId: string,
     context: Context,
     errorResponse: (error: v1.Error) => T,
@@ -35,8 +35,8 @@ export function transactionRequests(
     }
   };
   const describe = async (transactionalId: string, context: Context): Promise<v1.DescribedTransaction> => {
-    const nothing = { transactionalId, coordinatorId: -1, startedMs: -1 };
-    const { found, error } = await ask<{ found?: v1.DescribedTransaction; error: v1.Error | undefined }>(
+    const emptyDescription = { transactionalId, coordinatorId: -1, startedMs: -1 };
+    const { found, error } = await callCoordinator<{ found?: v1.DescribedTransaction; error: v1.Error | undefined }>(
       transactionalId,
       context,
       (rejection) => ({ error: rejection }),
@@ -45,25 +45,31 @@ export function transactionRequests(
         return { error: one?.error, ...(one === undefined ? {} : { found: one }) };
       },
     );
-    return found ?? v1.DescribedTransaction.create({ ...nothing, error });
+    return found ?? v1.DescribedTransaction.create({ ...emptyDescription, error });
   };
   return {
     ...transact.handlers,
     initTransactions: (request, context) =>
-      ask(request.transactionalId, context, noProducer, (stub, options) => stub.initTransactions(request, options)),
+      callCoordinator(request.transactionalId, context, noProducer, (stub, options) =>
+        stub.initTransactions(request, options),
+      ),
     addParticipants: (request, context) =>
-      ask(request.transactionalId, context, noProducer, (stub, options) => stub.addParticipants(request, options)),
+      callCoordinator(request.transactionalId, context, noProducer, (stub, options) =>
+        stub.addParticipants(request, options),
+      ),
     endTransaction: (request, context) =>
-      ask(request.transactionalId, context, noProducer, (stub, options) => stub.endTransaction(request, options)),
+      callCoordinator(request.transactionalId, context, noProducer, (stub, options) =>
+        stub.endTransaction(request, options),
+      ),
     prepareTransaction: (request, context) =>
-      ask(
+      callCoordinator(
         request.transactionalId,
         context,
         (error) => ({ state: '', error }),
         (stub, options) => stub.prepareTransaction(request, options),
       ),
     completeTransaction: (request, context) =>
-      ask<v1.CompleteTransactionResponse>(
+      callCoordinator<v1.CompleteTransactionResponse>(
         request.transactionalId,
         context,
         (error) => ({ committed: undefined, error }),
@@ -81,7 +87,7 @@ export function transactionRequests(
     abortTransaction: async (request, context) => {
       const { partition } = request;
       if (partition === undefined) {
-        return ask(
+        return callCoordinator(
           request.transactionalId,
           context,
           (error) => ({ error }),

@@ -124,22 +124,22 @@ export class AclAuthorizer {
     settings: AccessSettings,
     groups: readonly string[] = [],
   ): AccessDecision {
-    const ofGroups = groups.map(groupPrincipal);
-    const superUser = [principal, ...ofGroups].find((one) => isSuperUser(one, settings.superUsers));
+    const groupPrincipals = groups.map(groupPrincipal);
+    const superUser = [principal, ...groupPrincipals].find((one) => isSuperUser(one, settings.superUsers));
     if (superUser !== undefined) return { allowed: true, rule: undefined, reason: `${superUser} is in super.users` };
     const { operation, resourceType, resourceName } = access;
     const rules = this.#aclsFor(resourceType, resourceName);
     const tenant = this.tenants?.ofUser(principal);
     const principals = [principal, 'User:*', ...(tenant === undefined ? [] : [tenantPrincipal(tenant.name)])];
-    principals.push(...ofGroups, ...(this.#kafkaPrincipals.get(principal) ?? []));
+    principals.push(...groupPrincipals, ...(this.#kafkaPrincipals.get(principal) ?? []));
     const matches = (rule: AccessRule) =>
       principals.includes(rule.principal) && (rule.host === host || rule.host === '*');
-    const isFor = (rule: AccessRule) => rule.operation === operation || rule.operation === 'ALL';
-    const denyRule = rules.find((rule) => !rule.allow && matches(rule) && isFor(rule));
+    const matchesOperation = (rule: AccessRule) => rule.operation === operation || rule.operation === 'ALL';
+    const denyRule = rules.find((rule) => !rule.allow && matches(rule) && matchesOperation(rule));
     if (denyRule !== undefined) return { allowed: false, rule: denyRule, reason: 'an ACL denies it' };
     const implying = IMPLIED_BY[operation] ?? [];
     const allowRule = this.#allowingAcl(access, rules).find(
-      (rule) => rule.allow && matches(rule) && (isFor(rule) || implying.includes(rule.operation)),
+      (rule) => rule.allow && matches(rule) && (matchesOperation(rule) || implying.includes(rule.operation)),
     );
     if (allowRule !== undefined) return { allowed: true, rule: allowRule, reason: 'an ACL allows it' };
     if (rules.length === 0 && settings.allowEveryoneIfNoAclFound) {

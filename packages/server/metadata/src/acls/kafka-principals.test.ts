@@ -1,8 +1,8 @@
 /** ACLs and super users that name a certificate subject in Kafka's format. */
 import { AclAuthorizer, ruleKey } from './authorizer.js';
 
-const OURS = 'User:emailAddress=a@b,CN=ann';
-const KAFKAS = 'User:1.2.840.113549.1.9.1=#1603614062,CN=ann';
+const NATIVE_FORMAT = 'User:emailAddress=a@b,CN=ann';
+const KAFKA_FORMAT = 'User:1.2.840.113549.1.9.1=#1603614062,CN=ann';
 const access = { operation: 'READ', resourceType: 'TOPIC', resourceName: 't' } as const;
 const keyOf = (principal: string) => ruleKey({ ...access, patternType: 'LITERAL', principal, host: '*' });
 
@@ -16,13 +16,13 @@ function isAllowed(
 }
 
 test('a principal in Kafka’s subject format matches the same certificate, and no other', () => {
-  expect(isAllowed(OURS, [[keyOf(KAFKAS), 'ALLOW']])).toBe(true);
-  expect(isAllowed('User:emailAddress=a@c,CN=ann', [[keyOf(KAFKAS), 'ALLOW']])).toBe(false);
+  expect(isAllowed(NATIVE_FORMAT, [[keyOf(KAFKA_FORMAT), 'ALLOW']])).toBe(true);
+  expect(isAllowed('User:emailAddress=a@c,CN=ann', [[keyOf(KAFKA_FORMAT), 'ALLOW']])).toBe(false);
   expect(
-    isAllowed(OURS, [
+    isAllowed(NATIVE_FORMAT, [
       [keyOf('User:*'), 'ALLOW'],
-      [keyOf(KAFKAS), 'DENY'],
+      [keyOf(KAFKA_FORMAT), 'DENY'],
     ]),
   ).toBe(false);
-  expect(isAllowed(OURS, [], [KAFKAS])).toBe(true);
+  expect(isAllowed(NATIVE_FORMAT, [], [KAFKA_FORMAT])).toBe(true);
 });

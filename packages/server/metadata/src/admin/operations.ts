@@ -1,4 +1,4 @@
-/** Helpers with which the tables in required-permissions.ts and admin-calls.ts declare the permissions that a call requires. */
+/** Helpers that declare a call's permissions in required-permissions.ts and admin-calls.ts. */
 import type { TopicsImage } from '../image.js';
 import { CLUSTER_NAME } from '../acls/authorizer.js';
 import type { Access, ResourceType } from '../acls/authorizer.js';
@@ -12,11 +12,11 @@ export const cluster = (operation: Operation): Access[] => [
 ];
 export const each = (operation: Operation, resourceType: ResourceType, names: Iterable<string>): Access[] =>
   [...new Set(names)].map((resourceName) => ({ operation, resourceType, resourceName }));
-export const topics = (operation: Operation, of: Iterable<{ readonly topic: string }>): Access[] =>
+export const topics = (operation: Operation, items: Iterable<{ readonly topic: string }>): Access[] =>
   each(
     operation,
     'TOPIC',
-    Array.from(of, ({ topic }) => topic),
+    Array.from(items, ({ topic }) => topic),
   );
 export const group = (operation: Operation, id: string): Access[] => each(operation, 'GROUP', [id]);
 export const nothing: Needs = () => [];

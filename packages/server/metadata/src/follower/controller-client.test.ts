@@ -19,9 +19,9 @@ let named: internal.QuorumVoter[];
 /** The errors that each controller returns for its next calls. */
 let failures: Map<number, BarnabasError[]>;
 
-function guard(id: number, what: string): void {
+function guard(id: number, method: string): void {
   if (down.has(id)) throw new BarnabasError('NETWORK_EXCEPTION', 'down');
-  calls.push(`${what}@${id}`);
+  calls.push(`${method}@${id}`);
   const failure = failures.get(id)?.shift();
   if (failure !== undefined) throw failure;
   if (id !== leaderId) throw new BarnabasError('NOT_CONTROLLER', 'not me');
@@ -76,8 +76,8 @@ const allocate = (timeoutMs?: number) =>
 
 test('discovers the active controller with at most one lookup, and keeps using it', async () => {
   expect((await create()).metadataOffset).toBe(2);
-  const asked = calls.filter((call) => call.startsWith('who'));
-  expect(asked.length).toBeLessThanOrEqual(1);
+  const lookups = calls.filter((call) => call.startsWith('who'));
+  expect(lookups.length).toBeLessThanOrEqual(1);
   calls = [];
   await create();
   await allocate();

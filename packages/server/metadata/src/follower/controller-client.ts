@@ -16,7 +16,7 @@ import { BarnabasError, internal, toBarnabasError, v1 } from '@barnabas/protocol
 import type { CallOptions, Caller, Channel, Connector, MessageStream, ServiceClient } from '@barnabas/rpc';
 import { ADMIN_CALLS, forControllerCalls } from '../admin/admin-calls.js';
 import type { ControllerMethod } from '../admin/admin-calls.js';
-import type { ControllerDirectory, ControllerPlace } from './controller-directory.js';
+import type { ControllerDirectory, ControllerAddress } from './controller-directory.js';
 import { delay } from './delay.js';
 
 export interface ControllerClientOptions {
@@ -79,13 +79,13 @@ export interface ControllerClient extends AdminController {}
 
 export class ControllerClient {
   /** The last known location of the active controller. */
-  #target: ControllerPlace | undefined;
+  #target: ControllerAddress | undefined;
   #next = 0;
 
   constructor(private readonly options: ControllerClientOptions) {
-    this.#next = options.random.below(options.controllers.places.length);
+    this.#next = options.random.below(options.controllers.addresses.length);
     const admin = forControllerCalls<AdminController>(
-      (method) => (request, given) => this.#admin(method, request, given),
+      (method) => (request, configured) => this.#admin(method, request, configured),
     );
     Object.assign(this, admin);
   }
@@ -166,14 +166,14 @@ export class ControllerClient {
   }
 
   #controller<Res>(
-    what: string,
+    method: string,
     repeatable: boolean,
     send: (client: ReturnType<typeof controllerOf>, options: CallOptions) => Promise<Res>,
     options: ControllerCallOptions | undefined,
   ): Promise<Res> {
-    const quorumWaitMs = CALLS_FOR_CLIENTS.has(what) ? 0 : undefined;
+    const quorumWaitMs = CALLS_FOR_CLIENTS.has(method) ? 0 : undefined;
     return this.#call(
-      { what, repeatable, quorumWaitMs, send: (channel, o) => send(controllerOf(channel), o) },
+      { what: method, repeatable, quorumWaitMs, send: (channel, o) => send(controllerOf(channel), o) },
       options,
     );
   }
@@ -222,13 +222,13 @@ export class ControllerClient {
   }
 
   /** Resolves if there is a leader, or if enough voters respond to elect one. Otherwise throws at `untilMs`. */
-  async #requireQuorum(what: string, untilMs: number, signal: AbortSignal | undefined): Promise<void> {
+  async #requireQuorum(method: string, untilMs: number, signal: AbortSignal | undefined): Promise<void> {
     const { controllers, clock, timers } = this.options;
     for (;;) {
       const options = callOptions(Math.max(QUORUM_PROBE_MS, untilMs - clock.monotonic()), signal);
-      const { places, voters } = controllers;
-      const asked = places.map((place) => controllerOf(this.#channel(place)).describeQuorum({}, options));
-      const responses = (await Promise.allSettled(asked)).flatMap((one) =>
+      const { addresses, voters } = controllers;
+      const lookups = addresses.map((address) => controllerOf(this.#channel(address)).describeQuorum({}, options));
+      const responses = (await Promise.allSettled(lookups)).flatMap((one) =>
         one.status === 'fulfilled' ? [one.value] : [],
       );
       if (!this.isLeaderless) return;
@@ -237,8 +237,8 @@ export class ControllerClient {
       if (signal?.aborted === true || clock.monotonic() + QUORUM_PROBE_MS >= untilMs) {
         throw new BarnabasError(
           'NOT_CONTROLLER',
-          `${what} needs the controller quorum, but this node reaches only ${responses.length} of ${voters.length || places.length} controllers. Existing partitions keep working. Start the controllers, or see "Recover from quorum loss" in docs/operations.md.`,
-          CALLS_FOR_CLIENTS.has(what) ? undefined : { noQuorum: true },
+          `${method} needs the controller quorum, but this node reaches only ${responses.length} of ${voters.length || addresses.length} controllers. Existing partitions keep working. Start the controllers, or see "Recover from quorum loss" in docs/operations.md.`,
+          CALLS_FOR_CLIENTS.has(method) ? undefined : { noQuorum: true },
         );
       }
       await delay(timers, QUORUM_PROBE_MS, signal);
@@ -246,12 +246,15 @@ export class ControllerClient {
   }
 
   /** Asks a controller for the leader. Returns undefined if it does not know or does not respond. */
-  async #leaderAt(controller: ControllerPlace, signal: AbortSignal | undefined): Promise<ControllerPlace | undefined> {
+  async #leaderAt(
+    controller: ControllerAddress,
+    signal: AbortSignal | undefined,
+  ): Promise<ControllerAddress | undefined> {
     const { controllers } = this.options;
     try {
       const options = callOptions(DESCRIBE_QUORUM_TIMEOUT_MS, signal);
       const { leaderId, voters } = await controllerOf(this.#channel(controller)).describeQuorum({}, options);
-      controllers.learn(voters);
+      controllers.updateVoters(voters);
       return controllers.withId(leaderId);
     } catch {
       // The next controller asked may know the leader.
@@ -259,12 +262,12 @@ export class ControllerClient {
     }
   }
 
-  #channel(controller: ControllerPlace): Channel {
+  #channel(controller: ControllerAddress): Channel {
     return this.options.connector.channel(formatAddress(controller));
   }
 }
 
-function isSame(one: ControllerPlace, other: ControllerPlace): boolean {
+function isSame(one: ControllerAddress, other: ControllerAddress): boolean {
   return formatAddress(one) === formatAddress(other);
 }
 

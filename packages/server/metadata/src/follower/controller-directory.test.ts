@@ -10,7 +10,7 @@ test('rotates through the configured controllers, and looks up voters by id', ()
       { host: 'c3', port: 7800 },
     ],
   });
-  expect(directory.places).toEqual([at(1), at(2), { id: undefined, host: 'c3', port: 7800 }]);
+  expect(directory.addresses).toEqual([at(1), at(2), { id: undefined, host: 'c3', port: 7800 }]);
   expect([0, 1, 2, 3].map((turn) => directory.at(turn).host)).toEqual(['c1', 'c2', 'c3', 'c1']);
   expect(directory.withId(2)).toEqual(at(2));
   expect(directory.withId(3)).toBeUndefined();
@@ -20,18 +20,18 @@ test('rotates through the configured controllers, and looks up voters by id', ()
 test('lists the voters that the quorum reports first, and keeps the configured addresses', () => {
   const directory = new ControllerDirectory([at(1), at(2)]);
   // 2 has moved, 1 is gone, 3 is new.
-  directory.learn([at(3), at(2, 'moved')]);
+  directory.updateVoters([at(3), at(2, 'moved')]);
   expect(directory.voters).toEqual([at(3), at(2, 'moved')]);
-  expect(directory.places).toEqual([at(3), at(2, 'moved'), at(1), { ...at(2), id: undefined }]);
+  expect(directory.addresses).toEqual([at(3), at(2, 'moved'), at(1), { ...at(2), id: undefined }]);
   expect(directory.withId(2)).toEqual(at(2, 'moved'));
-  directory.learn([at(1)]);
-  expect(directory.places.map(({ host }) => host)).toEqual(['c1', 'c2']);
+  directory.updateVoters([at(1)]);
+  expect(directory.addresses.map(({ host }) => host)).toEqual(['c1', 'c2']);
 });
 
 test('ignores an empty voter list, and voters without an address', () => {
   const directory = new ControllerDirectory([at(1)]);
-  directory.learn([]);
-  directory.learn([{ id: 9, host: '', port: 0 }]);
+  directory.updateVoters([]);
+  directory.updateVoters([{ id: 9, host: '', port: 0 }]);
   expect(directory.voters).toEqual([at(1)]);
 });
 

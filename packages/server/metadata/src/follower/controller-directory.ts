@@ -12,7 +12,7 @@ import { formatAddress } from '@barnabas/common/config';
 import type { Address, QuorumVoter } from '@barnabas/common/config';
 
 /** The address of a controller. */
-export interface ControllerPlace extends Address {
+export interface ControllerAddress extends Address {
   /** node.id, or undefined for a bootstrap server whose id is unknown. */
   readonly id: number | undefined;
 }
@@ -27,11 +27,11 @@ export class ControllerDirectory {
   /** Set by the metadata follower while no controller has reported a leader for longer than an election takes. */
   isLeaderless = false;
   #recoveryEpoch = 0;
-  readonly #seeds: readonly ControllerPlace[];
+  readonly #seeds: readonly ControllerAddress[];
   #voters: readonly QuorumVoter[];
-  #addresses: readonly ControllerPlace[];
+  #addresses: readonly ControllerAddress[];
 
-  constructor(seeds: readonly ControllerPlace[]) {
+  constructor(seeds: readonly ControllerAddress[]) {
     assert(seeds.length > 0, 'at least one controller must be known');
     this.#seeds = seeds;
     this.#voters = seeds.filter((seed): seed is QuorumVoter => seed.id !== undefined);
@@ -45,7 +45,7 @@ export class ControllerDirectory {
   }
 
   /** All addresses to try, starting with those that the quorum reported. */
-  get places(): readonly ControllerPlace[] {
+  get addresses(): readonly ControllerAddress[] {
     return this.#addresses;
   }
 
@@ -63,19 +63,19 @@ export class ControllerDirectory {
     this.#recoveryEpoch = Math.max(this.#recoveryEpoch, epoch);
   }
 
-  withId(id: number | undefined): ControllerPlace | undefined {
+  withId(id: number | undefined): ControllerAddress | undefined {
     return id === undefined ? undefined : this.#addresses.find((controller) => controller.id === id);
   }
 
   /** Selects an address round-robin. `turn` can start at any number. */
-  at(turn: number): ControllerPlace {
+  at(turn: number): ControllerAddress {
     const controller = this.#addresses[turn % this.#addresses.length];
     assert(controller !== undefined, 'at least one controller must be known');
     return controller;
   }
 
   /** Records the voters that the quorum reported. An empty list means that the controller does not know them yet. */
-  learn(voters: readonly QuorumVoter[]): void {
+  updateVoters(voters: readonly QuorumVoter[]): void {
     const reachable = voters.filter(({ host, port }) => host !== '' && port > 0);
     if (reachable.length === 0) return;
     this.#voters = reachable.map(({ id, host, port }) => ({ id, host, port }));
@@ -86,13 +86,13 @@ export class ControllerDirectory {
 }
 
 /** Strips a seed's id if the quorum reports an address for that id. The seed remains an address to try. */
-function anonymous(seed: ControllerPlace, ids: ReadonlySet<number>): ControllerPlace {
+function anonymous(seed: ControllerAddress, ids: ReadonlySet<number>): ControllerAddress {
   return seed.id !== undefined && ids.has(seed.id) ? { ...seed, id: undefined } : seed;
 }
 
 /** Removes duplicate addresses, keeping the first. */
-function distinct(addresses: readonly ControllerPlace[]): readonly ControllerPlace[] {
-  const byAddress = new Map<string, ControllerPlace>();
+function distinct(addresses: readonly ControllerAddress[]): readonly ControllerAddress[] {
+  const byAddress = new Map<string, ControllerAddress>();
   for (const controller of addresses) {
     const address = formatAddress(controller);
     if (!byAddress.has(address)) byAddress.set(address, controller);

@@ -42,9 +42,9 @@ function controllerAt(id: number): void {
 function newFollower(clusterId = ''): MetadataFollower {
   const { environment, connector } = network;
   controllers = new ControllerDirectory(voters);
-  const made = new MetadataFollower({ connector, controllers, nodeId: 5, clusterId, ...environment });
-  made.addPublisher({ name: 'test', publish: (changes, image) => published.push({ changes, image }) });
-  return made;
+  const created = new MetadataFollower({ connector, controllers, nodeId: 5, clusterId, ...environment });
+  created.addPublisher({ name: 'test', publish: (changes, image) => published.push({ changes, image }) });
+  return created;
 }
 
 beforeEach(async () => {
@@ -196,13 +196,13 @@ test('fails if a publisher throws, without notifying later publishers', async ()
       throw new Error('bad publisher');
     },
   });
-  const told: MetadataImage[] = [];
-  other.addPublisher({ name: 'late', publish: (_changes, image) => told.push(image) });
+  const notified: MetadataImage[] = [];
+  other.addPublisher({ name: 'late', publish: (_changes, image) => notified.push(image) });
   other.start();
   await network.settle();
   await send(records(0, clusterRecord));
   await expect(other.failed).rejects.toThrow('bad publisher');
-  expect([published.length, told.length]).toEqual([1, 0]);
+  expect([published.length, notified.length]).toEqual([1, 0]);
 });
 
 test('waitFor resolves when the condition holds, the timeout expires or the follower stops', async () => {

@@ -25,7 +25,7 @@ import type { MetadataImage } from '../image.js';
 import type { MetadataPublisher, MetadataSource } from '../publisher.js';
 import { recoveryEpochOf } from '../recovery.js';
 import { SnapshotLoader } from '../snapshot.js';
-import type { ControllerDirectory, ControllerPlace } from './controller-directory.js';
+import type { ControllerDirectory, ControllerAddress } from './controller-directory.js';
 
 export interface MetadataFollowerOptions {
   readonly connector: Connector;
@@ -67,7 +67,7 @@ export class MetadataFollower implements MetadataSource {
   /** Runs from the loss of the leader, across reconnections. */
   #outage: Timer | undefined;
   #started = false;
-  #over = false;
+  #isStopped = false;
   readonly #publishers: MetadataPublisher[] = [];
   readonly #backoff: Backoff;
   readonly #waiters = new Set<Waiter>();
@@ -76,7 +76,7 @@ export class MetadataFollower implements MetadataSource {
 
   constructor(private readonly options: MetadataFollowerOptions) {
     this.#clusterId = options.clusterId ?? '';
-    this.#next = options.random.below(options.controllers.places.length);
+    this.#next = options.random.below(options.controllers.addresses.length);
     this.#backoff = new Backoff(BACKOFF, options.random);
     // Awaiting `failed` is optional, so it must not cause an unhandled rejection.
     this.#failed.promise.catch(() => {});
@@ -109,7 +109,7 @@ export class MetadataFollower implements MetadataSource {
 
   /** `node` describes this node to the controllers, for DescribeNodes. */
   start(node?: v1.NodeVersion): void {
-    if (this.#started || this.#over) return;
+    if (this.#started || this.#isStopped) return;
     this.#node = node;
     this.#started = true;
     this.#connect();
@@ -122,7 +122,7 @@ export class MetadataFollower implements MetadataSource {
   /** Resolves with true when the image satisfies the condition, or with false on timeout. */
   waitFor(condition: (image: MetadataImage) => boolean, timeoutMs: number): Promise<boolean> {
     if (condition(this.#image)) return Promise.resolve(true);
-    if (this.#over) return Promise.resolve(false);
+    if (this.#isStopped) return Promise.resolve(false);
     const done = deferred<boolean>();
     const timer = this.options.timers.after(timeoutMs, () => this.#settle(waiter, false));
     const waiter: Waiter = { condition, done, timer };
@@ -154,12 +154,12 @@ export class MetadataFollower implements MetadataSource {
     });
   }
 
-  #reconnect(controller: ControllerPlace, error: BarnabasError | undefined): void {
+  #reconnect(controller: ControllerAddress, error: BarnabasError | undefined): void {
     this.#stream = undefined;
     this.#leaderless?.cancel();
     this.#leaderless = undefined;
     if (error?.errorName === 'INCONSISTENT_CLUSTER_ID') return this.#fail(error);
-    this.#lostLeader();
+    this.#onLeaderLost();
     const delayMs = this.#backoff.next();
     this.options.logger.debug('Metadata stream ended; following another controller', {
       controller: controller.id ?? formatAddress(controller),
@@ -175,7 +175,7 @@ export class MetadataFollower implements MetadataSource {
     this.#backoff.reset();
     this.#controllerId = message.leaderId;
     this.#checkCluster(message.clusterId);
-    this.options.controllers.learn(message.voters);
+    this.options.controllers.updateVoters(message.voters);
     this.#watchLeader(message.leaderId);
     switch (message.part?.$case) {
       case 'snapshot':
@@ -197,7 +197,7 @@ export class MetadataFollower implements MetadataSource {
       this.options.controllers.isLeaderless = false;
       return;
     }
-    this.#lostLeader();
+    this.#onLeaderLost();
     this.#leaderless ??= this.options.timers.after(LEADERLESS_MS, () => {
       const stream = this.#stream;
       const controller = this.options.controllers.at(this.#next);
@@ -210,7 +210,7 @@ export class MetadataFollower implements MetadataSource {
   }
 
   /** Enforces MF5. */
-  #lostLeader(): void {
+  #onLeaderLost(): void {
     const { timers, controllers } = this.options;
     this.#outage ??= timers.after(LEADERLESS_MS, () => (controllers.isLeaderless = true));
   }
@@ -252,7 +252,7 @@ export class MetadataFollower implements MetadataSource {
   #publish(changes: ImageChanges, image: MetadataImage): void {
     this.#image = image;
     for (const publisher of this.#publishers) {
-      if (!this.#over) publisher.publish(changes, image);
+      if (!this.#isStopped) publisher.publish(changes, image);
     }
     this.options.controllers.learnRecoveryEpoch(recoveryEpochOf(image));
     if (image.clusterId !== '') this.#ready.resolve();
@@ -273,7 +273,7 @@ export class MetadataFollower implements MetadataSource {
   }
 
   #end(reason: Error): void {
-    this.#over = true;
+    this.#isStopped = true;
     this.#retry?.cancel();
     this.#outage?.cancel();
     this.#leaderless?.cancel();

@@ -28,15 +28,15 @@ function clusterId(): Body {
 
 function next(image: MetadataImage, random: Random, offset: number): Body {
   for (;;) {
-    const make = MAKERS[random.below(MAKERS.length)];
+    const make = GENERATORS[random.below(GENERATORS.length)];
     const body = make?.(image, random, offset);
     if (body !== undefined) return body;
   }
 }
 
-type Maker = (image: MetadataImage, random: Random, offset: number) => Body | undefined;
+type RecordGenerator = (image: MetadataImage, random: Random, offset: number) => Body | undefined;
 
-const MAKERS: readonly Maker[] = [
+const GENERATORS: readonly RecordGenerator[] = [
   (_image, random, offset) => ({
     $case: 'registerBroker',
     registerBroker: {

@@ -63,13 +63,13 @@ export function broker(brokerId: number, fenced: boolean): NonNullable<internal.
 
 export function topic(name: string, partitions: number): NonNullable<internal.MetadataRecord['record']>[] {
   const topicId = `id of ${name}`;
-  const place = { replicas: [1], isr: [1], leader: 1, leaderEpoch: 0, partitionEpoch: 0 };
+  const address = { replicas: [1], isr: [1], leader: 1, leaderEpoch: 0, partitionEpoch: 0 };
   return [
     { $case: 'topic', topic: { name, topicId } },
     ...Array.from({ length: partitions }, (_, partition) => {
       return {
         $case: 'partition',
-        partition: internal.PartitionRecord.create({ topicId, partition, ...place }),
+        partition: internal.PartitionRecord.create({ topicId, partition, ...address }),
       } as const;
     }),
   ];

@@ -14,7 +14,7 @@ const ann: CallOptions = {
   onBehalfOf: { principal: 'User:ann', clientId: '', listener: '', address: '10.0.0.1', gateway: undefined },
 };
 /** The error that the fake service returns for any call that passes authorization. */
-const PASSED = 'UNSUPPORTED_VERSION';
+const AUTHORIZED_MARKER = 'UNSUPPORTED_VERSION';
 
 let network: TestNetwork;
 let source: ScriptedSource;
@@ -97,7 +97,7 @@ test.each<[string, (client: Groups) => Promise<unknown>, string[]]>([
     await expect(call(client)).rejects.toMatchObject({ errorName: `${need.split(' ')[0]}_AUTHORIZATION_FAILED` });
     rule(need);
   }
-  await expect(call(client)).rejects.toMatchObject({ errorName: PASSED });
+  await expect(call(client)).rejects.toMatchObject({ errorName: AUTHORIZED_MARKER });
 });
 
 test('rejects a pattern subscription if the caller is denied READ on any topic', async () => {
@@ -105,7 +105,7 @@ test('rejects a pattern subscription if the caller is denied READ on any topic',
   const subscribe = heartbeat({ topics: [], pattern: '.*' });
   rule('GROUP g READ');
   rule('TOPIC * READ');
-  await expect(subscribe(client)).rejects.toMatchObject({ errorName: PASSED });
+  await expect(subscribe(client)).rejects.toMatchObject({ errorName: AUTHORIZED_MARKER });
   rule('TOPIC a READ', 'DENY');
   await expect(subscribe(client)).rejects.toMatchObject({ errorName: 'TOPIC_AUTHORIZATION_FAILED' });
 });
@@ -122,8 +122,8 @@ test('auto-creates only the topics that the caller has CREATE permission for', a
   const client = serve(registration).client(v1.MetadataServiceDefinition);
   const ask = async (...topics: string[]) => {
     const request = v1.GetMetadataRequest.create({ topics, allowAutoTopicCreation: true });
-    const answer = await client.getMetadata(request, ann);
-    return answer.topics.map(({ name, error }) => [name, error && v1.ErrorCode[error.code]]);
+    const response = await client.getMetadata(request, ann);
+    return response.topics.map(({ name, error }) => [name, error && v1.ErrorCode[error.code]]);
   };
   for (const name of ['a', 'new', 'other']) rule(`TOPIC ${name} WRITE`);
   rule('TOPIC new CREATE');
@@ -161,8 +161,8 @@ test('lists only the transactions that the caller may describe, or all with DESC
     }),
   ).client(v1.TransactionServiceDefinition);
   const listed = async () => {
-    const answer = await client.listTransactions(v1.ListTransactionsRequest.create(), ann);
-    return answer.transactions.map(({ transactionalId }) => transactionalId);
+    const response = await client.listTransactions(v1.ListTransactionsRequest.create(), ann);
+    return response.transactions.map(({ transactionalId }) => transactionalId);
   };
   rule('TRANSACTIONAL_ID bills DESCRIBE');
   expect(await listed()).toEqual(['bills']);
@@ -182,12 +182,12 @@ test('closes an open fetch stream once its READ permission is revoked', async ()
     }),
   ).client(v1.LogServiceDefinition);
   rule('TOPIC a READ');
-  const heard: (string | undefined)[] = [];
+  const received: (string | undefined)[] = [];
   const open = () => {
     const stream = client.fetch(ann);
     stream.handle({
-      onMessage: () => heard.push('records'),
-      onClose: (error) => heard.push(error?.errorName),
+      onMessage: () => received.push('records'),
+      onClose: (error) => received.push(error?.errorName),
     });
     stream.write({ request: { $case: 'subscribe', subscribe: v1.FetchSubscribe.create({ topic: 'a' }) } });
     return network.settle();
@@ -196,11 +196,11 @@ test('closes an open fetch stream once its READ permission is revoked', async ()
   rule('TOPIC b READ');
   pushing?.write(v1.FetchResponse.create());
   await network.settle();
-  expect(heard).toEqual(['records', 'records']);
+  expect(received).toEqual(['records', 'records']);
   rule('TOPIC a READ', 'remove');
   pushing?.write(v1.FetchResponse.create());
   await network.settle();
-  expect(heard.splice(0)).toEqual(['records', 'records', 'NETWORK_EXCEPTION']);
+  expect(received.splice(0)).toEqual(['records', 'records', 'NETWORK_EXCEPTION']);
   await open();
-  expect(heard).toEqual(['TOPIC_AUTHORIZATION_FAILED']);
+  expect(received).toEqual(['TOPIC_AUTHORIZATION_FAILED']);
 });

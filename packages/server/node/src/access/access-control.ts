@@ -26,13 +26,17 @@ import {
   RESOURCE_TYPES,
 } from '@barnabas/metadata/acls';
 import type { Access, AccessDecision, AccessSettings, ResourceType } from '@barnabas/metadata/acls';
-import { visibleAnswer } from './response-filter.js';
-import type { Sees } from './response-filter.js';
+import { filterResponse } from './response-filter.js';
+import type { CanDescribe } from './response-filter.js';
 import { GuardedStream } from './guarded-stream.js';
 import type { StreamGuard } from './guarded-stream.js';
-import { AUTHORIZED_PER_MESSAGE, needsOf, needsOfSubscribeResponse } from './required-permissions.js';
+import {
+  AUTHORIZED_PER_MESSAGE,
+  requiredPermissions,
+  permissionsForSubscribeResponse,
+} from './required-permissions.js';
 import { missingForShareChange, shareChangeOf, shareChangeRejected } from './share-settings.js';
-import type { MayUse, ShareHandlers } from './share-settings.js';
+import type { TopicPermissionCheck, ShareHandlers } from './share-settings.js';
 
 /** A permission that a caller lacks. */
 export interface Denial {
@@ -81,7 +85,7 @@ interface Policy {
   readonly decisions: WeakMap<Caller, Map<string, boolean>>;
 }
 
-const REFUSALS: Readonly<Record<Access['resourceType'], ErrorName>> = {
+const AUTHORIZATION_ERRORS: Readonly<Record<Access['resourceType'], ErrorName>> = {
   TOPIC: 'TOPIC_AUTHORIZATION_FAILED',
   GROUP: 'GROUP_AUTHORIZATION_FAILED',
   CLUSTER: 'CLUSTER_AUTHORIZATION_FAILED',
@@ -89,7 +93,7 @@ const REFUSALS: Readonly<Record<Access['resourceType'], ErrorName>> = {
 };
 
 /** The log gets at most one line per principal and action in this interval. */
-const QUIET_MS = 60_000;
+const LOG_INTERVAL_MS = 60_000;
 const MAX_REMEMBERED = 10_000;
 const NO_RULES: ReadonlyMap<string, string> = new Map();
 
@@ -101,7 +105,7 @@ export class AccessControl {
   #reviewed: Policy | undefined;
   /** For each open stream, a function that closes it if it has lost a permission. */
   readonly #streams = new Set<() => void>();
-  readonly #told = new Map<string, number>();
+  readonly #lastLoggedAt = new Map<string, number>();
 
   constructor(private readonly options: AccessControlOptions) {}
 
@@ -128,8 +132,8 @@ export class AccessControl {
     // The audit log names everything, so it is never open by default.
     const isAudit = access.resourceType === 'TOPIC' && access.resourceName === AUDIT_TOPIC;
     const settings = isAudit ? { superUsers: this.options.superUsers, allowEveryoneIfNoAclFound: false } : this.options;
-    const decide = (asked: Access): AccessDecision =>
-      rules.decide(principal, host, asked, settings, [...claimed, ...assigned]);
+    const decide = (access: Access): AccessDecision =>
+      rules.decide(principal, host, access, settings, [...claimed, ...assigned]);
     const decision = decide(access);
     // Nodes run the queries in this topic, with the rights of the principal that each record names.
     const definesQueries =
@@ -158,10 +162,13 @@ export class AccessControl {
 
   guard(registration: ServiceRegistration): ServiceRegistration {
     const { definition, handlers } = registration;
-    const isOfShares = definition.fullName === v1.ShareServiceDefinition.fullName;
+    const isShareService = definition.fullName === v1.ShareServiceDefinition.fullName;
     const guarded = Object.entries(definition.methods).map(([name, method]) => {
       const handler = handlers[name] as Handler;
-      const needs = needsOf(definition.fullName, name) as (message: unknown, topics: TopicsImage) => readonly Access[];
+      const needs = requiredPermissions(definition.fullName, name) as (
+        message: unknown,
+        topics: TopicsImage,
+      ) => readonly Access[];
       const checks: Checks = {
         name: `${definition.fullName}/${name}`,
         method: method.name,
@@ -170,26 +177,26 @@ export class AccessControl {
           return this.#check(caller, needs(message, topics), method.name, message);
         },
         state: (message, context) =>
-          isOfShares
+          isShareService
             ? this.#checkShareChange(name, method.name, message, handlers as ShareHandlers, context)
             : undefined,
       };
       if (method.requestStream) {
-        const stream = (given: MessageStream<unknown, unknown>, context: CallContext) =>
-          handler(new GuardedStream(given, this.#streamGuard(checks, given, context)), context);
+        const stream = (inner: MessageStream<unknown, unknown>, context: CallContext) =>
+          handler(new GuardedStream(inner, this.#streamGuard(checks, inner, context)), context);
         return [name, stream];
       }
       if (method.responseStream) {
-        const serverStream = (request: unknown, given: MessageStream<unknown, unknown>, context: CallContext) => {
-          const guard = this.#streamGuard(checks, given, context);
+        const serverStream = (request: unknown, inner: MessageStream<unknown, unknown>, context: CallContext) => {
+          const guard = this.#streamGuard(checks, inner, context);
           void guard.received(request);
-          return handler(request, new GuardedStream(given, guard), context);
+          return handler(request, new GuardedStream(inner, guard), context);
         };
         return [name, serverStream];
       }
       const unary = async (request: unknown, context: CallContext) => {
         checks.message(request, context);
-        if (isOfShares) await checks.state(request, context);
+        if (isShareService) await checks.state(request, context);
         if (name === 'createDelegationToken') this.#checkTokenOwner(context.caller);
         if (name === 'getMetadata') return this.#metadata(request as v1.GetMetadataRequest, handler, context);
         return this.#filtered(name, await handler(request, context), context.caller);
@@ -234,7 +241,7 @@ export class AccessControl {
       },
       sent: (message) => {
         review();
-        if (isSubscribe) grant(this.#checkAssignment(caller, needsOfSubscribeResponse(message as object)));
+        if (isSubscribe) grant(this.#checkAssignment(caller, permissionsForSubscribeResponse(message as object)));
         return message;
       },
       closed: () => void this.#streams.delete(closeIfRevoked),
@@ -244,7 +251,7 @@ export class AccessControl {
   /** The error does not name the topic, which the caller may not be allowed to see. */
   #checkAssignment(caller: Caller, needs: readonly Access[]): readonly Access[] {
     const missing = needs.find((access) => !this.#allows(caller, access));
-    if (missing !== undefined) this.#tell(caller, missing, 'Subscribe', undefined);
+    if (missing !== undefined) this.#reportDenial(caller, missing, 'Subscribe', undefined);
     if (missing === undefined || this.options.reportsOnly) return needs;
     throw new BarnabasError(
       'TOPIC_AUTHORIZATION_FAILED',
@@ -271,15 +278,15 @@ export class AccessControl {
   ): Promise<void> | undefined {
     const change = shareChangeOf(name, message);
     const { caller } = context;
-    const may: MayUse = (operation, resourceName) =>
+    const isAllowed: TopicPermissionCheck = (operation, resourceName) =>
       this.#allows(caller, { operation, resourceType: 'TOPIC', resourceName });
     // The node that forwarded a call has made this check.
-    if (change === undefined || caller.gateway !== undefined || (may('READ', '*') && may('WRITE', '*')))
+    if (change === undefined || caller.gateway !== undefined || (isAllowed('READ', '*') && isAllowed('WRITE', '*')))
       return undefined;
-    return missingForShareChange(change, may, shares, context).then((missing) => {
+    return missingForShareChange(change, isAllowed, shares, context).then((missing) => {
       if (missing === undefined) return;
       const { operation, topic } = missing;
-      this.#tell(caller, { operation, resourceType: 'TOPIC', resourceName: topic }, method, message);
+      this.#reportDenial(caller, { operation, resourceType: 'TOPIC', resourceName: topic }, method, message);
       if (!this.options.reportsOnly) throw shareChangeRejected(caller.principal, change.groupId, operation);
     });
   }
@@ -299,11 +306,11 @@ export class AccessControl {
   #check(caller: Caller, needs: readonly Access[], method: string, message?: unknown): readonly Access[] {
     for (const access of needs) {
       if (this.#allows(caller, access)) continue;
-      this.#tell(caller, access, method, message);
+      this.#reportDenial(caller, access, method, message);
       if (this.options.reportsOnly) continue;
       const { operation, resourceType, resourceName } = access;
       throw new BarnabasError(
-        REFUSALS[resourceType],
+        AUTHORIZATION_ERRORS[resourceType],
         `${caller.principal} is not authorized to ${operation} ${resourceType} ${resourceName}. An administrator can grant access with "barnabas acls add".`,
       );
     }
@@ -327,27 +334,27 @@ export class AccessControl {
   async #metadata(request: v1.GetMetadataRequest, handler: Handler, context: CallContext): Promise<unknown> {
     const { caller } = context;
     const names = [...new Set(request.topics)];
-    const refused = new Map<string, v1.Topic>();
+    const rejected = new Map<string, v1.Topic>();
     if (!request.brokersOnly) {
       for (const name of names) {
-        const error = this.#seesTopic(caller, name) ? this.#uncreatable(caller, name, request) : hidden(name);
-        if (error !== undefined) refused.set(name, v1.Topic.create({ name, error: errorToProto(error) }));
+        const error = this.#canDescribeTopic(caller, name) ? this.#uncreatable(caller, name, request) : hidden(name);
+        if (error !== undefined) rejected.set(name, v1.Topic.create({ name, error: errorToProto(error) }));
       }
     }
-    const topics = names.filter((name) => !refused.has(name));
+    const topics = names.filter((name) => !rejected.has(name));
     // An empty list would request all topics.
     const brokersOnly = request.brokersOnly || (names.length > 0 && topics.length === 0);
     const response = (await handler({ ...request, topics, brokersOnly }, context)) as v1.GetMetadataResponse;
     if (names.length === 0) {
-      return { ...response, topics: response.topics.filter(({ name }) => this.#seesTopic(caller, name)) };
+      return { ...response, topics: response.topics.filter(({ name }) => this.#canDescribeTopic(caller, name)) };
     }
-    const told = new Map([...response.topics.map((topic) => [topic.name, topic] as const), ...refused]);
-    return { ...response, topics: names.flatMap((name) => told.get(name) ?? []) };
+    const byName = new Map([...response.topics.map((topic) => [topic.name, topic] as const), ...rejected]);
+    return { ...response, topics: names.flatMap((name) => byName.get(name) ?? []) };
   }
 
   #uncreatable(caller: Caller, topic: string, request: v1.GetMetadataRequest): BarnabasError | undefined {
     if (!request.allowAutoTopicCreation || this.options.image()?.topics.named(topic) !== undefined) return undefined;
-    if (this.#may(caller, { operation: 'CREATE', resourceType: 'TOPIC', resourceName: topic })) return undefined;
+    if (this.#isAllowed(caller, { operation: 'CREATE', resourceType: 'TOPIC', resourceName: topic })) return undefined;
     return new BarnabasError(
       'UNKNOWN_TOPIC_OR_PARTITION',
       `Topic ${topic} does not exist, and ${caller.principal} is not authorized to create it`,
@@ -355,17 +362,22 @@ export class AccessControl {
   }
 
   /** Returns the response without the resources that the caller may not see. */
-  #filtered(method: string, answer: unknown, caller: Caller): unknown {
-    const sees: Sees = (type, name) => this.#sees(caller, type, name);
-    return visibleAnswer(method, answer, sees, (type, name) => sees('CLUSTER', CLUSTER_NAME) || sees(type, name));
+  #filtered(method: string, response: unknown, caller: Caller): unknown {
+    const canDescribe: CanDescribe = (type, name) => this.#canDescribe(caller, type, name);
+    return filterResponse(
+      method,
+      response,
+      canDescribe,
+      (type, name) => canDescribe('CLUSTER', CLUSTER_NAME) || canDescribe(type, name),
+    );
   }
 
   #visible(message: unknown, caller: Caller): unknown {
     const { topics, removedTopics, ...rest } = message as v1.WatchMetadataResponse;
     return {
       ...rest,
-      topics: topics.filter(({ name }) => this.#seesTopic(caller, name)),
-      removedTopics: removedTopics.filter((name) => this.#seesTopic(caller, name)),
+      topics: topics.filter(({ name }) => this.#canDescribeTopic(caller, name)),
+      removedTopics: removedTopics.filter((name) => this.#canDescribeTopic(caller, name)),
     };
   }
 
@@ -373,16 +385,16 @@ export class AccessControl {
    * The coordinators' topics are always visible: clients locate coordinators by their leaders, which FindCoordinator
    * also reveals.
    */
-  #seesTopic(caller: Caller, name: string): boolean {
-    return (isInternalTopic(name) && name !== AUDIT_TOPIC) || this.#sees(caller, 'TOPIC', name);
+  #canDescribeTopic(caller: Caller, name: string): boolean {
+    return (isInternalTopic(name) && name !== AUDIT_TOPIC) || this.#canDescribe(caller, 'TOPIC', name);
   }
 
-  #sees(caller: Caller, resourceType: ResourceType, resourceName: string): boolean {
-    return this.#may(caller, { operation: 'DESCRIBE', resourceType, resourceName });
+  #canDescribe(caller: Caller, resourceType: ResourceType, resourceName: string): boolean {
+    return this.#isAllowed(caller, { operation: 'DESCRIBE', resourceType, resourceName });
   }
 
   /** Used to filter responses rather than to reject requests. */
-  #may(caller: Caller, access: Access): boolean {
+  #isAllowed(caller: Caller, access: Access): boolean {
     return this.options.reportsOnly || this.#allows(caller, access);
   }
 
@@ -403,15 +415,15 @@ export class AccessControl {
     return (this.#current = { entries, tenants, users: configs.users, rules, decisions: new WeakMap() });
   }
 
-  #tell(caller: Caller, access: Access, method: string, message: unknown): void {
+  #reportDenial(caller: Caller, access: Access, method: string, message: unknown): void {
     this.options.onDenied?.({ caller, access, method, message, isEnforced: !this.options.reportsOnly });
     const { operation, resourceType, resourceName } = access;
     const { clock, logger, reportsOnly } = this.options;
     const key = `${caller.principal} ${keyOf(access)}`;
     const now = clock.monotonic();
-    if (now - (this.#told.get(key) ?? Number.NEGATIVE_INFINITY) < QUIET_MS) return;
-    if (this.#told.size >= MAX_REMEMBERED) this.#told.clear();
-    this.#told.set(key, now);
+    if (now - (this.#lastLoggedAt.get(key) ?? Number.NEGATIVE_INFINITY) < LOG_INTERVAL_MS) return;
+    if (this.#lastLoggedAt.size >= MAX_REMEMBERED) this.#lastLoggedAt.clear();
+    this.#lastLoggedAt.set(key, now);
     logger.warn(reportsOnly ? 'Access would be denied' : 'Access denied', {
       action: 'none, or grant access with "barnabas acls add"',
       principal: caller.principal,

@@ -1,13 +1,13 @@
 import * as protocol from '@barnabas/protocol';
 import { AclAuthorizer, CLUSTER_NAME, parseRule, ruleKey } from '@barnabas/metadata/acls';
 import type { Access, AccessRule, AccessSettings } from '@barnabas/metadata/acls';
-import { hasNeeds } from './required-permissions.js';
+import { declaresPermissions } from './required-permissions.js';
 
 const closed: AccessSettings = { superUsers: new Set(['User:root']), allowEveryoneIfNoAclFound: false };
 
 function rules(...list: Partial<AccessRule>[]): AclAuthorizer {
   return new AclAuthorizer(
-    list.map(({ allow = true, ...given }) => {
+    list.map(({ allow = true, ...inner }) => {
       const rule = {
         resourceType: 'TOPIC',
         patternType: 'LITERAL',
@@ -15,21 +15,21 @@ function rules(...list: Partial<AccessRule>[]): AclAuthorizer {
         principal: 'User:ann',
         host: '*',
         operation: 'READ',
-        ...given,
+        ...inner,
       } as const;
       return [ruleKey(rule), allow ? 'ALLOW' : 'DENY'] as const;
     }),
   );
 }
 
-function may(
-  of: AclAuthorizer,
+function isAllowed(
+  authorizer: AclAuthorizer,
   access: Partial<Access> = {},
   principal = 'User:ann',
   host = '10.0.0.1',
   settings = closed,
 ): boolean {
-  return of.decide(
+  return authorizer.decide(
     principal,
     host,
     { operation: 'READ', resourceType: 'TOPIC', resourceName: 'clicks', ...access },
@@ -38,11 +38,11 @@ function may(
 }
 
 test('denies access without a matching ACL, except for super users and allow.everyone.if.no.acl.found', () => {
-  expect(may(rules())).toBe(false);
-  expect(may(rules(), {}, 'User:root')).toBe(true);
+  expect(isAllowed(rules())).toBe(false);
+  expect(isAllowed(rules(), {}, 'User:root')).toBe(true);
   const open = { ...closed, allowEveryoneIfNoAclFound: true };
-  expect(may(rules(), {}, 'User:ann', '*', open)).toBe(true);
-  expect(may(rules({ principal: 'User:bob' }), {}, 'User:ann', '*', open)).toBe(false);
+  expect(isAllowed(rules(), {}, 'User:ann', '*', open)).toBe(true);
+  expect(isAllowed(rules({ principal: 'User:bob' }), {}, 'User:ann', '*', open)).toBe(false);
 });
 
 test.each<[string, Partial<AccessRule>, boolean]>([
@@ -59,18 +59,20 @@ test.each<[string, Partial<AccessRule>, boolean]>([
   ['all operations', { operation: 'ALL' }, true],
   ['another operation', { operation: 'WRITE' }, false],
 ])('matches or ignores an ACL for %s', (_, rule, allowed) => {
-  expect(may(rules(rule))).toBe(allowed);
+  expect(isAllowed(rules(rule))).toBe(allowed);
   // A matching DENY takes precedence over any ALLOW.
   expect(
-    may(rules({ operation: 'ALL', principal: 'User:*' }, { ...rule, host: rule.host ?? '10.0.0.1', allow: false })),
+    isAllowed(
+      rules({ operation: 'ALL', principal: 'User:*' }, { ...rule, host: rule.host ?? '10.0.0.1', allow: false }),
+    ),
   ).toBe(!allowed);
 });
 
 test('READ implies DESCRIBE, and ALTER_CONFIGS implies DESCRIBE_CONFIGS', () => {
-  expect(may(rules(), { operation: 'DESCRIBE' })).toBe(false);
-  expect(may(rules({ operation: 'READ' }), { operation: 'DESCRIBE' })).toBe(true);
-  expect(may(rules({ operation: 'DESCRIBE' }), { operation: 'READ' })).toBe(false);
-  expect(may(rules({ operation: 'ALTER_CONFIGS' }), { operation: 'DESCRIBE_CONFIGS' })).toBe(true);
+  expect(isAllowed(rules(), { operation: 'DESCRIBE' })).toBe(false);
+  expect(isAllowed(rules({ operation: 'READ' }), { operation: 'DESCRIBE' })).toBe(true);
+  expect(isAllowed(rules({ operation: 'DESCRIBE' }), { operation: 'READ' })).toBe(false);
+  expect(isAllowed(rules({ operation: 'ALTER_CONFIGS' }), { operation: 'DESCRIBE_CONFIGS' })).toBe(true);
 });
 
 test.each([
@@ -134,6 +136,6 @@ test('every public RPC declares its required permissions', () => {
   for (const [, definition] of services) {
     const { fullName, methods } = definition as unknown as { fullName: string; methods: object };
     for (const method of Object.keys(methods))
-      expect([fullName, method, hasNeeds(fullName, method)]).toEqual([fullName, method, true]);
+      expect([fullName, method, declaresPermissions(fullName, method)]).toEqual([fullName, method, true]);
   }
 });

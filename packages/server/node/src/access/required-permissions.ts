@@ -16,10 +16,10 @@ const subscription = ({ topics: names, pattern }: v1.GroupSubscription): Access[
 /** Permissions on topics, identified by id if present and by name otherwise. A deleted topic requires none. */
 function identified(
   operation: Operation,
-  of: Iterable<Pick<v1.GroupPartition, 'topic' | 'topicId'> | undefined>,
+  partitions: Iterable<Pick<v1.GroupPartition, 'topic' | 'topicId'> | undefined>,
   known: TopicsImage,
 ): Access[] {
-  const names = Array.from(of, (one) => {
+  const names = Array.from(partitions, (one) => {
     if (one === undefined) return undefined;
     return one.topicId === '' ? one.topic : known.withId(one.topicId)?.name;
   });
@@ -264,20 +264,20 @@ export const AUTHORIZED_PER_MESSAGE: ReadonlySet<string> = new Set([
  * The permissions that a Subscribe response requires. The coordinator may assign topics that the stream never asked
  * for: another call can change the member's subscription, or the stream can resume another user's member.
  */
-export function needsOfSubscribeResponse({ response }: Partial<v1.SubscribeResponse>): readonly Access[] {
+export function permissionsForSubscribeResponse({ response }: Partial<v1.SubscribeResponse>): readonly Access[] {
   return response?.$case === 'assigned' ? topics('READ', response.assigned.positions) : [];
 }
 
 /** The permission required for inter-node calls on a listener shared with clients. */
-const BETWEEN_NODES: Needs = () => cluster('CLUSTER_ACTION');
+const INTER_NODE: Needs = () => cluster('CLUSTER_ACTION');
 
 /** `method` is the key in the service definition, for example `listOffsets`. */
-export function needsOf(service: string, method: string): Needs {
+export function requiredPermissions(service: string, method: string): Needs {
   const methods = SERVICES.find(([name]) => name === service)?.[1];
-  if (methods === undefined && !service.startsWith('barnabas.v1.')) return BETWEEN_NODES;
+  if (methods === undefined && !service.startsWith('barnabas.v1.')) return INTER_NODE;
   return methods?.[method] ?? on('CLUSTER_ACTION');
 }
 
-export function hasNeeds(service: string, method: string): boolean {
+export function declaresPermissions(service: string, method: string): boolean {
   return SERVICES.some(([name, methods]) => name === service && method in methods);
 }

@@ -5,30 +5,35 @@ import { topicOfSubject } from '@barnabas/metadata';
 import type { ResourceType } from '@barnabas/metadata/acls';
 
 /** Whether the caller may DESCRIBE the resource. */
-export type Sees = (type: ResourceType, name: string) => boolean;
+export type CanDescribe = (type: ResourceType, name: string) => boolean;
 
 /**
- * `lists` is like `sees`, but also true if the caller may describe the cluster. `method` is the key in the service
- * definition.
+ * `canList` is like `canDescribe`, but also true if the caller may describe the cluster. `method` is the key in the
+ * service definition.
  */
-export function visibleAnswer(method: string, answer: unknown, sees: Sees, lists: Sees): unknown {
+export function filterResponse(
+  method: string,
+  response: unknown,
+  canDescribe: CanDescribe,
+  canList: CanDescribe,
+): unknown {
   /** A deleted topic has an empty name. */
   const isSeen = (one: { readonly topic: string } | undefined) =>
-    one === undefined || one.topic === '' || sees('TOPIC', one.topic);
-  const seenOf = (versions: readonly v1.SchemaVersion[]) =>
-    versions.filter(({ subject }) => sees('TOPIC', topicOfSubject(subject)));
+    one === undefined || one.topic === '' || canDescribe('TOPIC', one.topic);
+  const visibleVersions = (versions: readonly v1.SchemaVersion[]) =>
+    versions.filter(({ subject }) => canDescribe('TOPIC', topicOfSubject(subject)));
   switch (method) {
     case 'listSubjects': {
-      const { versions } = answer as v1.ListSubjectsResponse;
-      return { versions: seenOf(versions) };
+      const { versions } = response as v1.ListSubjectsResponse;
+      return { versions: visibleVersions(versions) };
     }
     case 'getSchemaVersion': {
-      const { referencedBy, ...rest } = answer as v1.GetSchemaVersionResponse;
-      return { ...rest, referencedBy: seenOf(referencedBy) };
+      const { referencedBy, ...rest } = response as v1.GetSchemaVersionResponse;
+      return { ...rest, referencedBy: visibleVersions(referencedBy) };
     }
     case 'getSchema': {
-      const { versions, ...rest } = answer as v1.GetSchemaResponse;
-      const seen = seenOf(versions);
+      const { versions, ...rest } = response as v1.GetSchemaResponse;
+      const seen = visibleVersions(versions);
       if (seen.length > 0) return { ...rest, versions: seen };
       throw new BarnabasError(
         'TOPIC_AUTHORIZATION_FAILED',
@@ -36,34 +41,34 @@ export function visibleAnswer(method: string, answer: unknown, sees: Sees, lists
       );
     }
     case 'describeTenants': {
-      const { tenants } = answer as v1.DescribeTenantsResponse;
+      const { tenants } = response as v1.DescribeTenantsResponse;
       // A caller that may see a topic named like the prefix may see all topics with that prefix.
-      return { tenants: tenants.filter(({ prefix }) => lists('TOPIC', prefix)) };
+      return { tenants: tenants.filter(({ prefix }) => canList('TOPIC', prefix)) };
     }
     case 'listGroups': {
-      const { groups, ...rest } = answer as v1.ListGroupsResponse;
-      return { ...rest, groups: groups.filter(({ groupId }) => lists('GROUP', groupId)) };
+      const { groups, ...rest } = response as v1.ListGroupsResponse;
+      return { ...rest, groups: groups.filter(({ groupId }) => canList('GROUP', groupId)) };
     }
     case 'listShareGroups': {
-      const { groups, ...rest } = answer as v1.ListShareGroupsResponse;
-      return { ...rest, groups: groups.filter(({ groupId }) => lists('GROUP', groupId)) };
+      const { groups, ...rest } = response as v1.ListShareGroupsResponse;
+      return { ...rest, groups: groups.filter(({ groupId }) => canList('GROUP', groupId)) };
     }
     case 'listTransactions': {
-      const { transactions, ...rest } = answer as v1.ListTransactionsResponse;
-      const listed = transactions.filter(({ transactionalId }) => lists('TRANSACTIONAL_ID', transactionalId));
+      const { transactions, ...rest } = response as v1.ListTransactionsResponse;
+      const listed = transactions.filter(({ transactionalId }) => canList('TRANSACTIONAL_ID', transactionalId));
       return { ...rest, transactions: listed };
     }
     case 'fetchOffsets': {
-      const { offsets, ...rest } = answer as v1.FetchOffsetsResponse;
+      const { offsets, ...rest } = response as v1.FetchOffsetsResponse;
       return { ...rest, offsets: offsets.filter(({ partition }) => isSeen(partition)) };
     }
     case 'describeGroups': {
-      const { groups } = answer as v1.DescribeGroupsResponse;
+      const { groups } = response as v1.DescribeGroupsResponse;
       const visible = (member: v1.DescribedMember): v1.DescribedMember => ({
         ...member,
         subscription: member.subscription && {
           ...member.subscription,
-          topics: member.subscription.topics.filter((topic) => sees('TOPIC', topic)),
+          topics: member.subscription.topics.filter((topic) => canDescribe('TOPIC', topic)),
         },
         assignment: member.assignment.filter(isSeen),
         target: member.target.filter(isSeen),
@@ -71,16 +76,16 @@ export function visibleAnswer(method: string, answer: unknown, sees: Sees, lists
       return { groups: groups.map((group) => ({ ...group, members: group.members.map(visible) })) };
     }
     case 'describeStreamsGroups': {
-      const { groups } = answer as v1.DescribeStreamsGroupsResponse;
-      const seen = (names: readonly string[]) => names.filter((name) => sees('TOPIC', name));
-      const seenOf = <T extends { readonly name: string }>(all: readonly T[]) =>
-        all.filter(({ name }) => sees('TOPIC', name));
+      const { groups } = response as v1.DescribeStreamsGroupsResponse;
+      const seen = (names: readonly string[]) => names.filter((name) => canDescribe('TOPIC', name));
+      const visibleVersions = <T extends { readonly name: string }>(all: readonly T[]) =>
+        all.filter(({ name }) => canDescribe('TOPIC', name));
       const visible = (subtopology: v1.Subtopology): v1.Subtopology => ({
         ...subtopology,
         sourceTopics: seen(subtopology.sourceTopics),
         repartitionSinkTopics: seen(subtopology.repartitionSinkTopics),
-        repartitionSourceTopics: seenOf(subtopology.repartitionSourceTopics),
-        stateChangelogTopics: seenOf(subtopology.stateChangelogTopics),
+        repartitionSourceTopics: visibleVersions(subtopology.repartitionSourceTopics),
+        stateChangelogTopics: visibleVersions(subtopology.stateChangelogTopics),
         copartitionGroups: subtopology.copartitionGroups.map(({ topics }) => ({ topics: seen(topics) })),
       });
       return {
@@ -91,48 +96,50 @@ export function visibleAnswer(method: string, answer: unknown, sees: Sees, lists
       };
     }
     case 'describeShareGroups': {
-      const { groups } = answer as v1.DescribeShareGroupsResponse;
+      const { groups } = response as v1.DescribeShareGroupsResponse;
       const visible = (member: v1.ShareGroupMember): v1.ShareGroupMember => ({
         ...member,
-        topics: member.topics.filter((topic) => sees('TOPIC', topic)),
+        topics: member.topics.filter((topic) => canDescribe('TOPIC', topic)),
       });
       return {
         groups: groups.map((group) => ({
           ...group,
-          settings: group.settings && withoutHidden(group.settings, sees),
+          settings: group.settings && withoutHidden(group.settings, canDescribe),
           members: group.members.map(visible),
           partitions: group.partitions.filter(isSeen),
         })),
       };
     }
     case 'readShareGroupState': {
-      const { state, error } = answer as v1.ReadShareGroupStateResponse;
+      const { state, error } = response as v1.ReadShareGroupStateResponse;
       return {
         error,
         state: state && {
           ...state,
-          settings: state.settings && withoutHidden(state.settings, sees),
-          config: state.config && withoutHidden(state.config, sees),
+          settings: state.settings && withoutHidden(state.settings, canDescribe),
+          config: state.config && withoutHidden(state.config, canDescribe),
           partitions: state.partitions.filter(isSeen),
         },
       };
     }
     case 'describeTransactions': {
-      const { transactions } = answer as v1.DescribeTransactionsResponse;
+      const { transactions } = response as v1.DescribeTransactionsResponse;
       return {
         transactions: transactions.map((transaction) => ({
           ...transaction,
           partitions: transaction.partitions.filter(isSeen),
-          groups: transaction.groups.filter((group) => sees('GROUP', group)),
+          groups: transaction.groups.filter((group) => canDescribe('GROUP', group)),
         })),
       };
     }
     default:
-      return answer;
+      return response;
   }
 }
 
-function withoutHidden(settings: v1.ShareGroupSettings, sees: Sees): v1.ShareGroupSettings {
+function withoutHidden(settings: v1.ShareGroupSettings, canDescribe: CanDescribe): v1.ShareGroupSettings {
   const { deadLetterTopic } = settings;
-  return deadLetterTopic === '' || sees('TOPIC', deadLetterTopic) ? settings : { ...settings, deadLetterTopic: '' };
+  return deadLetterTopic === '' || canDescribe('TOPIC', deadLetterTopic)
+    ? settings
+    : { ...settings, deadLetterTopic: '' };
 }

@@ -28,7 +28,7 @@ export interface ShareChange {
 }
 
 /** Whether the caller has the permission on the topic. */
-export type MayUse = (operation: 'READ' | 'WRITE', topic: string) => boolean;
+export type TopicPermissionCheck = (operation: 'READ' | 'WRITE', topic: string) => boolean;
 
 const NO_SETTINGS = v1.ShareGroupSettings.create();
 
@@ -61,7 +61,7 @@ export function shareChangeOf(method: string, message: unknown): ShareChange | u
 /** Returns the permission that DLT1 or DLT2 requires and the caller lacks, if any. */
 export async function missingForShareChange(
   { groupId, topics, settings, config }: ShareChange,
-  may: MayUse,
+  isAllowed: TopicPermissionCheck,
   shares: ShareHandlers,
   context: CallContext,
 ): Promise<{ readonly operation: 'READ' | 'WRITE'; readonly topic: string } | undefined> {
@@ -71,7 +71,7 @@ export async function missingForShareChange(
     ...group.partitions.map(({ topic }) => topic),
     ...group.members.flatMap((one) => one.topics),
   ]);
-  const forbidden = [...consumed].find((topic) => !may('READ', topic));
+  const forbidden = [...consumed].find((topic) => !isAllowed('READ', topic));
   const configured = group.config?.deadLetterTopic ?? '';
   if (forbidden !== undefined) {
     const redirects = config !== undefined && config.deadLetterTopic !== configured;
@@ -81,7 +81,7 @@ export async function missingForShareChange(
   }
   const inherited = settings === undefined && configured === '' ? (group.settings?.deadLetterTopic ?? '') : '';
   const addsTopic = topics.some((topic) => !consumed.has(topic));
-  return inherited !== '' && addsTopic && !may('WRITE', inherited)
+  return inherited !== '' && addsTopic && !isAllowed('WRITE', inherited)
     ? { operation: 'WRITE', topic: inherited }
     : undefined;
 }

@@ -67,8 +67,8 @@ test('an account allows a burst of one window, can be overdrawn, and refills at 
   expect(account.waitMs(4_000)).toBe(1_000);
   account.setRate(1_000, 4_000);
   expect(account.waitMs(4_000)).toBe(100);
-  expect(account.isUntouched(13_000)).toBe(false);
-  expect(account.isUntouched(15_000)).toBe(true);
+  expect(account.isFullyRefilled(13_000)).toBe(false);
+  expect(account.isFullyRefilled(15_000)).toBe(true);
 });
 
 test('clients of one user share its quota, each user gets its own default, and changes apply at once', () => {

@@ -100,14 +100,14 @@ export class QuotaAccount {
   }
 
   /** Whether the bucket is full, and so equivalent to a new one. */
-  isUntouched(nowMs: number): boolean {
+  isFullyRefilled(nowMs: number): boolean {
     this.#fill(nowMs);
     return this.#left >= this.#rate * this.windowSeconds;
   }
 
   #fill(nowMs: number): void {
-    const earned = ((nowMs - this.#filledAtMs) / 1000) * this.#rate;
-    this.#left = Math.min(this.#rate * this.windowSeconds, this.#left + earned);
+    const refill = ((nowMs - this.#filledAtMs) / 1000) * this.#rate;
+    this.#left = Math.min(this.#rate * this.windowSeconds, this.#left + refill);
     this.#filledAtMs = nowMs;
   }
 }
@@ -123,7 +123,7 @@ export class AccountTable {
   constructor(
     private readonly windowSeconds: number,
     /** Called after eviction, when accounts returned earlier may no longer be in the table. */
-    private readonly onForgotten: () => void = () => {},
+    private readonly onEvicted: () => void = () => {},
   ) {}
 
   get size(): number {
@@ -144,9 +144,9 @@ export class AccountTable {
   }
 
   #prune(nowMs: number): void {
-    for (const [name, account] of this.#accounts) if (account.isUntouched(nowMs)) this.#accounts.delete(name);
+    for (const [name, account] of this.#accounts) if (account.isFullyRefilled(nowMs)) this.#accounts.delete(name);
     this.#pruneAt = Math.max(FIRST_PRUNE, this.#accounts.size * 2);
-    this.onForgotten();
+    this.onEvicted();
   }
 }
 

@@ -54,11 +54,11 @@ export class CallerQuotas {
   }
 
   has(caller: Caller, key: CallerQuotaKey): boolean {
-    return this.#of(caller, key).length > 0;
+    return this.#accountsOf(caller, key).length > 0;
   }
 
   take(caller: Caller, key: CallerQuotaKey, amount: number): void {
-    for (const { account } of this.#of(caller, key)) account.take(amount, this.#now());
+    for (const { account } of this.#accountsOf(caller, key)) account.take(amount, this.#now());
   }
 
   /** Runs the work and charges its duration to request_percentage. */
@@ -74,14 +74,14 @@ export class CallerQuotas {
 
   /** Milliseconds until the caller is within all of these quotas. */
   waitMs(caller: Caller, keys: readonly CallerQuotaKey[]): number {
-    return Math.max(0, ...keys.flatMap((key) => this.#of(caller, key).map((one) => this.#waitOf(one, key))));
+    return Math.max(0, ...keys.flatMap((key) => this.#accountsOf(caller, key).map((one) => this.#waitOf(one, key))));
   }
 
   /** Like `waitMs`, but also records the throttle time in metrics. Use it when actually delaying the caller. */
   throttle(caller: Caller, keys: readonly CallerQuotaKey[]): number {
     let longest = 0;
     for (const quota of keys) {
-      for (const one of this.#of(caller, quota)) {
+      for (const one of this.#accountsOf(caller, quota)) {
         const waitMs = this.#waitOf(one, quota);
         longest = Math.max(longest, waitMs);
         if (waitMs > 0) this.#throttled.add(waitMs, { quota, entity: one.found.path });
@@ -96,7 +96,7 @@ export class CallerQuotas {
     return key === 'request_percentage' ? Math.min(waitMs, this.#options.windows.seconds * 1000) : waitMs;
   }
 
-  #of(caller: Caller, key: CallerQuotaKey): readonly CallerAccount[] {
+  #accountsOf(caller: Caller, key: CallerQuotaKey): readonly CallerAccount[] {
     // Calls from other nodes, whether their own or forwarded for clients, were counted at those nodes.
     if (caller.gateway !== undefined || caller.isNode === true) return NONE;
     const configs = this.#options.image()?.configs;

@@ -33,8 +33,8 @@ test('limits concurrent connections per address, and treats IPv4-mapped addresse
 
 test('delays connections from an address that exceeds its creation rate, but not from others', () => {
   const { connections, time } = gate({});
-  const made = Array.from({ length: 4 }, () => connections.opened('10.0.0.1'));
-  expect(made).toEqual([0, 0, 1_000, 2_000]);
+  const created = Array.from({ length: 4 }, () => connections.opened('10.0.0.1'));
+  expect(created).toEqual([0, 0, 1_000, 2_000]);
   expect([connections.opened('10.0.0.2'), connections.opened('10.0.0.9')]).toEqual([0, 0]);
   time.advance(4_000);
   expect(connections.opened('10.0.0.1')).toBe(0);

@@ -85,20 +85,20 @@ test('a call that times out while throttled is neither executed nor charged', as
     },
   });
   await client.produce(request(10_000));
-  const refused = { errorName: 'THROTTLING_QUOTA_EXCEEDED' };
-  await expect(network.until(client.produce(request(1_000_000, 500)))).rejects.toMatchObject(refused);
+  const rejected = { errorName: 'THROTTLING_QUOTA_EXCEEDED' };
+  await expect(network.until(client.produce(request(1_000_000, 500)))).rejects.toMatchObject(rejected);
   expect(calls).toBe(1);
   expect((await network.until(client.produce(request(1)))).throttleTimeMs).toBeLessThan(10_000);
 });
 
 test('pauses a produce stream while its caller is over its quota, and resumes when the quota is removed', async () => {
   quota('producer_byte_rate', '1000');
-  const got: number[] = [];
+  const received: number[] = [];
   const client = logService({
     produceStream: (stream) =>
       stream.handle({
         onMessage: ({ correlationId }) => {
-          got.push(correlationId);
+          received.push(correlationId);
           stream.write(v1.ProduceStreamResponse.create({ correlationId, response: { results: [] } }));
         },
         onClose() {},
@@ -111,7 +111,7 @@ test('pauses a produce stream while its caller is over its quota, and resumes wh
   }
   await network.settle();
   // A paused stream may still deliver the messages in flight.
-  expect(got.length).toBeLessThan(4);
+  expect(received.length).toBeLessThan(4);
   expect(messages[0]?.response?.throttleTimeMs).toBeGreaterThan(900_000);
   quota('producer_byte_rate', undefined);
   await arrived(4);
@@ -159,10 +159,10 @@ test('counts handler time against request_percentage, and throttles for at most 
 
 test('rejects the topics that exceed controller_mutation_rate, and creates the others', async () => {
   quota('controller_mutation_rate', '5');
-  const asked: string[][] = [];
+  const requested: string[][] = [];
   const handlers: Partial<Handlers<typeof v1.AdminServiceDefinition>> = {
     createTopics: async ({ topics }) => {
-      asked.push(topics.map(({ name }) => name));
+      requested.push(topics.map(({ name }) => name));
       return {
         results: topics.map(({ name }) => v1.CreateTopicsResult.create({ name, topicId: 'id' })),
         metadataOffset: 7,
@@ -180,7 +180,7 @@ test('rejects the topics that exceed controller_mutation_rate, and creates the o
     { name: 'x', topicId: 'id', error: undefined },
     { name: 'y', error: { code: v1.ErrorCode.THROTTLING_QUOTA_EXCEEDED } },
   ]);
-  expect([throttleTimeMs, metadataOffset, asked]).toEqual([1_000, 7, [['x']]]);
+  expect([throttleTimeMs, metadataOffset, requested]).toEqual([1_000, 7, [['x']]]);
   network.time.advance(1_000);
   expect((await create('y')).results).toMatchObject([{ topicId: 'id' }]);
 });

@@ -32,7 +32,7 @@ export interface QuotaControlOptions extends CallerQuotasOptions {
 }
 
 /** An already encoded message to which a throttle time can be added. */
-export interface ThrottleTold {
+export interface ThrottleTimeCarrier {
   withThrottleTime(ms: number): unknown;
 }
 
@@ -104,7 +104,7 @@ export class QuotaControl {
       quotas,
       received: (message) => count('producer_byte_rate', message),
       sent: (message) => count('consumer_byte_rate', message),
-      told: (message, waitMs) => (waitMs > 0 ? withThrottleTime(name, message, waitMs) : message),
+      withThrottleTime: (message, waitMs) => (waitMs > 0 ? withThrottleTime(name, message, waitMs) : message),
       timed: (work) => {
         quotas.timed(caller, work);
         return quotas.throttle(caller, ['request_percentage']);
@@ -118,7 +118,7 @@ export class QuotaControl {
     const mutation = MUTATIONS.get(name);
     const throttled = async (request: unknown, context: CallContext): Promise<unknown> => {
       const { caller } = context;
-      const waitedMs = await this.#turn(name, request, context);
+      const waitedMs = await this.#waitForQuota(name, request, context);
       const run = async (message: unknown) => this.#quotas.timed(caller, () => handler(message, context));
       const image = this.#options.image();
       if (mutation !== undefined && image !== undefined && this.#quotas.has(caller, 'controller_mutation_rate')) {
@@ -141,7 +141,7 @@ export class QuotaControl {
    * Waits until the caller is within its quotas, and returns the time waited. The request's bytes are charged before
    * the wait, so that later calls queue behind this one.
    */
-  async #turn(name: string, request: unknown, context: CallContext): Promise<number> {
+  async #waitForQuota(name: string, request: unknown, context: CallContext): Promise<number> {
     const { caller, timeoutMs = Infinity } = context;
     const quotas = this.#quotas;
     const isProducing = BYTE_RATES.has(name) && quotas.has(caller, 'producer_byte_rate');
@@ -152,20 +152,21 @@ export class QuotaControl {
     if (waitMs === 0) return 0;
     // The context creates its signal on first use, which is costly.
     const { signal } = context;
-    const { timeoutMs: asked = 0 } = request as { readonly timeoutMs?: number };
-    const limitMs = Math.min(timeoutMs, asked > 0 ? asked : DEFAULT_TIMEOUT_MS);
+    const { timeoutMs: requested = 0 } = request as { readonly timeoutMs?: number };
+    const limitMs = Math.min(timeoutMs, requested > 0 ? requested : DEFAULT_TIMEOUT_MS);
     const debt = { waitMs: () => quotas.waitMs(caller, keys), now: () => this.#options.clock.monotonic() };
     const startedAtMs = debt.now();
-    const turn = this.#waiting.wait(caller, bytes, Math.min(waitMs, limitMs), debt, signal);
-    await turn;
+    const wait = this.#waiting.wait(caller, bytes, Math.min(waitMs, limitMs), debt, signal);
+    await wait;
     const waitedMs = Math.ceil(debt.now() - startedAtMs);
     const isDue = waitedMs >= waitMs || debt.waitMs() === 0;
-    if (turn !== undefined && isDue && !signal.aborted) return Math.max(1, waitedMs);
+    if (wait !== undefined && isDue && !signal.aborted) return Math.max(1, waitedMs);
     if (isProducing) quotas.take(caller, 'producer_byte_rate', -bytes);
-    const why = turn === undefined ? 'too many of its calls are already queued' : `would be throttled for ${waitMs} ms`;
+    const reason =
+      wait === undefined ? 'too many of its calls are already queued' : `would be throttled for ${waitMs} ms`;
     throw new BarnabasError(
       'THROTTLING_QUOTA_EXCEEDED',
-      `The caller has exceeded its quota and ${why}. The request was not processed. Reduce the request rate or retry later.`,
+      `The caller has exceeded its quota and ${reason}. The request was not processed. Reduce the request rate or retry later.`,
       { throttleTimeMs: waitMs },
     );
   }
@@ -174,10 +175,12 @@ export class QuotaControl {
 /** Returns a copy of the message with the throttle time set, if the message has that field. */
 function withThrottleTime(name: string, message: unknown, throttleTimeMs: number): unknown {
   if (name === PRODUCE_STREAM) {
-    const answer = message as v1.ProduceStreamResponse;
-    return answer.response === undefined ? answer : { ...answer, response: { ...answer.response, throttleTimeMs } };
+    const response = message as v1.ProduceStreamResponse;
+    return response.response === undefined
+      ? response
+      : { ...response, response: { ...response.response, throttleTimeMs } };
   }
   if (BYTE_RATES.get(name) !== 'consumer_byte_rate') return message;
-  const { withThrottleTime: encoded } = message as Partial<ThrottleTold>;
+  const { withThrottleTime: encoded } = message as Partial<ThrottleTimeCarrier>;
   return encoded === undefined ? { ...(message as object), throttleTimeMs } : encoded.call(message, throttleTimeMs);
 }

@@ -10,9 +10,9 @@ export interface Debt {
 }
 
 /** Recheck interval. Raising or removing a quota takes effect within this time. */
-const LOOK_MS = 1_000;
+const RECHECK_MS = 1_000;
 
-export class Hold {
+export class ThrottleDelay {
   #untilMs = 0;
   #timer: Timer | undefined;
 
@@ -22,17 +22,17 @@ export class Hold {
     private readonly release: () => void,
   ) {}
 
-  get isOn(): boolean {
+  get isActive(): boolean {
     return this.#timer !== undefined;
   }
 
   get leftMs(): number {
-    return this.isOn ? Math.max(0, Math.ceil(this.#untilMs - this.debt.now())) : 0;
+    return this.isActive ? Math.max(0, Math.ceil(this.#untilMs - this.debt.now())) : 0;
   }
 
   extend(byMs: number): void {
     this.#untilMs = Math.max(this.#untilMs, this.debt.now() + byMs);
-    if (!this.isOn) this.#arm(byMs);
+    if (!this.isActive) this.#arm(byMs);
   }
 
   cancel(): void {
@@ -41,7 +41,7 @@ export class Hold {
   }
 
   #arm(leftMs: number): void {
-    this.#timer = this.timers.after(Math.min(leftMs, LOOK_MS), () => {
+    this.#timer = this.timers.after(Math.min(leftMs, RECHECK_MS), () => {
       this.#timer = undefined;
       // Other callers sharing the quota may have overdrawn it since. That delays them, and does not extend this hold.
       const left = Math.min(this.#untilMs - this.debt.now(), this.debt.waitMs());

@@ -9,7 +9,7 @@
 import type { Timers } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { MessageStream, StreamListener } from '@barnabas/rpc';
-import { Hold } from './throttle-delay.js';
+import { ThrottleDelay } from './throttle-delay.js';
 import type { Debt } from './throttle-delay.js';
 
 /**
@@ -21,7 +21,7 @@ export interface StreamMeter extends Debt {
   received(message: unknown): number;
   sent(message: unknown): number;
   /** Returns the message to send, with the throttle time added. */
-  told(message: unknown, waitMs: number): unknown;
+  withThrottleTime(message: unknown, waitMs: number): unknown;
   /** Runs the work for a message and charges its duration. */
   timed(work: () => void): number;
   /** Handles an exception that the listener throws from a delayed callback. */
@@ -30,14 +30,14 @@ export interface StreamMeter extends Debt {
 
 export class ThrottledStream implements MessageStream<unknown, unknown> {
   readonly ping?: () => Promise<void>;
-  readonly #reading: Hold;
-  readonly #writing: Hold;
+  readonly #reading: ThrottleDelay;
+  readonly #writing: ThrottleDelay;
   #listener: StreamListener<unknown> | undefined;
   #isPaused = false;
   /** The transport has signalled backpressure. */
   #isFull = false;
   /** The handler is waiting for onDrain. */
-  #owesDrain = false;
+  #needsDrain = false;
 
   constructor(
     private readonly inner: MessageStream<unknown, unknown>,
@@ -46,10 +46,10 @@ export class ThrottledStream implements MessageStream<unknown, unknown> {
   ) {
     const ping = inner.ping?.bind(inner);
     if (ping !== undefined) this.ping = ping;
-    this.#reading = new Hold(meter, timers, () => {
+    this.#reading = new ThrottleDelay(meter, timers, () => {
       if (!this.#isPaused) this.inner.resume();
     });
-    this.#writing = new Hold(meter, timers, () => {
+    this.#writing = new ThrottleDelay(meter, timers, () => {
       try {
         this.#drain();
       } catch (error) {
@@ -86,16 +86,19 @@ export class ThrottledStream implements MessageStream<unknown, unknown> {
   write(message: unknown): boolean {
     if (!this.meter.quotas.isEmpty) this.#writeMetered(message);
     else if (!this.inner.write(message)) this.#isFull = true;
-    const hasRoom = !this.#isFull && !this.#writing.isOn;
-    if (!hasRoom) this.#owesDrain = true;
-    return hasRoom;
+    const isWritable = !this.#isFull && !this.#writing.isActive;
+    if (!isWritable) this.#needsDrain = true;
+    return isWritable;
   }
 
   #writeMetered(message: unknown): void {
     let waitMs = this.meter.sent(message);
-    const told = this.meter.told(message, Math.max(waitMs, this.#writing.leftMs, this.#reading.leftMs));
+    const withThrottleTime = this.meter.withThrottleTime(
+      message,
+      Math.max(waitMs, this.#writing.leftMs, this.#reading.leftMs),
+    );
     const timedMs = this.meter.timed(() => {
-      if (!this.inner.write(told)) this.#isFull = true;
+      if (!this.inner.write(withThrottleTime)) this.#isFull = true;
     });
     waitMs = Math.max(waitMs, timedMs);
     if (waitMs > 0 && this.#listener !== undefined) this.#writing.extend(waitMs);
@@ -116,7 +119,7 @@ export class ThrottledStream implements MessageStream<unknown, unknown> {
 
   resume(): void {
     this.#isPaused = false;
-    if (!this.#reading.isOn) this.inner.resume();
+    if (!this.#reading.isActive) this.inner.resume();
   }
 
   #holdReading(waitMs: number): void {
@@ -126,8 +129,8 @@ export class ThrottledStream implements MessageStream<unknown, unknown> {
   }
 
   #drain(): void {
-    if (!this.#owesDrain || this.#isFull || this.#writing.isOn) return;
-    this.#owesDrain = false;
+    if (!this.#needsDrain || this.#isFull || this.#writing.isActive) return;
+    this.#needsDrain = false;
     this.#listener?.onDrain?.();
   }
 }

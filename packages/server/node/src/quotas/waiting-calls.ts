@@ -3,7 +3,7 @@
  * free. One caller therefore cannot crowd out the others.
  */
 import type { Timers } from '@barnabas/common';
-import { Hold } from './throttle-delay.js';
+import { ThrottleDelay } from './throttle-delay.js';
 import type { Debt } from './throttle-delay.js';
 
 /** The limit across all callers of a node. */
@@ -19,8 +19,8 @@ export class WaitingCalls {
    * Resolves when the delay ends or the call is cancelled. Returns undefined if the request exceeds the memory limit.
    */
   wait(caller: object, bytes: number, ms: number, debt: Debt, signal: AbortSignal): Promise<void> | undefined {
-    const own = this.#bytesOf.get(caller) ?? 0;
-    if (own + bytes > MAX_BYTES - this.#bytes) return undefined;
+    const queuedBytes = this.#bytesOf.get(caller) ?? 0;
+    if (queuedBytes + bytes > MAX_BYTES - this.#bytes) return undefined;
     this.#add(caller, bytes);
     return new Promise((resolve) => {
       const done = () => {
@@ -29,7 +29,7 @@ export class WaitingCalls {
         this.#add(caller, -bytes);
         resolve();
       };
-      const hold = new Hold(debt, this.timers, done);
+      const hold = new ThrottleDelay(debt, this.timers, done);
       hold.extend(ms);
       signal.addEventListener('abort', done);
       if (signal.aborted) done();

@@ -8,7 +8,7 @@ function healingBug(name: string, description: string, check: string, faulty: Pa
 
 export const HEALING_BUGS: readonly ClusterBug[] = [
   healingBug('heal-at-once', 'a broker counts as gone as soon as it is down', 'healing-delay', {
-    goneAfterMs: () => 0,
+    deadAfterMs: () => 0,
   }),
   healingBug('heal-during-restarts', 'moves start between two restarts', 'healing-restart', { settleMs: () => 0 }),
   healingBug('heal-mass-failures', 'any number of brokers may be gone', 'healing-mass', { isMassFailure: () => false }),
@@ -29,5 +29,5 @@ export const HEALING_BUGS: readonly ClusterBug[] = [
         ? elections.change(at, { assignment: { replicas, addingReplicas: [], removingReplicas: [] } })
         : undefined,
   }),
-  healingBug('never-heal', 'no broker ever counts as gone', 'progress', { goneAfterMs: () => Number.MAX_SAFE_INTEGER }),
+  healingBug('never-heal', 'no broker ever counts as gone', 'progress', { deadAfterMs: () => Number.MAX_SAFE_INTEGER }),
 ];

@@ -97,7 +97,7 @@ const uncountedTimeouts: QueueBug = {
     shard.expire = (now) => {
       for (const group of shard.groups()) {
         for (const partition of group.partitions()) {
-          for (const entry of partition.endedLocks(now.monotonicMs)) if (!entry.isOnItsWay) entry.deliveries -= 1;
+          for (const entry of partition.endedLocks(now.monotonicMs)) if (!entry.isAwaitingSend) entry.deliveries -= 1;
         }
       }
       return expire.call(shard, now);

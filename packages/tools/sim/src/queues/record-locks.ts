@@ -103,7 +103,7 @@ export class RecordLockChecks {
     for (const group of shard.groups()) {
       for (const partition of group.partitions()) {
         for (const entry of partition.endedLocks(nowMs)) {
-          if (entry.isOnItsWay || entry.holder?.backlog.hasStarted(entry) !== true) continue;
+          if (entry.isAwaitingSend || entry.holder?.backlog.hasStarted(entry) !== true) continue;
           const lock = this.#locks.get(`${group.groupId}/${partition.sharePartition.partition}/${entry.offset}`);
           if (lock?.end === 'none' && lock.lockedUntilMs <= nowMs) lock.end = 'timed out';
         }

@@ -20,7 +20,7 @@ import { LAG_MS, Node, Stream } from './model-node.js';
 import type { Entry, ToFollower, ToLeader, Token } from './model-node.js';
 
 /** The possible actions, weighted by how often each is listed. */
-const DEEDS = [
+const ACTIONS = [
   'produce',
   ...(['sync', 'sync', 'push', 'push'] as const),
   ...(['deliver', 'deliver', 'deliver', 'deliver'] as const),
@@ -41,12 +41,12 @@ export interface ModelOptions {
   readonly replicas?: readonly number[];
   readonly minIsr?: number;
   /** Observes or changes the cores' effects, to inject bugs. */
-  readonly meddle?: (effect: ReplicaEffect<Token>, node: Node) => ReplicaEffect<Token> | undefined;
-  readonly plant?: ModelPlant;
+  readonly interceptEffect?: (effect: ReplicaEffect<Token>, node: Node) => ReplicaEffect<Token> | undefined;
+  readonly bug?: InjectedBug;
 }
 
 /** Bugs to inject into the code around the core. */
-export interface ModelPlant {
+export interface InjectedBug {
   /** Followers acknowledge records that are not yet on disk. */
   readonly acknowledgesUnsynced?: boolean;
   /** A corrupt log is replaced by an empty one at once. */
@@ -54,7 +54,7 @@ export interface ModelPlant {
   /** A leader treats an in-flight proposal as rejected. */
   readonly forgetsProposals?: boolean;
   /** Followers assume that their logs match any leader's. */
-  readonly agreesBlindly?: boolean;
+  readonly skipsDivergenceCheck?: boolean;
   /** A restarted broker participates with a stale metadata image. */
   readonly startsWithOldImage?: boolean;
 }
@@ -71,7 +71,7 @@ export class ModelCluster {
   #values = 0;
   #sessions = 0;
   /** Whether fault injection has ended. */
-  #isCalm = false;
+  #faultsEnded = false;
 
   constructor(private readonly options: ModelOptions) {
     const { replicas = [1, 2, 3], minIsr = 2 } = options;
@@ -84,29 +84,29 @@ export class ModelCluster {
     this.counts.steps += 1;
     const node = this.#anyNode();
     // Faults come rarely enough that something gets committed in between.
-    const isFault = !this.#isCalm && this.options.random.below(16) === 0;
-    const choices = isFault ? FAULTS : DEEDS;
-    this.#act(node, choices[this.options.random.below(choices.length)] ?? 'produce');
+    const isFault = !this.#faultsEnded && this.options.random.below(16) === 0;
+    const choices = isFault ? FAULTS : ACTIONS;
+    this.#perform(node, choices[this.options.random.below(choices.length)] ?? 'produce');
     this.check();
   }
 
   /** Ends all faults, and checks that every replica eventually has every record and that writes succeed. */
   heal(): void {
-    this.#isCalm = true;
+    this.#faultsEnded = true;
     for (let round = 0; round < 8000; round++) {
       for (const id of this.nodes.keys()) this.controller.unfence(id);
       this.step();
-      if (round % 50 === 49) this.#timePasses();
+      if (round % 50 === 49) this.#advanceTime();
       // The last replica is used again only when an operator restarts its broker.
       if (round % 300 === 299) {
         for (const node of [...this.nodes.values()]) if (node.partition?.log.kind === 'offline') this.#restart(node);
       }
-      if (round % 100 === 99 && this.isWhole()) return;
+      if (round % 100 === 99 && this.isFullyReplicated()) return;
     }
     throw new Error(`it does not heal: ${this.describe()}`);
   }
 
-  isWhole(): boolean {
+  isFullyReplicated(): boolean {
     const { isr, replicas, leader } = this.controller.assignment;
     const lead = this.nodes.get(leader)?.partition;
     if (lead === undefined || isr.length < replicas.length) return false;
@@ -132,9 +132,11 @@ export class ModelCluster {
       const node = this.nodes.get(id);
       if (node === undefined) continue;
       const { log, stable } = node;
-      const lacks = this.committed.findIndex(({ value }, offset) => offset >= stable || log[offset]?.value !== value);
-      if (lacks !== -1 && !this.#isKnownLoss(id)) {
-        throw new Error(`MCL2: broker ${id} may be elected and lacks ${lacks}: ${this.describe()}`);
+      const firstMissing = this.committed.findIndex(
+        ({ value }, offset) => offset >= stable || log[offset]?.value !== value,
+      );
+      if (firstMissing !== -1 && !this.#isKnownLoss(id)) {
+        throw new Error(`MCL2: broker ${id} may be elected and lacks ${firstMissing}: ${this.describe()}`);
       }
     }
     for (const value of this.acknowledged) {
@@ -157,7 +159,7 @@ export class ModelCluster {
 
   // --- actions ---
 
-  #act(node: Node, action: (typeof DEEDS)[number] | (typeof FAULTS)[number]): void {
+  #perform(node: Node, action: (typeof ACTIONS)[number] | (typeof FAULTS)[number]): void {
     const { random } = this.options;
     switch (action) {
       case 'produce':
@@ -165,7 +167,7 @@ export class ModelCluster {
       case 'sync':
         return this.#sync(node);
       case 'hear':
-        return this.#hear(node);
+        return this.#deliverMetadata(node);
       case 'deliver':
         for (let n = random.below(4); n >= 0; n--) this.#deliver(node);
         return;
@@ -178,7 +180,7 @@ export class ModelCluster {
       case 'work':
         return this.#work(node);
       case 'time':
-        return this.#timePasses();
+        return this.#advanceTime();
       case 'fence':
         return this.controller.fence(node.id);
       case 'unfence':
@@ -214,11 +216,11 @@ export class ModelCluster {
   }
 
   /** Delivers one or more metadata updates. */
-  #hear(node: Node): void {
-    const left = this.controller.offset - node.heard;
+  #deliverMetadata(node: Node): void {
+    const left = this.controller.offset - node.metadataIndex;
     if (left === 0) return;
-    node.heard += 1 + this.options.random.below(left);
-    const state = this.controller.states[node.heard - 1];
+    node.metadataIndex += 1 + this.options.random.below(left);
+    const state = this.controller.states[node.metadataIndex - 1];
     if (state === undefined) return;
     const { assignment, brokers } = state;
     this.#send(node, { type: 'brokers', brokers });
@@ -229,7 +231,7 @@ export class ModelCluster {
       const change = { kind: 'unassign', topicId: 'id-1', partition: 0, deleted: false } as const;
       this.#send(node, { type: 'assigned', changes: [change], now: this.now });
     }
-    this.#send(node, { type: 'caughtUp', metadataOffset: node.heard });
+    this.#send(node, { type: 'caughtUp', metadataOffset: node.metadataIndex });
   }
 
   /** Delivers one message on a random stream. */
@@ -245,7 +247,7 @@ export class ModelCluster {
       if (stream === undefined || !stream.accepted) return;
       const message = stream.toFollower.shift();
       if (message !== undefined) this.#toFollower(stream, message);
-      else if (stream.leaderGone) this.#loseLink(node);
+      else if (stream.closedByLeader) this.#loseLink(node);
     }
   }
 
@@ -277,13 +279,13 @@ export class ModelCluster {
       node.link = new Stream(node, leader, node.brokerEpoch, ++this.#sessions);
     }
     const stream = node.link;
-    if (stream === undefined || stream.accepted || stream.leader.isOver) {
-      if (stream?.leader.isOver === true) this.#loseLink(node);
+    if (stream === undefined || stream.accepted || stream.leader.isStopped) {
+      if (stream?.leader.isStopped === true) this.#loseLink(node);
       return;
     }
     stream.accepted = true;
     const before = stream.leader.incoming.get(node.id);
-    if (before !== undefined) this.#leaderGivesUp(before);
+    if (before !== undefined) this.#closeAtLeader(before);
     stream.leader.incoming.set(node.id, stream);
   }
 
@@ -299,7 +301,7 @@ export class ModelCluster {
     work?.();
   }
 
-  #timePasses(): void {
+  #advanceTime(): void {
     this.now += LAG_MS;
     for (const node of this.nodes.values()) {
       this.#send(node, { type: 'isrCheck', now: this.now });
@@ -310,9 +312,9 @@ export class ModelCluster {
   /** Simulates a power loss. The disk keeps part of its unsynced data. */
   #restart(node: Node): void {
     this.counts.restarts += 1;
-    node.isOver = true;
-    for (const stream of node.incoming.values()) stream.leaderGone = true;
-    if (node.link !== undefined) node.link.followerGone = true;
+    node.isStopped = true;
+    for (const stream of node.incoming.values()) stream.closedByLeader = true;
+    if (node.link !== undefined) node.link.closedByFollower = true;
     const kept = node.stable + this.options.random.below(node.log.length - node.stable + 1);
     this.#begin(node.id, this.controller.register(node.id), node.log.slice(0, kept));
   }
@@ -329,7 +331,7 @@ export class ModelCluster {
     const { partition } = node;
     if (partition?.log.kind !== 'online') return;
     this.#send(node, { type: 'logFailed', partition, reason: 'planted', corrupt: true });
-    if (this.options.plant?.rebuildsAtOnce === true) {
+    if (this.options.bug?.rebuildsAtOnce === true) {
       node.log = [];
       node.stable = 0;
       this.counts.rebuilds += 1;
@@ -341,7 +343,7 @@ export class ModelCluster {
   #toLeader(stream: Stream, message: ToLeader): void {
     const { leader } = stream;
     const { partition } = leader;
-    if (leader.isOver || stream.leaderGone) return;
+    if (leader.isStopped || stream.closedByLeader) return;
     if (message.kind === 'follow') {
       const { handle, follow } = message;
       const sink: FollowSink = {
@@ -397,22 +399,22 @@ export class ModelCluster {
     this.#send(stream.leader, { type: 'unfollowed', partition, brokerId: stream.follower.id, sink: served.sink });
   }
 
-  #leaderGivesUp(stream: Stream): void {
-    stream.leaderGone = true;
+  #closeAtLeader(stream: Stream): void {
+    stream.closedByLeader = true;
     for (const handle of [...stream.served.keys()]) this.#forgetHandle(stream, handle);
   }
 
   #toFollower(stream: Stream, message: ToFollower): void {
     const { follower } = stream;
     const { partition } = follower;
-    if (follower.isOver || partition === undefined) return;
+    if (follower.isStopped || partition === undefined) return;
     switch (message.kind) {
       case 'hello':
         return this.#send(follower, { type: 'linked', partition });
       case 'position': {
         const { handle, position, mark } = message;
-        const own = position.kind === 'diverging' ? follower.endOffsetForEpoch(position.epoch) : undefined;
-        return this.#send(follower, { type: 'positioned', partition, handle, position, mark, own });
+        const localEnd = position.kind === 'diverging' ? follower.endOffsetForEpoch(position.epoch) : undefined;
+        return this.#send(follower, { type: 'positioned', partition, handle, position, mark, own: localEnd });
       }
       case 'batches': {
         const { handle, entries, mark } = message;
@@ -429,7 +431,7 @@ export class ModelCluster {
   #loseLink(node: Node): void {
     const { link, partition } = node;
     if (link === undefined) return;
-    link.followerGone = true;
+    link.closedByFollower = true;
     node.link = undefined;
     if (partition !== undefined) this.#send(node, { type: 'unlinked', partition, handle: node.linkedHandle });
   }
@@ -437,10 +439,10 @@ export class ModelCluster {
   // --- effects ---
 
   #send(node: Node, event: ReplicaEvent<Token>): void {
-    if (node.isOver) return;
+    if (node.isStopped) return;
     for (const effect of node.manager.handle(event)) {
-      const { meddle } = this.options;
-      const done = meddle === undefined ? effect : meddle(effect, node);
+      const { interceptEffect } = this.options;
+      const done = interceptEffect === undefined ? effect : interceptEffect(effect, node);
       if (done !== undefined) this.#execute(node, done);
     }
     for (let next = this.#afterTurn.shift(); next !== undefined; next = this.#afterTurn.shift()) next();
@@ -486,11 +488,11 @@ export class ModelCluster {
         return;
       case 'detach':
         node.wantsLink = -1;
-        if (node.link !== undefined) node.link.followerGone = true;
+        if (node.link !== undefined) node.link.closedByFollower = true;
         node.link = undefined;
         return;
       case 'ask':
-        return this.#ask(node, effect.partition, effect.handle);
+        return this.#sendFollow(node, effect.partition, effect.handle);
       case 'truncateLog':
         this.counts.truncations += 1;
         return this.#opensLater(node, effect.partition, () => {
@@ -504,7 +506,7 @@ export class ModelCluster {
       case 'replicate':
         return this.#replicate(node, effect);
       case 'acknowledge': {
-        const logEndOffset = this.options.plant?.acknowledgesUnsynced === true ? node.log.length : node.stable;
+        const logEndOffset = this.options.bug?.acknowledgesUnsynced === true ? node.log.length : node.stable;
         node.link?.toLeader.push({ kind: 'acknowledge', handle: effect.handle, logEndOffset, start: 0 });
         return;
       }
@@ -535,9 +537,12 @@ export class ModelCluster {
   }
 
   #position(node: Node, { partition, follow, sink }: Extract<ReplicaEffect<Token>, { type: 'position' }>): void {
-    const isBlind = this.options.plant?.agreesBlindly === true && follow.logEndOffset <= node.log.length;
+    const skipsDivergenceCheck =
+      this.options.bug?.skipsDivergenceCheck === true && follow.logEndOffset <= node.log.length;
     sink.positioned(
-      isBlind ? { kind: 'agreed' } : positionOf(partition, follow, node.endOffsetForEpoch(follow.lastEpoch)),
+      skipsDivergenceCheck
+        ? { kind: 'agreed' }
+        : positionOf(partition, follow, node.endOffsetForEpoch(follow.lastEpoch)),
     );
   }
 
@@ -550,7 +555,7 @@ export class ModelCluster {
     };
   }
 
-  #ask(node: Node, partition: Partition<Token>, handle: number): void {
+  #sendFollow(node: Node, partition: Partition<Token>, handle: number): void {
     const { leaderEpoch, partitionEpoch, logEndOffset } = partition;
     const lastEpoch = node.latestEpoch();
     node.linkedHandle = handle;
@@ -578,31 +583,31 @@ export class ModelCluster {
 
   #propose(node: Node, partition: Partition<Token>, proposal: IsrProposal): void {
     const before = this.controller.assignment.isr.length;
-    const answerWith = (answer: IsrResponse) => (): void =>
-      this.#send(node, { type: 'isrAnswered', partition, proposal, answer, now: this.now });
-    let isAnswered = false;
-    if (this.options.plant?.forgetsProposals === true) {
-      isAnswered = true;
-      this.#afterTurn.push(answerWith({ kind: 'refused' }));
+    const respondWith = (response: IsrResponse) => (): void =>
+      this.#send(node, { type: 'isrAnswered', partition, proposal, answer: response, now: this.now });
+    let hasResponded = false;
+    if (this.options.bug?.forgetsProposals === true) {
+      hasResponded = true;
+      this.#afterTurn.push(respondWith({ kind: 'refused' }));
     }
     this.#callLater(
       node,
       () => {
-        const answer = this.controller.alterPartition(node.id, node.brokerEpoch, proposal);
+        const response = this.controller.alterPartition(node.id, node.brokerEpoch, proposal);
         if (this.controller.assignment.isr.length > before) this.counts.admissions += 1;
-        if (isAnswered) return;
-        isAnswered = true;
-        const isLost = !this.#isCalm && this.options.random.below(4) === 0;
-        this.#callLater(node, answerWith(isLost ? { kind: 'unknown' } : answer));
+        if (hasResponded) return;
+        hasResponded = true;
+        const isLost = !this.#faultsEnded && this.options.random.below(4) === 0;
+        this.#callLater(node, respondWith(isLost ? { kind: 'unknown' } : response));
       },
       true,
     );
     // The call times out while the request is still in flight.
-    if (this.#isCalm || this.options.random.below(4) > 0) return;
+    if (this.#faultsEnded || this.options.random.below(4) > 0) return;
     this.#callLater(node, () => {
-      if (isAnswered) return;
-      isAnswered = true;
-      answerWith({ kind: 'unknown' })();
+      if (hasResponded) return;
+      hasResponded = true;
+      respondWith({ kind: 'unknown' })();
     });
   }
 
@@ -611,7 +616,7 @@ export class ModelCluster {
     this.#calls.push({
       sender,
       run: () => {
-        if (outlives || !sender.isOver) run();
+        if (outlives || !sender.isStopped) run();
       },
     });
   }
@@ -622,9 +627,9 @@ export class ModelCluster {
     const node = new Node(id, brokerEpoch, log);
     this.nodes.set(id, node);
     // A broker sees its own registration before it participates (race 19).
-    const isOld = this.options.plant?.startsWithOldImage === true;
-    node.heard = this.controller.offset - 1 - (isOld ? Math.min(2, this.controller.offset - 1) : 0);
-    this.#hear(node);
+    const isOld = this.options.bug?.startsWithOldImage === true;
+    node.metadataIndex = this.controller.offset - 1 - (isOld ? Math.min(2, this.controller.offset - 1) : 0);
+    this.#deliverMetadata(node);
     this.#send(node, { type: 'started' });
     if (node.partition !== undefined) this.#send(node, { type: 'wanted', partition: node.partition });
   }

@@ -46,8 +46,8 @@ export class Stream {
   readonly served = new Map<number, Served>();
   accepted = false;
   /** Either end may have closed the stream without the other knowing. */
-  leaderGone = false;
-  followerGone = false;
+  closedByLeader = false;
+  closedByFollower = false;
 
   constructor(
     readonly follower: Node,
@@ -66,8 +66,8 @@ export class Node {
   link: Stream | undefined;
   linkedHandle = 0;
   readonly incoming = new Map<number, Stream>();
-  heard = 0;
-  isOver = false;
+  metadataIndex = 0;
+  isStopped = false;
   /** The file operation in progress, if any. */
   fileWork: (() => void) | undefined;
 

@@ -80,9 +80,9 @@ export class Harness {
     return partition;
   }
 
-  open(partition: Partition<Request>, at: { start?: number; end?: number; highWatermark?: number } = {}): void {
+  open(partition: Partition<Request>, offsets: { start?: number; end?: number; highWatermark?: number } = {}): void {
     this.opening.delete(partition);
-    const { start = 0, end = 0, highWatermark = 0 } = at;
+    const { start = 0, end = 0, highWatermark = 0 } = offsets;
     this.disks.set(partition, { logEndOffset: end, stableEndOffset: end, failsAppends: false });
     this.send({ type: 'opened', partition, logStartOffset: start, logEndOffset: end, highWatermark });
   }
@@ -167,7 +167,7 @@ export class Harness {
         this.#append(effect.partition, effect.produce);
         return;
       case 'respond':
-        this.#answered(effect.token, effect.outcome);
+        this.#hasResponded(effect.token, effect.outcome);
         return;
       case 'wakeAt':
         this.wakeAt = effect.at;
@@ -203,7 +203,7 @@ export class Harness {
     this.send({ type: 'appended', partition, produce, baseOffset, endOffset, logAppendTimeMs: -1, duplicate: false });
   }
 
-  #answered(request: Request, outcome: ProduceOutcome): void {
+  #hasResponded(request: Request, outcome: ProduceOutcome): void {
     expect(request.outcome).toBeUndefined();
     request.outcome = outcome;
     if (outcome.kind !== 'appended' || request.acks === 'none') return;
@@ -227,7 +227,7 @@ export class Harness {
   }
 }
 
-export function refusedWith(request: Request): string | undefined {
+export function rejectedWith(request: Request): string | undefined {
   return request.outcome?.kind === 'refused' ? request.outcome.error.errorName : undefined;
 }
 

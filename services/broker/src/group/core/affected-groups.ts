@@ -17,7 +17,7 @@ export class AffectedGroups {
     this.#topicNames = isAnyGroup ? undefined : changes.changedTopics.filter(isRelevant).map(({ topic }) => topic.name);
   }
 
-  get isNone(): boolean {
+  get isEmpty(): boolean {
     return this.#topicNames?.length === 0;
   }
 

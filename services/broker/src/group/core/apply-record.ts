@@ -61,8 +61,8 @@ function applyTransaction(group: GroupImage, { key, value }: RecordOfType<'trans
 }
 
 function applyGroup(group: GroupImage, { value }: RecordOfType<'group'>): GroupImage {
-  const nothing = { isRecorded: false, epoch: 0, metadataHash: 0, emptySinceMs: -1, classic: undefined };
-  if (value === undefined) return { ...group, ...nothing };
+  const defaults = { isRecorded: false, epoch: 0, metadataHash: 0, emptySinceMs: -1, classic: undefined };
+  if (value === undefined) return { ...group, ...defaults };
   return { ...group, isRecorded: true, ...value };
 }
 

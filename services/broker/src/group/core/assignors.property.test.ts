@@ -24,14 +24,17 @@ const shapes: fc.Arbitrary<Shape> = fc.record({
   replicas: fc.integer({ min: 0, max: 3 }),
 });
 
-const alike = shapes.map((shape) => ({ ...shape, members: shape.members.map(({ rack }) => ({ rack, topics: 15 })) }));
+const equalSubscriptions = shapes.map((shape) => ({
+  ...shape,
+  members: shape.members.map(({ rack }) => ({ rack, topics: 15 })),
+}));
 
 function topicsOf(shape: Shape): ReadonlyMap<string, AssignorTopic> {
   return new Map(
     shape.partitions.map((partitions, index) => {
       const id = `topic${index}`;
       const racksOf = (partition: number) =>
-        new Set(Array.from({ length: shape.replicas }, (_, at) => RACKS[1 + ((partition + at) % 3)] ?? ''));
+        new Set(Array.from({ length: shape.replicas }, (_, position) => RACKS[1 + ((partition + position) % 3)] ?? ''));
       return [id, { id, partitions, racksOf }];
     }),
   );
@@ -41,7 +44,7 @@ function inputOf(shape: Shape, before: TargetAssignment = new Map()): AssignorIn
   const topics = topicsOf(shape);
   const members = shape.members.map(({ topics: bits, rack }, index): AssignorMember => {
     const id = `member${index}`;
-    const topicIds = new Set([...topics.keys()].filter((_, at) => (bits & (1 << at)) !== 0));
+    const topicIds = new Set([...topics.keys()].filter((_, position) => (bits & (1 << position)) !== 0));
     return { id, instanceId: '', rackId: RACKS[rack] ?? '', topicIds, target: before.get(id) ?? new Set() };
   });
   return { members, topics };
@@ -87,8 +90,8 @@ describe.each<[string, Assignor]>([
     fc.assert(
       fc.property(shapes, shapes, (first, second) => {
         const input = inputOf(second, assignor.assign(inputOf(first)));
-        const turned = { members: [...input.members].reverse(), topics: new Map([...input.topics].reverse()) };
-        expect(asObject(assignor.assign(turned))).toEqual(asObject(assignor.assign(input)));
+        const reversed = { members: [...input.members].reverse(), topics: new Map([...input.topics].reverse()) };
+        expect(asObject(assignor.assign(reversed))).toEqual(asObject(assignor.assign(input)));
       }),
     );
   });
@@ -107,7 +110,7 @@ describe.each<[string, Assignor]>([
 describe('the uniform assignor', () => {
   test('balances to within one partition if all subscriptions are equal, even from an uneven assignment', () => {
     fc.assert(
-      fc.property(alike, alike, (first, second) => {
+      fc.property(equalSubscriptions, equalSubscriptions, (first, second) => {
         const before = rangeAssignor.assign(inputOf(first));
         expect(spread(uniformAssignor.assign(inputOf(second, before)))).toBeLessThanOrEqual(1);
       }),
@@ -133,7 +136,7 @@ describe('the uniform assignor', () => {
 
   test('moves only as many partitions as balance requires when a member joins', () => {
     fc.assert(
-      fc.property(alike, (shape) => {
+      fc.property(equalSubscriptions, (shape) => {
         const before = uniformAssignor.assign(inputOf({ ...shape, members: shape.members.slice(1) }));
         // The first member gets an id that no member had: "member0" of the smaller group becomes "member1".
         const renamed = new Map([...before].map(([id, keys]) => [`member${Number(id.slice(6)) + 1}`, keys]));
@@ -147,7 +150,7 @@ describe('the uniform assignor', () => {
 
   test('moves no partition of the remaining members when a member leaves', () => {
     fc.assert(
-      fc.property(alike, (shape) => {
+      fc.property(equalSubscriptions, (shape) => {
         fc.pre(shape.members.length > 1);
         const before = uniformAssignor.assign(inputOf(shape));
         const after = uniformAssignor.assign(inputOf({ ...shape, members: shape.members.slice(0, -1) }, before));
@@ -166,7 +169,7 @@ describe('the uniform assignor', () => {
         (perRack, times, replicas) => {
           const members = Array.from({ length: perRack * 3 }, (_, index) => ({ topics: 1, rack: 1 + (index % 3) }));
           const input = inputOf({ partitions: [perRack * 3 * times], members, replicas });
-          expect(strangers(input, uniformAssignor.assign(input))).toBe(0);
+          expect(countOffRack(input, uniformAssignor.assign(input))).toBe(0);
         },
       ),
     );
@@ -179,9 +182,9 @@ describe('the uniform assignor', () => {
       { topics: 1, rack: 3 },
     ];
     const shape = { partitions: [9], members, replicas: 1 };
-    const turned = inputOf({ ...shape, members: [...members].reverse() });
-    const before = uniformAssignor.assign(turned);
-    expect(strangers(turned, before)).toBe(0);
+    const reversed = inputOf({ ...shape, members: [...members].reverse() });
+    const before = uniformAssignor.assign(reversed);
+    expect(countOffRack(reversed, before)).toBe(0);
     // The same three members are now in each other's racks, and the assignment stays.
     expect(moves(before, uniformAssignor.assign(inputOf(shape, before)))).toBe(0);
   });
@@ -219,7 +222,7 @@ function reachable(start: string, { members }: AssignorInput, assignment: Target
 }
 
 /** Counts the partitions that are assigned to a member in a rack without a replica. */
-function strangers({ members, topics }: AssignorInput, assignment: TargetAssignment): number {
+function countOffRack({ members, topics }: AssignorInput, assignment: TargetAssignment): number {
   let count = 0;
   for (const { id, rackId } of members) {
     for (const key of assignment.get(id) ?? []) {
@@ -240,7 +243,7 @@ test('checkAssignment rejects missing, duplicate, unsubscribed and nonexistent p
     replicas: 0,
   });
   const [zero, one] = [partitionKey('topic0', 0), partitionKey('topic0', 1)];
-  const given = (first: string[], second: string[]) => () =>
+  const checkOf = (first: string[], second: string[]) => () =>
     checkAssignment(
       input,
       new Map([
@@ -248,9 +251,9 @@ test('checkAssignment rejects missing, duplicate, unsubscribed and nonexistent p
         ['member1', new Set(second)],
       ]),
     );
-  expect(given([zero, one], [])).not.toThrow();
-  expect(given([zero], [])).toThrow('every partition is assigned');
-  expect(given([zero, one], [one])).toThrow('assigned only once');
-  expect(given([zero], [one])).toThrow('topics that it subscribes to');
-  expect(given([zero, one, 'topic0/2'], [])).toThrow('only partitions that exist');
+  expect(checkOf([zero, one], [])).not.toThrow();
+  expect(checkOf([zero], [])).toThrow('every partition is assigned');
+  expect(checkOf([zero, one], [one])).toThrow('assigned only once');
+  expect(checkOf([zero], [one])).toThrow('topics that it subscribes to');
+  expect(checkOf([zero, one, 'topic0/2'], [])).toThrow('only partitions that exist');
 });

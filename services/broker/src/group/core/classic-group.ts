@@ -141,16 +141,16 @@ export class ClassicGroup {
 
   /** Stages the leader's assignments. They take effect once they are in the log. */
   stageAssignments(assignments: readonly v1.ClassicAssignment[]): internal.ClassicGeneration {
-    const given = new Map(assignments.map(({ memberId, assignment }) => [memberId, assignment]));
-    this.#stagedAssignments = given;
-    return this.recorded((member) => given.get(member.id) ?? NOTHING);
+    const assignmentById = new Map(assignments.map(({ memberId, assignment }) => [memberId, assignment]));
+    this.#stagedAssignments = assignmentById;
+    return this.recorded((member) => assignmentById.get(member.id) ?? NO_BYTES);
   }
 
   /** Called once this generation's record is in the log. */
   settle(): void {
     if (this.#stagedAssignments === undefined) return;
     for (const member of this.#members.values()) {
-      this.#members.set(member.id, { ...member, assignment: this.#stagedAssignments.get(member.id) ?? NOTHING });
+      this.#members.set(member.id, { ...member, assignment: this.#stagedAssignments.get(member.id) ?? NO_BYTES });
     }
     this.#stagedAssignments = undefined;
     this.phase = 'stable';
@@ -172,7 +172,7 @@ export class ClassicGroup {
   /** A member's metadata for this generation's protocol. */
   metadataOf(memberId: string): Buffer {
     const { protocols = [] } = this.#members.get(memberId) ?? {};
-    return protocols.find(({ name }) => name === this.protocol)?.metadata ?? NOTHING;
+    return protocols.find(({ name }) => name === this.protocol)?.metadata ?? NO_BYTES;
   }
 
   /** Selects the protocol. Each member votes for its favorite among those that all members support. */
@@ -188,7 +188,7 @@ export class ClassicGroup {
   }
 }
 
-const NOTHING = Buffer.alloc(0);
+const NO_BYTES = Buffer.alloc(0);
 
 export function sameProtocols(one: readonly v1.GroupProtocol[], other: readonly v1.GroupProtocol[]): boolean {
   const isSame = ({ name, metadata }: v1.GroupProtocol, index: number) =>
@@ -198,7 +198,7 @@ export function sameProtocols(one: readonly v1.GroupProtocol[], other: readonly 
 
 /** The protocols that all members support, in the first member's order. */
 function shared([first, ...others]: readonly Pick<ClassicMember, 'protocols'>[]): string[] {
-  const knows = ({ protocols }: Pick<ClassicMember, 'protocols'>, name: string): boolean =>
+  const supports = ({ protocols }: Pick<ClassicMember, 'protocols'>, name: string): boolean =>
     protocols.some((one) => one.name === name);
-  return (first?.protocols ?? []).map(({ name }) => name).filter((name) => others.every((one) => knows(one, name)));
+  return (first?.protocols ?? []).map(({ name }) => name).filter((name) => others.every((one) => supports(one, name)));
 }

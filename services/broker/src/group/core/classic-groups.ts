@@ -156,8 +156,8 @@ export class ClassicGroups {
     if (group.leaderId !== memberId) return decided([], undefined);
     const others = [...group.present].filter((id) => id !== memberId);
     const records = [...this.#formerStreams(groupId), this.#record(group, group.stageAssignments(assignments))];
-    const own = assignments.find((one) => one.memberId === memberId)?.assignment ?? Buffer.alloc(0);
-    return decided(records, own, [{ groupId, memberIds: others }]);
+    const assignment = assignments.find((one) => one.memberId === memberId)?.assignment ?? Buffer.alloc(0);
+    return decided(records, assignment, [{ groupId, memberIds: others }]);
   }
 
   heartbeat(request: ClassicClaim & { readonly generation: number }, now: Now): Decision<void> {
@@ -229,8 +229,8 @@ export class ClassicGroups {
       const end = Math.min(group.initialDelayEndMs, now.monotonicMs + initialRebalanceDelayMs);
       this.#deadlines.set({ groupId: group.id, memberId: '' }, end);
     }
-    const isOver = group.phase === 'gathering' ? initialRebalanceDelayMs === 0 : group.isComplete;
-    if (!isOver) return decided([], undefined, wakeups);
+    const isJoinComplete = group.phase === 'gathering' ? initialRebalanceDelayMs === 0 : group.isComplete;
+    if (!isJoinComplete) return decided([], undefined, wakeups);
     const started = this.#begin(group, now);
     return decided([], joined(group, memberId), [...wakeups, ...started.wakeups]);
   }

@@ -41,12 +41,12 @@ export class Plan {
 
   /** Returns the group with the plan's records applied, or undefined if it does not exist. */
   find(groupId: string): GroupImage | undefined {
-    const group = this.findLeft(groupId);
+    const group = this.findIncludingDeleted(groupId);
     return group === undefined || isDead(group) ? undefined : group;
   }
 
   /** Like `find`, but also returns a group of which only its deleted topics remain. */
-  findLeft(groupId: string): GroupImage | undefined {
+  findIncludingDeleted(groupId: string): GroupImage | undefined {
     return this.#drafts.get(groupId) ?? this.groups.get(groupId);
   }
 
@@ -62,7 +62,7 @@ export class Plan {
     }
   }
 
-  nudge(groupId: string, memberIds: readonly string[]): void {
+  wakeMembers(groupId: string, memberIds: readonly string[]): void {
     if (memberIds.length > 0) this.#wakeups.push({ groupId, memberIds });
   }
 

@@ -42,7 +42,7 @@ import { StreamsGroups } from './streams/streams-groups.js';
 import { streamsTombstones } from './streams/streams-records.js';
 import type { StreamsResponse, StreamsHeartbeat } from './streams/streams-request.js';
 import { PatternTable } from './subscription.js';
-import { isConcerned, refreshTarget } from './target-assignment.js';
+import { isAffectedByTopics, refreshTarget } from './target-assignment.js';
 import { endTransaction, isKept } from './transactions.js';
 import type { OffsetTransaction, TransactionEnd } from './transactions.js';
 import type { AssignmentContext } from './target-assignment.js';
@@ -195,7 +195,9 @@ export class GroupShard {
   fetchOffsets(request: FetchOffsetsRequest, image: MetadataImage): Decision<FetchedOffset[]> {
     const plan = new Plan(this.#groups);
     const { groupId } = request;
-    return plan.decide(fetchOffsets(plan.find(groupId), this.#asMember(request, image), image, plan.findLeft(groupId)));
+    return plan.decide(
+      fetchOffsets(plan.find(groupId), this.#asMember(request, image), image, plan.findIncludingDeleted(groupId)),
+    );
   }
 
   deleteOffsets(
@@ -292,13 +294,13 @@ export class GroupShard {
     const plan = new Plan(this.#groups);
     const context = this.#context(image);
     const affected = new AffectedGroups(image, changes);
-    for (const group of affected.isNone ? [] : this.#groups.values()) {
+    for (const group of affected.isEmpty ? [] : this.#groups.values()) {
       if (changes !== undefined) forgetTopics(plan, group.id, (topicId) => changes.removedTopics.has(topicId));
-      if (!affected.touches(group, this.#patterns) || !isConcerned(group, context)) continue;
+      if (!affected.touches(group, this.#patterns) || !isAffectedByTopics(group, context)) continue;
       refreshTarget(plan, group.id, 'look', context);
       wakeOthers(plan, group.id, undefined);
     }
-    if (!affected.isNone) {
+    if (!affected.isEmpty) {
       this.#streams.metadataChanged(plan, image);
       this.#patterns.retain(this.#patternsInUse());
     }

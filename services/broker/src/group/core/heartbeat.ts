@@ -27,9 +27,9 @@ import {
   targetMemberRecord,
 } from './member-records.js';
 import type { Plan } from './decision-plan.js';
-import { OWNS_NOTHING, UNKNOWN_OWNERSHIP, reconcile } from './reconciliation.js';
+import { NO_OWNED_PARTITIONS, UNKNOWN_OWNERSHIP, reconcile } from './reconciliation.js';
 import type { OwnershipReport } from './reconciliation.js';
-import { paceOf } from './settings.js';
+import { timeoutsFor } from './settings.js';
 import { refreshTarget } from './target-assignment.js';
 import type { AssignmentContext } from './target-assignment.js';
 
@@ -48,7 +48,7 @@ export function heartbeat(
     case JOINING_EPOCH:
       return join(plan, request, context);
     default:
-      return live(plan, request, context);
+      return updateMember(plan, request, context);
   }
 }
 
@@ -74,7 +74,7 @@ export function wakeOthers(plan: Plan, groupId: string, except: string | undefin
   const affected = sortedMembers(group).filter(
     (member) => member.id !== except && member.epoch > 0 && reconciled(group, member, UNKNOWN_OWNERSHIP) !== member,
   );
-  plan.nudge(
+  plan.wakeMembers(
     groupId,
     affected.map(({ id }) => id),
   );
@@ -110,7 +110,7 @@ function join(plan: Plan, request: HeartbeatRequest, context: AssignmentContext)
   });
   if (holder !== undefined) takeOver(plan, groupId, holder, memberId, description);
   const isChanged = describeTo(plan, request, description, known ?? holder);
-  const report = isNewIncarnation ? OWNS_NOTHING : UNKNOWN_OWNERSHIP;
+  const report = isNewIncarnation ? NO_OWNED_PARTITIONS : UNKNOWN_OWNERSHIP;
   return settle(plan, request, isChanged, report, context);
 }
 
@@ -153,7 +153,7 @@ function takeOver(plan: Plan, groupId: string, old: MemberImage, memberId: strin
 
 // --- regular heartbeats ---
 
-function live(plan: Plan, request: HeartbeatRequest, context: AssignmentContext): HeartbeatResponse {
+function updateMember(plan: Plan, request: HeartbeatRequest, context: AssignmentContext): HeartbeatResponse {
   const member = validMember(plan.find(request.groupId), request);
   checkMemberEpoch(member, request);
   const isChanged = describeTo(plan, request, descriptionOf(member, describedIn(request)), member);
@@ -249,15 +249,15 @@ function buildResponse(
   hasChanged: boolean,
   { settings }: AssignmentContext,
 ): HeartbeatResponse {
-  const hasIt =
+  const hasAssignment =
     request.appliedVersion === undefined ? !hasChanged : request.appliedVersion === member.assignmentVersion;
   const alwaysSendsAssignment = request.memberEpoch === JOINING_EPOCH || request.isUnversioned === true;
   return {
     memberId: member.id,
     memberEpoch: member.epoch,
-    heartbeatIntervalMs: paceOf(settings, request.groupId).heartbeatIntervalMs,
+    heartbeatIntervalMs: timeoutsFor(settings, request.groupId).heartbeatIntervalMs,
     assignment:
-      hasIt && !alwaysSendsAssignment
+      hasAssignment && !alwaysSendsAssignment
         ? undefined
         : { version: member.assignmentVersion, partitions: [...member.assigned.keys()].map(parsePartitionKey) },
   };

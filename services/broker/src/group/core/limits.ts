@@ -17,11 +17,11 @@ export function checkGroupId(groupId: string): void {
   );
 }
 
-export function checkId(what: string, id: string, options: { readonly mayBeEmpty: boolean }): void {
+export function checkId(label: string, id: string, options: { readonly mayBeEmpty: boolean }): void {
   if (id.length <= MAX_ID_LENGTH && (options.mayBeEmpty || id !== '')) return;
   throw new BarnabasError(
     'INVALID_REQUEST',
-    `The ${what} must have ${options.mayBeEmpty ? 0 : 1} to ${MAX_ID_LENGTH} characters, not ${id.length}`,
+    `The ${label} must have ${options.mayBeEmpty ? 0 : 1} to ${MAX_ID_LENGTH} characters, not ${id.length}`,
   );
 }
 

@@ -70,8 +70,8 @@ function hasMissedResponse(member: MemberImage, { memberEpoch, owned }: Heartbea
  * consumed by other members in between, so the client must not continue with it as if nothing had happened.
  */
 function hasMissedOnlyEpochBump(member: MemberImage, { memberEpoch, owned }: HeartbeatRequest): boolean {
-  const givenAt = (key: PartitionKey) => member.assigned.get(key) ?? member.pendingRevocation.get(key) ?? 0;
-  return owned?.every((one) => givenAt(partitionKey(one.topicId, one.partition)) <= memberEpoch) === true;
+  const assignmentEpochOf = (key: PartitionKey) => member.assigned.get(key) ?? member.pendingRevocation.get(key) ?? 0;
+  return owned?.every((one) => assignmentEpochOf(partitionKey(one.topicId, one.partition)) <= memberEpoch) === true;
 }
 
 function fencedEpoch(member: MemberImage, memberEpoch: number): BarnabasError {

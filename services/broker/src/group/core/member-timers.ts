@@ -10,7 +10,7 @@
 import { Purgatory } from '@barnabas/common';
 import type { GroupImage, MemberImage } from './group-image.js';
 import type { HeartbeatRequest } from './heartbeat-request.js';
-import { paceOf } from './settings.js';
+import { timeoutsFor } from './settings.js';
 import type { GroupSettings } from './settings.js';
 
 export type TimerKind = 'session' | 'rebalance';
@@ -42,7 +42,7 @@ export class MemberTimers {
   readonly #entries = new Map<string, Entry>();
   readonly #purgatory = new Purgatory<Entry>();
   /** The session timeouts that members have requested, by session. */
-  readonly #own = new Map<string, number>();
+  readonly #requestedTimeouts = new Map<string, number>();
   /** Sessions of members whose heartbeats a node sends for a Subscribe stream. */
   readonly #relayed = new Set<string>();
   #lastSeen = -Infinity;
@@ -59,16 +59,16 @@ export class MemberTimers {
     const { minSessionTimeoutMs: min, maxSessionTimeoutMs: max } = this.settings;
     const id = idOf('session', groupId, memberId);
     if (isRelayed === true) this.#relayed.add(id);
-    if (sessionTimeoutMs === undefined) this.#own.delete(id);
-    else this.#own.set(id, Math.min(max, Math.max(min, sessionTimeoutMs)));
+    if (sessionTimeoutMs === undefined) this.#requestedTimeouts.delete(id);
+    else this.#requestedTimeouts.set(id, Math.min(max, Math.max(min, sessionTimeoutMs)));
   }
 
   /** Renews the member's session. */
   renewSession(groupId: string, memberId: string, now: number): void {
     const id = idOf('session', groupId, memberId);
-    const own = this.#own.get(id);
-    const { sessionTimeoutMs, heartbeatIntervalMs } = paceOf(this.settings, groupId);
-    const deadline = now + (own ?? sessionTimeoutMs);
+    const requested = this.#requestedTimeouts.get(id);
+    const { sessionTimeoutMs, heartbeatIntervalMs } = timeoutsFor(this.settings, groupId);
+    const deadline = now + (requested ?? sessionTimeoutMs);
     const relayed = this.#relayed.has(id) && { dueAt: now + heartbeatIntervalMs };
     this.#set({ kind: 'session', groupId, memberId, version: 0, deadline, ...relayed });
   }
@@ -87,7 +87,7 @@ export class MemberTimers {
   follow(group: GroupImage | undefined, groupId: string, memberId: string, now: number): void {
     const member = group?.members.get(memberId);
     if (member === undefined) {
-      this.#own.delete(idOf('session', groupId, memberId));
+      this.#requestedTimeouts.delete(idOf('session', groupId, memberId));
       this.#relayed.delete(idOf('session', groupId, memberId));
       this.#drop(idOf('session', groupId, memberId));
       this.#drop(idOf('rebalance', groupId, memberId));
@@ -104,9 +104,9 @@ export class MemberTimers {
     this.#lastSeen = now;
     const due: Entry[] = [];
     for (const entry of this.#purgatory.expire(now)) {
-      const isExcused = entry.isReplaced === true && now - entry.deadline > STALL_MS;
-      this.#set({ ...entry, deadline: now + (isExcused ? REPLACED_GRACE_MS : RETRY_MS) });
-      if (!isExcused) due.push(entry);
+      const wasStalled = entry.isReplaced === true && now - entry.deadline > STALL_MS;
+      this.#set({ ...entry, deadline: now + (wasStalled ? REPLACED_GRACE_MS : RETRY_MS) });
+      if (!wasStalled) due.push(entry);
     }
     return due;
   }

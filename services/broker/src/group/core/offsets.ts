@@ -224,7 +224,7 @@ export function deleteOffsets(
  * because the group may have been idle for longer and could not move to this cluster earlier.
  */
 export function expireOffsets(plan: Plan, groupId: string, now: Now, context: AssignmentContext): void {
-  for (const deleted of plan.findLeft(groupId)?.deletedTopics.values() ?? []) {
+  for (const deleted of plan.findIncludingDeleted(groupId)?.deletedTopics.values() ?? []) {
     if (now.wallMs - deleted.commitTimestampMs < context.settings.offsetsRetentionMs) continue;
     plan.add(offsetTombstone(groupId, deleted));
   }
@@ -281,8 +281,8 @@ function committer(group: GroupImage | undefined, request: CommitRequest): Membe
 }
 
 /** Throws unless the member owns the partition or is revoking it, and already owned it at the request's epoch. */
-function checkOwnership(member: MemberImage, { memberEpoch }: CommitRequest, at: TopicPartitionId): void {
-  const key = partitionKey(at.topicId, at.partition);
+function checkOwnership(member: MemberImage, { memberEpoch }: CommitRequest, topicPartition: TopicPartitionId): void {
+  const key = partitionKey(topicPartition.topicId, topicPartition.partition);
   const since = member.assigned.get(key) ?? member.pendingRevocation.get(key);
   if (since !== undefined && memberEpoch >= since) return;
   throw new BarnabasError(

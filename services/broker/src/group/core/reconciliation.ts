@@ -26,7 +26,7 @@ export type OwnershipReport =
 
 export const UNKNOWN_OWNERSHIP: OwnershipReport = { kind: 'unknown' };
 /** The report of a member that has just joined or rejoined. */
-export const OWNS_NOTHING: OwnershipReport = { kind: 'owns', partitions: new Set() };
+export const NO_OWNED_PARTITIONS: OwnershipReport = { kind: 'owns', partitions: new Set() };
 
 export interface Reconciliation {
   readonly target: ReadonlySet<PartitionKey>;

@@ -2,7 +2,7 @@ import { decodeGroupRecord, encodeGroupRecord } from './record-codec.js';
 import type { GroupRecord } from './record.js';
 
 const bytes = (hex: string) => Uint8Array.from(Buffer.from(hex, 'hex'));
-const hex = (of: Uint8Array | null) => (of === null ? null : Buffer.from(of).toString('hex'));
+const hex = (buffer: Uint8Array | null) => (buffer === null ? null : Buffer.from(buffer).toString('hex'));
 
 test('encodes a key as a type number followed by its fields in order', () => {
   const record: GroupRecord = {
@@ -33,8 +33,8 @@ test.each([
   ['has an unknown type', '00630a0167', 'type 99'],
   ['has no type', '00', 'type -1'],
   ['is truncated', '00030a05', 'Cannot decode'],
-])('rejects a key that %s', (_name, key, why) => {
-  expect(() => decodeGroupRecord({ key: bytes(key), value: null })).toThrow(why);
+])('rejects a key that %s', (_name, key, reason) => {
+  expect(() => decodeGroupRecord({ key: bytes(key), value: null })).toThrow(reason);
 });
 
 test('rejects a value that cannot be decoded', () => {

@@ -47,7 +47,10 @@ export interface StreamsSettings {
 }
 
 /** A group's heartbeat interval and session timeout. */
-export function paceOf(settings: GroupSettings, groupId: string): ReturnType<NonNullable<GroupSettings['timeoutsOf']>> {
+export function timeoutsFor(
+  settings: GroupSettings,
+  groupId: string,
+): ReturnType<NonNullable<GroupSettings['timeoutsOf']>> {
   return settings.timeoutsOf?.(groupId) ?? settings;
 }
 

@@ -76,9 +76,9 @@ function resolved(pattern: NameMatcher, before: ResolvedTopics, { topics }: Meta
   const verdicts = new Map<string, boolean>();
   const matched = new Set<string>();
   for (const name of topics.idsByName.keys()) {
-    const verdict = before.verdicts.get(name) ?? (!isInternalTopic(name) && pattern.matches(name));
-    verdicts.set(name, verdict);
-    if (verdict) matched.add(name);
+    const isMatch = before.verdicts.get(name) ?? (!isInternalTopic(name) && pattern.matches(name));
+    verdicts.set(name, isMatch);
+    if (isMatch) matched.add(name);
   }
   return { idsByName: topics.idsByName, verdicts, matched };
 }

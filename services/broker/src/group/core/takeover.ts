@@ -31,8 +31,8 @@ export function deferUnreadyMoves(
   const holderOf = holders(group, input);
   const changed = new Map([...assignment].map(([id, keys]) => [id, new Set(keys)]));
   for (const { id } of waiting) {
-    const readyPartitions = ready?.memberId === id ? ready.partitions : NOTHING;
-    for (const keys of byNumber(assignment.get(id) ?? NOTHING)) {
+    const readyPartitions = ready?.memberId === id ? ready.partitions : NO_PARTITIONS;
+    for (const keys of byNumber(assignment.get(id) ?? NO_PARTITIONS)) {
       const holder = holderOf.get(keys[0] ?? '');
       if (holder === undefined || holder === id || keys.every((key) => readyPartitions.has(key))) continue;
       const held = fromTopicPartitions(group.members.get(holder)?.ready ?? []);
@@ -46,7 +46,7 @@ export function deferUnreadyMoves(
   return changed;
 }
 
-const NOTHING: ReadonlySet<PartitionKey> = new Set();
+const NO_PARTITIONS: ReadonlySet<PartitionKey> = new Set();
 
 function byNumber(keys: ReadonlySet<PartitionKey>): Iterable<readonly PartitionKey[]> {
   const groups = new Map<number, PartitionKey[]>();

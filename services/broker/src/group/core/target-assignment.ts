@@ -96,7 +96,7 @@ export function checkAssignorName(name: string, { assignors }: GroupSettings): v
 }
 
 /** Whether a topic change affects the group. */
-export function isConcerned(group: GroupImage, { image, patterns }: AssignmentContext): boolean {
+export function isAffectedByTopics(group: GroupImage, { image, patterns }: AssignmentContext): boolean {
   return (
     group.members.size > 0 &&
     (group.epoch !== group.targetEpoch || resolveSubscriptions(group, image, patterns).hash !== group.metadataHash)

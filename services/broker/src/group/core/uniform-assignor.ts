@@ -107,7 +107,8 @@ class AssignmentBuilder {
       const local = leastLoaded(unplaced.local);
       if (emptiest === undefined) continue;
       // A rack-local member may be one partition ahead, which still keeps loads within one of each other.
-      const share = local !== undefined && local.load <= emptiest.load + 1 ? this.#fair(local, emptiest) : emptiest;
+      const share =
+        local !== undefined && local.load <= emptiest.load + 1 ? this.#pickBalanced(local, emptiest) : emptiest;
       share.add(unplaced.topic.id, unplaced.key);
       this.#placed.add(unplaced.key);
     }
@@ -128,7 +129,7 @@ class AssignmentBuilder {
   }
 
   /** Picks the rack-local member unless that would exceed the largest load of an even distribution. */
-  #fair(local: Share, emptiest: Share): Share {
+  #pickBalanced(local: Share, emptiest: Share): Share {
     return local.load < Math.max(emptiest.load + 1, this.#quota()) ? local : emptiest;
   }
 

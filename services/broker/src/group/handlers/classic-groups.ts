@@ -29,8 +29,8 @@ export async function joinGroup(
   const { maxWaitMs, clientHost = peerHost(peer), ...join } = request;
   const response = await withRunner(request.groupId, coordinator, async (runner) => {
     const waitMs = longPollWaitMs(maxWaitMs, request.sessionTimeoutMs);
-    const ask = { ...join, clientHost };
-    const joined = await runner.question(request, (shard, now) => shard.joinGroup(ask, now), {
+    const joinRequest = { ...join, clientHost };
+    const joined = await runner.requestUntilReady(request, (shard, now) => shard.joinGroup(joinRequest, now), {
       waitMs,
       signal: () => signal,
     });
@@ -46,7 +46,7 @@ export async function syncGroup(
 ): Promise<v1.SyncGroupResponse> {
   const response = await withRunner(request.groupId, coordinator, async (runner) => {
     const waitMs = longPollWaitMs(request.maxWaitMs, Infinity);
-    const assignment = await runner.question(request, (shard, now) => shard.syncGroup(request, now), {
+    const assignment = await runner.requestUntilReady(request, (shard, now) => shard.syncGroup(request, now), {
       waitMs,
       signal: () => signal,
     });
@@ -60,7 +60,7 @@ export async function classicHeartbeat(
   coordinator: GroupCoordinator,
 ): Promise<v1.HeartbeatResponse> {
   return withRunner(request.groupId, coordinator, async (runner) => {
-    await runner.question(request, (shard, now) => shard.classicHeartbeat(request, now), { waitMs: 0 });
+    await runner.requestUntilReady(request, (shard, now) => shard.classicHeartbeat(request, now), { waitMs: 0 });
     return { error: undefined };
   });
 }
@@ -70,7 +70,7 @@ export async function leaveGroup(
   coordinator: GroupCoordinator,
 ): Promise<v1.LeaveGroupResponse> {
   return withRunner(request.groupId, coordinator, async (runner) => {
-    await runner.question(request, (shard, now) => shard.leaveGroup(request, now), { waitMs: 0 });
+    await runner.requestUntilReady(request, (shard, now) => shard.leaveGroup(request, now), { waitMs: 0 });
     return { error: undefined };
   });
 }
@@ -78,11 +78,11 @@ export async function leaveGroup(
 async function withRunner<T>(
   groupId: string,
   coordinator: GroupCoordinator,
-  ask: (runner: GroupRunner) => Promise<T>,
+  joinRequest: (runner: GroupRunner) => Promise<T>,
 ): Promise<T | ErrorResponse> {
   try {
     checkGroupId(groupId);
-    return await ask(await coordinator.runnerFor(groupId));
+    return await joinRequest(await coordinator.runnerFor(groupId));
   } catch (error) {
     return { error: errorOf(error) };
   }

@@ -10,7 +10,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import { peerHost } from '@barnabas/rpc';
 import type { CallContext } from '@barnabas/rpc';
-import { JOINING_EPOCH, checkGroupId, paceOf } from '../core/index.js';
+import { JOINING_EPOCH, checkGroupId, timeoutsFor } from '../core/index.js';
 import type { HeartbeatRequest, TopicPartitionId } from '../core/index.js';
 import type { GroupCoordinator } from '../group-coordinator.js';
 import { resolvePartition, named } from '../group-partitions.js';
@@ -22,15 +22,15 @@ export async function consumerGroupHeartbeat(
   coordinator: GroupCoordinator,
   context: CallContext,
 ): Promise<v1.ConsumerGroupHeartbeatResponse> {
-  const { sessionTimeoutMs, heartbeatIntervalMs } = paceOf(coordinator.settings, request.groupId);
+  const { sessionTimeoutMs, heartbeatIntervalMs } = timeoutsFor(coordinator.settings, request.groupId);
   try {
     checkGroupId(request.groupId);
     const { maxWaitMs } = request;
     if (maxWaitMs < 0) throw new BarnabasError('INVALID_REQUEST', 'max_wait_ms must not be negative');
     const runner = await coordinator.runnerFor(request.groupId);
     const waitMs = Math.min(maxWaitMs, heartbeatIntervalMs);
-    const beat = toHeartbeat(request, coordinator.image, context);
-    const response = await runner.heartbeat(beat, { waitMs, signal: () => context.signal });
+    const heartbeat = toHeartbeat(request, coordinator.image, context);
+    const response = await runner.heartbeat(heartbeat, { waitMs, signal: () => context.signal });
     const { assignment } = response;
     return {
       memberEpoch: response.memberEpoch,
@@ -43,8 +43,8 @@ export async function consumerGroupHeartbeat(
       error: undefined,
     };
   } catch (error) {
-    const nothing = { heartbeatIntervalMs, sessionTimeoutMs, assignment: undefined };
-    return { memberEpoch: request.memberEpoch, ...nothing, error: errorOf(error) };
+    const emptyResponse = { heartbeatIntervalMs, sessionTimeoutMs, assignment: undefined };
+    return { memberEpoch: request.memberEpoch, ...emptyResponse, error: errorOf(error) };
   }
 }
 

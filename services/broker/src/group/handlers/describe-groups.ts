@@ -30,8 +30,8 @@ async function describe(groupId: string, coordinator: GroupCoordinator): Promise
     return toMessage(group, coordinator);
   } catch (error) {
     const state = v1.GroupState.UNSPECIFIED;
-    const nothing = { epoch: 0, targetEpoch: 0, members: [], coordinatorId: -1, assignor: '', protocolType: '' };
-    return { groupId, state, ...nothing, error: errorOf(error) };
+    const emptyResponse = { epoch: 0, targetEpoch: 0, members: [], coordinatorId: -1, assignor: '', protocolType: '' };
+    return { groupId, state, ...emptyResponse, error: errorOf(error) };
   }
 }
 

@@ -46,13 +46,13 @@ export async function fetchOffsets(
   }
 }
 
-interface Asked {
+interface RequestedOffset {
   readonly partition: v1.GroupPartition;
   readonly id?: TopicPartitionId;
   readonly error?: BarnabasError;
 }
 
-function asResolved(partition: v1.GroupPartition, image: MetadataImage): Asked {
+function asResolved(partition: v1.GroupPartition, image: MetadataImage): RequestedOffset {
   try {
     return { partition: completePartition(partition, image), id: resolvePartition(partition, image) };
   } catch (error) {

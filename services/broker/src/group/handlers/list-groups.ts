@@ -16,7 +16,7 @@ export async function listGroups(
 ): Promise<v1.ListGroupsResponse> {
   const states = new Set(request.states.map(stateFromProto));
   const errors: ErrorMessage[] = [];
-  const ask = async (shard: RunningShard): Promise<ListedGroup[]> => {
+  const listShard = async (shard: RunningShard): Promise<ListedGroup[]> => {
     try {
       if (shard.kind === 'none') throw shard.error;
       return await shard.runner.request((groups, _now, image) => groups.listGroups(states, image));
@@ -25,7 +25,7 @@ export async function listGroups(
       return [];
     }
   };
-  const listed = (await Promise.all(coordinator.runners().map(ask))).flat();
+  const listed = (await Promise.all(coordinator.runners().map(listShard))).flat();
   listed.sort((one, other) => (one.groupId < other.groupId ? -1 : 1));
   const groups = listed.map(({ groupId, state, members, protocolType, isNotReady }) => ({
     groupId,

@@ -27,8 +27,8 @@ export async function streamsGroupHeartbeat(
   try {
     checkGroupId(groupId);
     const runner = await coordinator.runnerFor(groupId);
-    const beat = { ...request, ...described };
-    const response = await runner.request((shard, now, image) => shard.streamsHeartbeat(beat, now, image));
+    const heartbeat = { ...request, ...described };
+    const response = await runner.request((shard, now, image) => shard.streamsHeartbeat(heartbeat, now, image));
     return { ...response, error: undefined };
   } catch (error) {
     return v1.StreamsGroupHeartbeatResponse.create({ memberEpoch, error: errorOf(error) });

@@ -46,7 +46,7 @@ export class Coordinators {
   }
 
   /** Returns the coordinator of the given broker, by default the leader. */
-  at(nodeId = this.leader): GroupCoordinator {
+  coordinator(nodeId = this.leader): GroupCoordinator {
     const coordinator = this.all.get(nodeId);
     if (coordinator === undefined) throw new Error(`there is no broker ${nodeId}`);
     return coordinator;
@@ -63,16 +63,16 @@ export class Coordinators {
     const leaderEpoch = this.metadata.image.topics.named(CONSUMER_OFFSETS_TOPIC)?.partitions[0]?.leaderEpoch ?? -1;
     this.leader = leader;
     this.partition.depose({ ...options, leader, leaderEpoch });
-    this.tell(changes);
+    this.publish(changes);
     await this.settle();
   }
 
-  tell(changes: ImageChanges): void {
+  publish(changes: ImageChanges): void {
     for (const coordinator of this.all.values()) coordinator.metadataChanged(changes);
   }
 
   /** Advances time, running all work as it becomes due. */
-  async pass(ms: number): Promise<void> {
+  async advance(ms: number): Promise<void> {
     const end = this.time.monotonic() + ms;
     for (;;) {
       await this.settle();

@@ -13,8 +13,8 @@ export class FakePartition {
   /** Appends are committed at once. */
   commits = true;
   /** The error that appends fail with. */
-  refusal: BarnabasError | undefined;
-  /** Number of appends that succeed before `refusal` applies. */
+  appendError: BarnabasError | undefined;
+  /** Number of appends that succeed before `appendError` applies. */
   appendsLeft = 0;
   /** Errors for the next reads, in order. */
   readonly readErrors: Error[] = [];
@@ -56,7 +56,7 @@ export class FakePartition {
 
   /** For FakeGroupLog. */
   append(batch: Buffer): BarnabasError | undefined {
-    if (this.refusal !== undefined && this.appendsLeft-- <= 0) return this.refusal;
+    if (this.appendError !== undefined && this.appendsLeft-- <= 0) return this.appendError;
     const copy = Buffer.from(batch);
     if (copy.length > this.maxBatchBytes) throw new Error('a batch is larger than the log allows');
     patchBatch(copy, 0, { baseOffset: this.logEndOffset, partitionLeaderEpoch: 0 });
@@ -88,7 +88,7 @@ export class FakePartition {
 
 class FakeGroupLog implements CoordinatorLog {
   #listener: CoordinatorLogListener | undefined;
-  #isOver = false;
+  #isStopped = false;
 
   constructor(private readonly partition: FakePartition) {}
 
@@ -107,10 +107,10 @@ class FakeGroupLog implements CoordinatorLog {
   }
 
   append(batch: Buffer): BarnabasError | undefined {
-    if (this.#isOver) return new BarnabasError('NOT_LEADER_OR_FOLLOWER', 'another leads');
-    const refusal = this.partition.append(batch);
-    if (refusal === undefined && this.partition.commits) this.partition.commit();
-    return refusal;
+    if (this.#isStopped) return new BarnabasError('NOT_LEADER_OR_FOLLOWER', 'another leads');
+    const rejection = this.partition.append(batch);
+    if (rejection === undefined && this.partition.commits) this.partition.commit();
+    return rejection;
   }
 
   /** The fake has no replicas, so the controller decides. */
@@ -134,7 +134,7 @@ class FakeGroupLog implements CoordinatorLog {
   }
 
   end(error: BarnabasError): void {
-    this.#isOver = true;
+    this.#isStopped = true;
     this.#listener?.onUnavailable(error);
   }
 }

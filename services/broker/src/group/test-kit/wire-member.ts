@@ -20,20 +20,20 @@ export class WireMember {
 
   request(change: Partial<v1.ConsumerGroupHeartbeatRequest> = {}): v1.ConsumerGroupHeartbeatRequest {
     const joining = { subscription: { topics: ['orders'], pattern: '' }, rebalanceTimeoutMs: 60_000, ...this.options };
-    const living = { owned: { appliedVersion: this.version, partitions: [...this.owned] } };
+    const ownership = { owned: { appliedVersion: this.version, partitions: [...this.owned] } };
     const { groupId, id: memberId, epoch: memberEpoch, incarnation } = this;
     return v1.ConsumerGroupHeartbeatRequest.create({
       groupId,
       memberId,
       memberEpoch,
       incarnation,
-      ...(this.epoch === 0 ? joining : living),
+      ...(this.epoch === 0 ? joining : ownership),
       ...change,
     });
   }
 
   /** Sends a heartbeat and applies the response immediately. */
-  async beat(
+  async heartbeat(
     change: Partial<v1.ConsumerGroupHeartbeatRequest> = {},
     options?: CallOptions,
   ): Promise<v1.ConsumerGroupHeartbeatResponse> {
@@ -69,7 +69,7 @@ export class WireMember {
 export async function settle(...members: readonly WireMember[]): Promise<void> {
   for (let round = 0; round < 20; round++) {
     const before = members.map(({ epoch, version }) => `${epoch}/${version}`).join();
-    for (const member of members) await member.beat();
+    for (const member of members) await member.heartbeat();
     if (members.map(({ epoch, version }) => `${epoch}/${version}`).join() === before) return;
   }
   throw new Error('the group does not settle');

@@ -14,20 +14,20 @@ import { ShareShard } from './share-shard.js';
 import type { ShareDecision } from './share-shard.js';
 import type { ReadRecord, SharePartition } from './share-partition.js';
 
-const LIVES = 25;
+const SEEDS = 25;
 const STEPS = 250;
 const LIMIT = 4;
 const LOCK_MS = 500;
-const PLACE = { groupId: 'g', topicId: 't', partition: 0 };
+const SHARE_PARTITION = { groupId: 'g', topicId: 't', partition: 0 };
 const { ACCEPT, RELEASE, REJECT, RENEW } = v1.AcknowledgeType;
 
-interface Held {
+interface HeldRecord {
   readonly memberId: string;
   readonly offset: number;
   readonly deliveries: number;
 }
 
-class Life {
+class RandomizedRun {
   readonly #random: SeededRandom;
   /** The records in __share_group_state. */
   #log: ShareRecord[] = [];
@@ -38,15 +38,15 @@ class Life {
   #endOffset = 0;
   /** Callbacks to run once the log is committed up to `end`. */
   #later: { readonly end: number; readonly run: () => void }[] = [];
-  #held: Held[] = [];
+  #held: HeldRecord[] = [];
   /** Offsets that a consumer has accepted, although it may never get the response. */
-  readonly #asked = new Set<number>();
+  readonly #acceptRequested = new Set<number>();
   /** Accepted offsets whose response has arrived. */
   readonly accepted = new Set<number>();
   readonly dead = new Set<number>();
   /** Offsets being written to the dead letter topic, and those that this coordinator has written there. */
-  #dying = new Set<number>();
-  #buried = new Set<number>();
+  #deadLettering = new Set<number>();
+  #deadLettered = new Set<number>();
   readonly #deliveries = new Map<number, number>();
   #members = 0;
 
@@ -62,7 +62,7 @@ class Life {
       records: [{ type: 'group', groupId: 'g', value: { settings, config: undefined } }],
       response: undefined,
     });
-    this.#write(this.#core.start([{ ...PLACE, startOffset: 0 }]));
+    this.#write(this.#core.start([{ ...SHARE_PARTITION, startOffset: 0 }]));
     this.#commit(this.#log.length);
     this.#partition.begin();
   }
@@ -97,25 +97,25 @@ class Life {
     else if (choice < 30) this.#join();
     else if (choice < 33) this.#leave();
     else if (choice < 70) this.#acknowledge();
-    else if (choice < 85) this.#pass(this.#random.below(200));
+    else if (choice < 85) this.#advance(this.#random.below(200));
     else if (choice < 87) this.#crash();
     else this.#commit(this.#committed + this.#random.below(this.#log.length - this.#committed + 1));
-    this.#turn();
+    this.#dispatch();
   }
 
   /** Runs without faults, and checks that every record is processed. */
   finish(): void {
     for (let round = 0; round < 2_000 && this.#partition.startOffset < this.#endOffset; round++) {
       if (this.#members === 0 || (this.#core.group('g')?.members.size ?? 0) === 0) this.#join();
-      this.#turn();
+      this.#dispatch();
       this.#commit(this.#log.length);
-      for (const held of [...this.#held]) this.#answer(held, ACCEPT);
+      for (const held of [...this.#held]) this.#sendAcknowledgement(held, ACCEPT);
       this.#commit(this.#log.length);
-      this.#pass(100);
+      this.#advance(100);
     }
     expect(this.#partition.startOffset).toBe(this.#endOffset);
     expect([...this.#core.deadLetters()]).toEqual([]);
-    const done = this.#records.filter(({ offset }) => this.#asked.has(offset) || this.dead.has(offset));
+    const done = this.#records.filter(({ offset }) => this.#acceptRequested.has(offset) || this.dead.has(offset));
     expect(done).toHaveLength(this.#records.length);
   }
 
@@ -159,20 +159,20 @@ class Life {
     const held = this.#held[this.#random.below(Math.max(1, this.#held.length))];
     if (held === undefined) return;
     const choice = this.#random.below(20);
-    this.#answer(held, choice < 12 ? ACCEPT : choice < 17 ? RELEASE : choice < 18 ? REJECT : RENEW);
+    this.#sendAcknowledgement(held, choice < 12 ? ACCEPT : choice < 17 ? RELEASE : choice < 18 ? REJECT : RENEW);
   }
 
-  #answer(held: Held, type: v1.AcknowledgeType): void {
+  #sendAcknowledgement(held: HeldRecord, type: v1.AcknowledgeType): void {
     const { offset, memberId } = held;
     const request = { topicId: 't', partition: 0, offsets: [offset], type, reason: '' };
-    const refused = this.#write(this.#core.acknowledge('g', memberId, request, this.#now));
+    const rejected = this.#write(this.#core.acknowledge('g', memberId, request, this.#now));
     if (type !== RENEW) this.#held = this.#held.filter((one) => one !== held);
-    if (refused.length > 0 || type !== ACCEPT) return;
-    this.#asked.add(offset);
+    if (rejected.length > 0 || type !== ACCEPT) return;
+    this.#acceptRequested.add(offset);
     this.#whenCommitted(() => void this.accepted.add(offset));
   }
 
-  #pass(ms: number): void {
+  #advance(ms: number): void {
     this.#now = { monotonicMs: this.#now.monotonicMs + ms, wallMs: this.#now.wallMs + ms };
   }
 
@@ -188,14 +188,14 @@ class Life {
     this.#committed = this.#log.length;
     this.#later = [];
     this.#held = [];
-    this.#dying = new Set();
-    this.#buried = new Set();
+    this.#deadLettering = new Set();
+    this.#deadLettered = new Set();
     this.#core = new ShareShard(DEFAULT_SHARE_SETTINGS);
     for (const record of this.#log) this.#core.replay(record, this.#now);
     this.#partition.begin();
   }
 
-  #turn(): void {
+  #dispatch(): void {
     const partition = this.#partition;
     const now = this.#now;
     this.#write(this.#core.expire(now));
@@ -218,16 +218,16 @@ class Life {
     }
     const core = this.#core;
     for (const { offset } of [...core.deadLetters()]) {
-      if (this.#dying.has(offset)) continue;
-      this.#dying.add(offset);
+      if (this.#deadLettering.has(offset)) continue;
+      this.#deadLettering.add(offset);
       this.#whenCommitted(() => {
-        this.#dying.delete(offset);
+        this.#deadLettering.delete(offset);
         // After a crash, the dead letter topic may get a duplicate.
         this.dead.add(offset);
         if (this.#core !== core) return;
-        if (this.#buried.has(offset)) throw new Error(`${offset} is buried twice`);
-        this.#buried.add(offset);
-        this.#write(core.markDeadLettered(PLACE, [offset]));
+        if (this.#deadLettered.has(offset)) throw new Error(`${offset} is buried twice`);
+        this.#deadLettered.add(offset);
+        this.#write(core.markDeadLettered(SHARE_PARTITION, [offset]));
       });
     }
   }
@@ -242,7 +242,7 @@ class Life {
     return low;
   }
 
-  #delivered(held: Held, keyHash: number): void {
+  #delivered(held: HeldRecord, keyHash: number): void {
     const { offset, deliveries } = held;
     const record = this.#records[this.#indexOf(offset)] as ReadRecord;
     if (this.accepted.has(offset)) throw new Error(`${offset} was accepted, and is delivered again`);
@@ -266,17 +266,17 @@ class Life {
 test('under random faults, every record is processed and none is delivered after it was accepted', () => {
   let accepted = 0;
   let dead = 0;
-  for (let seed = 1; seed <= LIVES; seed++) {
-    const life = new Life(seed);
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const run = new RandomizedRun(seed);
     try {
-      for (let step = 0; step < STEPS; step++) life.step();
-      life.finish();
+      for (let step = 0; step < STEPS; step++) run.step();
+      run.finish();
     } catch (error) {
       throw new Error(`seed ${seed}: ${(error as Error).message}`, { cause: error });
     }
-    accepted += life.accepted.size;
-    dead += life.dead.size;
+    accepted += run.accepted.size;
+    dead += run.dead.size;
   }
-  expect(accepted).toBeGreaterThan(LIVES * 50);
-  expect(dead).toBeGreaterThan(LIVES);
+  expect(accepted).toBeGreaterThan(SEEDS * 50);
+  expect(dead).toBeGreaterThan(SEEDS);
 });

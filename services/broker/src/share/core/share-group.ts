@@ -154,9 +154,9 @@ export class ShareGroup {
 
   /** Returns the partition, creating it if needed. */
   ensure(topicId: string, partition: number): SharePartition {
-    let ofTopic = this.#partitions.get(topicId);
-    if (ofTopic === undefined) this.#partitions.set(topicId, (ofTopic = []));
-    return (ofTopic[partition] ??= new SharePartition({ groupId: this.groupId, topicId, partition }));
+    let topicPartitions = this.#partitions.get(topicId);
+    if (topicPartitions === undefined) this.#partitions.set(topicId, (topicPartitions = []));
+    return (topicPartitions[partition] ??= new SharePartition({ groupId: this.groupId, topicId, partition }));
   }
 
   forget(topicId: string): void {
@@ -182,7 +182,7 @@ export class ShareGroup {
   }
 
   /** Updates the consumer's `holdMs` when it accepts a record. */
-  noteHold(member: ShareMember, { lockedUntilMs }: Entry, now: Now): void {
+  recordHoldTime(member: ShareMember, { lockedUntilMs }: Entry, now: Now): void {
     const holdMs = Math.max(0, now.monotonicMs - (lockedUntilMs - this.settings.recordLockDurationMs));
     const before = member.holdMs === Infinity ? holdMs : member.holdMs;
     member.holdMs = before + (holdMs - before) * EWMA_WEIGHT;
@@ -197,13 +197,17 @@ export class ShareGroup {
     this.#turn = members.length === 0 ? 0 : (this.#turn + 1) % members.length;
     const rotated = [...members.slice(this.#turn), ...members.slice(0, this.#turn)];
     const isolatedAttempt = Math.min(ISOLATED_ATTEMPT, this.settings.deliveryCountLimit);
-    const hasCapacity = (member: ShareMember): boolean => takesMore(member, isolatedAttempt);
-    for (let hungry = rotated.filter(hasCapacity); hungry.length > 0; hungry = hungry.filter(hasCapacity)) {
-      const share = Math.max(1, Math.floor(this.#ready() / hungry.length));
+    const hasCapacity = (member: ShareMember): boolean => acceptsMore(member, isolatedAttempt);
+    for (
+      let withCapacity = rotated.filter(hasCapacity);
+      withCapacity.length > 0;
+      withCapacity = withCapacity.filter(hasCapacity)
+    ) {
+      const share = Math.max(1, Math.floor(this.#ready() / withCapacity.length));
       let taken = 0;
-      for (const member of hungry) {
-        const portion = member.holdMs > FAST_CONSUMER_MS ? share : Math.max(share, FAST_CONSUMER_BATCH);
-        for (let left = portion; left > 0 && hasCapacity(member); left--) {
+      for (const member of withCapacity) {
+        const batchSize = member.holdMs > FAST_CONSUMER_MS ? share : Math.max(share, FAST_CONSUMER_BATCH);
+        for (let left = batchSize; left > 0 && hasCapacity(member); left--) {
           const entry = this.#next(member, this.settings.maxRecordLocks, lockedUntilMs);
           if (entry === undefined) break;
           taken += 1;
@@ -229,15 +233,15 @@ export class ShareGroup {
   #next(member: ShareMember, maxLocks: number, lockedUntilMs: number): Entry | undefined {
     for (const topicId of member.topicIds) {
       const partitions = this.#partitions.get(topicId) ?? [];
-      const own = member.partitions?.get(topicId);
-      if (member.partitions !== undefined && own === undefined) continue;
+      const requested = member.partitions?.get(topicId);
+      if (member.partitions !== undefined && requested === undefined) continue;
       const cursor = this.#cursorOf(member, topicId);
       const first = cursor.taken < RUN_RECORDS ? cursor.partition : cursor.partition + 1;
       for (let step = 0; step < partitions.length; step++) {
         const index = (first + step) % partitions.length;
         const partition = partitions[index];
         if (partition === undefined || partition.ready === 0 || partition.acquired >= maxLocks) continue;
-        if (own?.has(partition.sharePartition.partition) === false) continue;
+        if (requested?.has(partition.sharePartition.partition) === false) continue;
         const entry = partition.take(member, lockedUntilMs);
         if (entry === undefined) continue;
         cursor.taken = index === cursor.partition && cursor.taken < RUN_RECORDS ? cursor.taken + 1 : 1;
@@ -265,7 +269,7 @@ export class ShareGroup {
     for (const entry of entries) {
       // An on-demand consumer is assumed to process all that it requested, as a Kafka consumer does with each poll.
       const { demand, backlog } = entry.holder as ShareMember;
-      if (entry.isOnItsWay || (demand === Infinity && !backlog.hasStarted(entry))) {
+      if (entry.isAwaitingSend || (demand === Infinity && !backlog.hasStarted(entry))) {
         entry.partition.putBack(entry, now.wallMs);
         continue;
       }
@@ -331,7 +335,7 @@ export class ShareGroup {
   }
 }
 
-function takesMore({ held, maxRecords, demand, isBlocked }: ShareMember, isolatedAttempt: number): boolean {
+function acceptsMore({ held, maxRecords, demand, isBlocked }: ShareMember, isolatedAttempt: number): boolean {
   if (isBlocked || demand <= 0 || held.size >= maxRecords) return false;
   // An on-demand consumer is charged for all the records that it holds, and chooses its own batch size.
   if (held.size !== 1 || demand !== Infinity) return true;

@@ -54,7 +54,7 @@ export interface Entry extends ReadRecord {
   /** Monotonic time. */
   lockedUntilMs: number;
   /** Acquired but not yet sent to its consumer, so its lock duration has not started. */
-  isOnItsWay: boolean;
+  isAwaitingSend: boolean;
   /** See backlog.ts. */
   overtakenBy: Backlog | undefined;
   /** Its last counted delivery ended without an acknowledgement: it may crash or hang its consumers. */
@@ -132,7 +132,7 @@ export class SharePartition {
     return deliveries > 1 || (keyHash >= 0 && this.#unsettled.has(keyHash));
   }
 
-  get hasRoom(): boolean {
+  get canBufferMore(): boolean {
     return this.#readyCount < READ_AHEAD && this.#entries.size < MAX_ENTRIES && this.waiting < MAX_DELAYED;
   }
 
@@ -215,7 +215,7 @@ export class SharePartition {
       dueMs,
       holder: undefined,
       lockedUntilMs: 0,
-      isOnItsWay: false,
+      isAwaitingSend: false,
       overtakenBy: undefined,
       isSuspect: false,
       next: undefined,
@@ -256,7 +256,7 @@ export class SharePartition {
       holder.held.add(entry);
       entry.deliveries += 1;
       entry.lockedUntilMs = lockedUntilMs;
-      entry.isOnItsWay = true;
+      entry.isAwaitingSend = true;
       entry.overtakenBy = undefined;
       this.#locks.set(offset, entry);
       return entry;
@@ -278,7 +278,7 @@ export class SharePartition {
 
   /** Extends the lock of a record that the consumer is still processing. */
   renew(entry: Entry, lockedUntilMs: number): void {
-    entry.isOnItsWay = false;
+    entry.isAwaitingSend = false;
     this.extendLock(entry, lockedUntilMs);
   }
 
@@ -298,7 +298,7 @@ export class SharePartition {
 
   /** When the first record is due, in wall-clock time. Infinity if there is none or enough records are ready. */
   get firstDueMs(): number {
-    return this.#hasEnough ? Infinity : Math.min(this.#dueNext.firstRank, this.#waiting.firstRank);
+    return this.#isBufferFull ? Infinity : Math.min(this.#dueNext.firstRank, this.#waiting.firstRank);
   }
 
   /** The first due time that `prepare` has not seen, in wall-clock time. Infinity if enough records are prepared. */
@@ -320,7 +320,7 @@ export class SharePartition {
     return toRead;
   }
 
-  get #hasEnough(): boolean {
+  get #isBufferFull(): boolean {
     return this.#readyCount + this.#lookedUp >= READ_AHEAD;
   }
 
@@ -380,7 +380,8 @@ export class SharePartition {
     }
     // Skip records that retention has deleted.
     if (this.#readOffset >= 0) this.#readOffset = Math.max(this.#readOffset, start);
-    if (start - before < this.#entries.size) for (let at = before; at < start; at++) this.#drop(at, nowMs);
+    if (start - before < this.#entries.size)
+      for (let offset = before; offset < start; offset++) this.#drop(offset, nowMs);
     else for (const offset of [...this.#entries.keys()]) if (offset < start) this.#drop(offset, nowMs);
   }
 

@@ -29,18 +29,18 @@ function record(offset: number, change: Partial<ReadRecord> = {}): ReadRecord {
 /** Creates a share partition with `count` records. */
 function partition(topicId: string, count: number, change: Partial<ReadRecord> = {}, index = 0): SharePartition {
   write(core.start([{ groupId: 'g', topicId, partition: index, startOffset: 0 }]));
-  const made = core.group('g')?.partition(topicId, index) as SharePartition;
-  made.begin();
-  made.offer(
+  const created = core.group('g')?.partition(topicId, index) as SharePartition;
+  created.begin();
+  created.offer(
     Array.from({ length: count }, (_, offset) => record(offset, change)),
     count,
     NOW.wallMs,
   );
-  return made;
+  return created;
 }
 
 function member(memberId: string, topicIds: readonly string[], maxRecords: number): ShareMember {
-  const made: ShareMember = {
+  const created: ShareMember = {
     memberId,
     clientId: '',
     topicIds,
@@ -51,28 +51,28 @@ function member(memberId: string, topicIds: readonly string[], maxRecords: numbe
     held: new Set(),
     backlog: new Backlog(),
   };
-  core.group('g')?.members.set(memberId, made);
-  return made;
+  core.group('g')?.members.set(memberId, created);
+  return created;
 }
 
 /** Returns the records delivered to each member, as topic/offset. */
 function dispatch(): Record<string, string[]> {
-  const given: Record<string, string[]> = {};
+  const delivered: Record<string, string[]> = {};
   for (const { member: to, partition: from, entries } of write(core.dispatch('g', NOW))) {
-    given[to.memberId] = [
-      ...(given[to.memberId] ?? []),
+    delivered[to.memberId] = [
+      ...(delivered[to.memberId] ?? []),
       ...entries.map(({ offset }) => `${from.sharePartition.topicId}/${offset}`),
     ];
   }
-  return given;
+  return delivered;
 }
 
 test('a consumer gets no more records than it has requested', () => {
   partition('t', 8);
-  const asking = member('m', ['t'], 10);
-  asking.demand = 0;
+  const consumer = member('m', ['t'], 10);
+  consumer.demand = 0;
   expect(dispatch()).toEqual({});
-  asking.demand = 2;
+  consumer.demand = 2;
   expect(dispatch()).toEqual({ m: ['t/0', 't/1'] });
   expect(dispatch()).toEqual({});
   // The remaining records are available to other consumers.
@@ -83,13 +83,13 @@ test('a consumer gets no more records than it has requested', () => {
 test('a consumer that specifies partitions gets records only from those', () => {
   partition('t', 2);
   partition('u', 2);
-  const asking = member('m', ['t', 'u'], 10);
-  asking.partitions = new Map([
+  const consumer = member('m', ['t', 'u'], 10);
+  consumer.partitions = new Map([
     ['t', new Set([1])],
     ['u', new Set([0])],
   ]);
   expect(dispatch()).toEqual({ m: ['u/0', 'u/1'] });
-  asking.partitions = new Map([['t', new Set([0])]]);
+  consumer.partitions = new Map([['t', new Set([0])]]);
   expect(dispatch()).toEqual({ m: ['t/0', 't/1'] });
 });
 
@@ -133,11 +133,13 @@ test('distributes records within each consumer’s limit, from the higher-priori
   partition('other', 5);
   member('one', ['urgent', 'other'], 10);
   member('two', ['urgent', 'other'], 2);
-  const given = dispatch();
-  expect(given['two']).toHaveLength(2);
-  expect(given['one']).toHaveLength(6);
-  expect([...(given['one'] ?? []), ...(given['two'] ?? [])].filter((one) => one.startsWith('urgent'))).toHaveLength(3);
-  expect((given['one'] ?? []).findLastIndex((one) => one.startsWith('urgent'))).toBeLessThan(3);
+  const delivered = dispatch();
+  expect(delivered['two']).toHaveLength(2);
+  expect(delivered['one']).toHaveLength(6);
+  expect(
+    [...(delivered['one'] ?? []), ...(delivered['two'] ?? [])].filter((one) => one.startsWith('urgent')),
+  ).toHaveLength(3);
+  expect((delivered['one'] ?? []).findLastIndex((one) => one.startsWith('urgent'))).toBeLessThan(3);
 });
 
 test('a fast consumer gets several records at once, and a slow one no more than its share', () => {
@@ -159,8 +161,8 @@ test('a fast consumer gets several records at once, and a slow one no more than 
   const offsetsOf = (id: string) => [...(core.group('g')?.members.get(id)?.held ?? [])].map(({ offset }) => offset);
   accept('quick', offsetsOf('quick'), 5);
   accept('slow', offsetsOf('slow'), 5_000);
-  const made = core.group('g')?.partition('t', 0);
-  made?.offer(
+  const created = core.group('g')?.partition('t', 0);
+  created?.offer(
     [6, 7, 8].map((offset) => record(offset)),
     9,
     NOW.wallMs,
@@ -192,12 +194,12 @@ test('holds 100,000 delayed records in little memory, and releases them in order
 });
 
 test('a delayed record that was already delivered stays due, even if the clock is behind', () => {
-  const made = partition('t', 0);
-  const { sharePartition } = made;
-  const edit = made.progress.edit(sharePartition);
+  const created = partition('t', 0);
+  const { sharePartition } = created;
+  const edit = created.progress.edit(sharePartition);
   edit.try(0, { deliveries: 1, dueMs: 0, deadReason: '' });
   write({ records: edit.records(), response: undefined });
-  made.offer([record(0, { deliverAtMs: NOW.wallMs + 50 })], 1, NOW.wallMs);
+  created.offer([record(0, { deliverAtMs: NOW.wallMs + 50 })], 1, NOW.wallMs);
   member('m', ['t'], 10);
   expect(dispatch()).toEqual({ m: ['t/0'] });
 });
@@ -218,8 +220,8 @@ test('the group configuration takes precedence over the settings that consumers 
   write(core.join(joining, image));
   core.admit(joining, image);
   expect(core.group('g')?.settings).toMatchObject({ deliveryCountLimit: 7, recordLockDurationMs: 9 });
-  const own = v1.ShareGroupSettings.create({ deadLetterTopic: 't' });
-  expect(() => core.alterConfig('g', own, image)).toThrow('cannot consume its own dead letter topic');
+  const ownDeadLetterTopic = v1.ShareGroupSettings.create({ deadLetterTopic: 't' });
+  expect(() => core.alterConfig('g', ownDeadLetterTopic, image)).toThrow('cannot consume its own dead letter topic');
   write(core.alterConfig('g', v1.ShareGroupSettings.create(), image));
   expect(core.group('g')?.settings).toMatchObject({ deliveryCountLimit: 2, retryBackoffMs: 1_000 });
 });
@@ -267,22 +269,22 @@ describe('share group limits', () => {
 });
 
 test('a retry that would outlast retention is appended again, and keeps its delivery count', () => {
-  const life = { retentionMs: 5_000, isUncertain: false };
-  core = new ShareShard(DEFAULT_SHARE_SETTINGS, undefined, () => life);
+  const retention = { retentionMs: 5_000, isUncertain: false };
+  core = new ShareShard(DEFAULT_SHARE_SETTINGS, undefined, () => retention);
   const settings = v1.ShareGroupSettings.create({ recordLockDurationMs: 1_000, retryBackoffMs: 3_000 });
   write({ records: [{ type: 'group', groupId: 'g', value: { settings, config: undefined } }], response: undefined });
-  const made = partition('t', 2, { timestampMs: NOW.wallMs });
+  const created = partition('t', 2, { timestampMs: NOW.wallMs });
   member('m', ['t'], 10);
   expect(dispatch()).toEqual({ m: ['t/0', 't/1'] });
   const release = { topicId: 't', partition: 0, type: v1.AcknowledgeType.RELEASE, reason: 'busy' };
   write(core.acknowledge('g', 'm', { ...release, offsets: [0] }, NOW));
   expect(core.deadLetters()).toEqual([]);
-  life.retentionMs = 3_999;
+  retention.retentionMs = 3_999;
   write(core.acknowledge('g', 'm', { ...release, offsets: [1] }, NOW));
   expect(core.deadLetters()).toEqual([
-    { sharePartition: made.sharePartition, offset: 1, deliveries: 1, dueMs: NOW.wallMs + 3_000, deadReason: 'busy' },
+    { sharePartition: created.sharePartition, offset: 1, deliveries: 1, dueMs: NOW.wallMs + 3_000, deadReason: 'busy' },
   ]);
-  made.offer([record(2, { earlierDeliveries: 1 })], 3, NOW.wallMs);
+  created.offer([record(2, { earlierDeliveries: 1 })], 3, NOW.wallMs);
   expect(write(core.dispatch('g', NOW))[0]?.entries).toMatchObject([{ offset: 2, deliveries: 2 }]);
 });
 
@@ -291,12 +293,12 @@ test('a record’s lock starts when the record is sent, not when it is dispatche
   member('m', ['t'], 1);
   dispatch();
   const { recordLockDurationMs } = core.group('g')?.settings ?? { recordLockDurationMs: 0 };
-  const at = (locks: number) => ({ ...NOW, monotonicMs: locks * recordLockDurationMs });
-  for (const locks of [1, 2, 3]) expect(core.expire(at(locks)).records).toEqual([]);
+  const afterLocks = (locks: number) => ({ ...NOW, monotonicMs: locks * recordLockDurationMs });
+  for (const locks of [1, 2, 3]) expect(core.expire(afterLocks(locks)).records).toEqual([]);
   const [entry] = core.group('g')?.members.get('m')?.held ?? [];
-  if (entry !== undefined) orders.sent(entry, at(5).monotonicMs);
-  expect(core.expire(at(4)).records).toEqual([]);
-  expect(core.expire(at(5)).records).toMatchObject([{ type: 'page', value: { tries: [{ deliveries: 1 }] } }]);
+  if (entry !== undefined) orders.sent(entry, afterLocks(5).monotonicMs);
+  expect(core.expire(afterLocks(4)).records).toEqual([]);
+  expect(core.expire(afterLocks(5)).records).toMatchObject([{ type: 'page', value: { tries: [{ deliveries: 1 }] } }]);
 });
 
 test('an expired record is dead-lettered with a delivery count of 0, even if the first write fails', () => {
@@ -336,12 +338,12 @@ describe('prefetched records', () => {
     return entries.map(({ offset, deliveries }) => [offset, deliveries]);
   }
 
-  function pass(ms: number): void {
+  function advance(ms: number): void {
     now = { ...now, monotonicMs: now.monotonicMs + ms };
     apply(core.expire(now));
   }
 
-  const answer = (type: v1.AcknowledgeType, offset: number): void =>
+  const acknowledge = (type: v1.AcknowledgeType, offset: number): void =>
     apply(core.acknowledge('g', 'm', { topicId: 't', partition: 0, offsets: [offset], type, reason: '' }, now));
   const fresh = (from: number) => Array.from({ length: 10 - from }, (_, index) => [from + index, 1]);
 
@@ -355,10 +357,10 @@ describe('prefetched records', () => {
     member('m', ['t'], 10);
     for (let round = 0; round < 4 * LIMIT; round++) {
       push();
-      answer(RENEW, 0);
-      pass(LOCK_MS / 2);
+      acknowledge(RENEW, 0);
+      advance(LOCK_MS / 2);
     }
-    answer(ACCEPT, 0);
+    acknowledge(ACCEPT, 0);
     expect(pushToSuccessor()).toEqual(fresh(1));
   });
 
@@ -366,7 +368,7 @@ describe('prefetched records', () => {
     member('m', ['t'], 10);
     for (let round = 0; round < 4 * LIMIT; round++) {
       push();
-      pass(LOCK_MS);
+      advance(LOCK_MS);
     }
     expect(dropped).toEqual([0]);
     expect(pushToSuccessor()).toEqual(fresh(1));
@@ -379,10 +381,14 @@ describe('prefetched records', () => {
       const accepted: number[] = [];
       for (let restart = 0; restart < 30 && dropped.length + accepted.length < 10; restart++) {
         member('m', ['t'], 10);
-        for (let offsets = push().map(([offset]) => offset); offsets.length > 0; offsets = push().map(([at]) => at)) {
+        for (
+          let offsets = push().map(([offset]) => offset);
+          offsets.length > 0;
+          offsets = push().map(([afterLocks]) => afterLocks)
+        ) {
           const crashAt = offsets.indexOf(POISON);
           const done = crashAt < 0 ? offsets : offsets.slice(0, mode === 'in order' ? crashAt : 0);
-          for (const offset of done) answer(ACCEPT, offset);
+          for (const offset of done) acknowledge(ACCEPT, offset);
           accepted.push(...done);
           if (crashAt >= 0) break;
         }
@@ -396,8 +402,8 @@ describe('prefetched records', () => {
   test('counts a delivery of prefetched records once the consumer has acknowledged a later one', () => {
     member('m', ['t'], 4);
     push();
-    answer(ACCEPT, 1);
-    pass(LOCK_MS);
+    acknowledge(ACCEPT, 1);
+    advance(LOCK_MS);
     expect(push().slice(0, 3)).toEqual([
       [0, 2],
       [2, 2],
@@ -406,11 +412,11 @@ describe('prefetched records', () => {
   });
 
   test('counts a delivery for every record that the consumer explicitly requested', () => {
-    const asking = member('m', ['t'], 10);
-    asking.demand = 2;
+    const consumer = member('m', ['t'], 10);
+    consumer.demand = 2;
     push();
-    pass(LOCK_MS);
-    asking.demand = 2;
+    advance(LOCK_MS);
+    consumer.demand = 2;
     expect(push()).toEqual([
       [0, 2],
       [1, 2],

@@ -258,7 +258,7 @@ export class ShareShard {
     switch (type) {
       case v1.AcknowledgeType.ACCEPT: {
         const [first] = entries;
-        if (first !== undefined && member !== undefined) group.noteHold(member, first, now);
+        if (first !== undefined && member !== undefined) group.recordHoldTime(member, first, now);
         return decisionOf(group.edited(entries, (edit, { offset }) => edit.finish(offset)));
       }
       case v1.AcknowledgeType.RENEW: {
@@ -282,16 +282,16 @@ export class ShareShard {
 
   /** When `expire`, `takeDue` or `prepare` (`prepareMs` in advance) is next due, in monotonic milliseconds. */
   dueAt(now: Now, prepareMs: number): number {
-    let at = Infinity;
+    let earliest = Infinity;
     for (const group of this.#groups.values()) {
       if (group.members.size === 0) continue;
       for (const partition of group.partitions()) {
         const { firstLockEndMs, firstDueMs, firstUnpreparedMs } = partition;
         const dueMs = Math.min(firstDueMs, firstUnpreparedMs - prepareMs);
-        at = Math.min(at, firstLockEndMs, dueMs - now.wallMs + now.monotonicMs);
+        earliest = Math.min(earliest, firstLockEndMs, dueMs - now.wallMs + now.monotonicMs);
       }
     }
-    return at;
+    return earliest;
   }
 
   /**
@@ -307,9 +307,9 @@ export class ShareShard {
       const over = [...group.partitions()].flatMap((partition) => [...partition.endedLocks(now.monotonicMs)]);
       if (over.length === 0) continue;
       const { recordLockDurationMs } = group.settings;
-      const ended = over.filter(({ isOnItsWay: isInFlight }) => !isInFlight);
+      const ended = over.filter(({ isAwaitingSend: isInFlight }) => !isInFlight);
       for (const entry of over) {
-        if (entry.isOnItsWay) entry.partition.extendLock(entry, now.monotonicMs + recordLockDurationMs);
+        if (entry.isAwaitingSend) entry.partition.extendLock(entry, now.monotonicMs + recordLockDurationMs);
       }
       const failed = group.abandon(ended, `not acknowledged within ${recordLockDurationMs} ms`, now);
       records.push(...failed.records);
@@ -402,9 +402,13 @@ export class ShareShard {
     }
     const isKnown =
       group?.isMirrored === isMirrored && sameSettings(settings, group.given) && sameSettings(config, group.config);
-    const own: ShareRecord = { type: 'group', groupId, value: { settings, config, mirrored: isMirrored || undefined } };
+    const groupRecord: ShareRecord = {
+      type: 'group',
+      groupId,
+      value: { settings, config, mirrored: isMirrored || undefined },
+    };
     const moved = partitions.flatMap((one) => recordsOf(one, group?.partition(one.topicId, one.partition)));
-    return { records: isKnown ? moved : [own, ...moved], response: undefined };
+    return { records: isKnown ? moved : [groupRecord, ...moved], response: undefined };
   }
 
   /** Replaces the operator's settings. They also apply to consumers that are already connected. */

@@ -36,16 +36,16 @@ export function pagesBetween(pages: Iterable<v1.ShareGroupPage>, from: number, u
   const left: v1.ShareGroupPage[] = [];
   for (const { page, finished, tries } of pages) {
     const base = page * PAGE_RECORDS;
-    const isMeant = (index: number): boolean => base + index >= from && base + index < until;
+    const isInRange = (index: number): boolean => base + index >= from && base + index < until;
     const bits = Buffer.alloc(PAGE_RECORDS / 8);
     let length = 0;
     for (let index = 0; index < Math.min(finished.length * 8, PAGE_RECORDS); index++) {
-      if ((((finished[index >> 3] ?? 0) >> (index & 7)) & 1) === 0 || !isMeant(index)) continue;
+      if ((((finished[index >> 3] ?? 0) >> (index & 7)) & 1) === 0 || !isInRange(index)) continue;
       bits[index >> 3] = (bits[index >> 3] ?? 0) | (1 << (index & 7));
       length = (index >> 3) + 1;
     }
-    const meant = tries.filter(({ index }) => isMeant(index)).sort((one, other) => one.index - other.index);
-    if (length + meant.length > 0) left.push({ page, finished: bits.subarray(0, length), tries: meant });
+    const inRange = tries.filter(({ index }) => isInRange(index)).sort((one, other) => one.index - other.index);
+    if (length + inRange.length > 0) left.push({ page, finished: bits.subarray(0, length), tries: inRange });
   }
   return left.sort((one, other) => one.page - other.page);
 }
@@ -75,8 +75,8 @@ export function recordsOf(
   if (known?.startOffset !== startOffset)
     records.push({ type: 'partition', ...sharePartition, value: { startOffset } });
   for (const { page } of stored) {
-    const isPassed = (page + 1) * PAGE_RECORDS <= startOffset;
-    if (isPassed || (before.has(page) && !wanted.has(page))) {
+    const isBelowStart = (page + 1) * PAGE_RECORDS <= startOffset;
+    if (isBelowStart || (before.has(page) && !wanted.has(page))) {
       records.push({ type: 'page', ...sharePartition, page, value: undefined });
     }
   }
@@ -89,9 +89,9 @@ function isSame(one: v1.ShareGroupPage | undefined, other: v1.ShareGroupPage): b
     Buffer.compare(one.finished, other.finished) === 0 &&
     one.tries.length === other.tries.length &&
     one.tries.every(({ index, deliveries, dueMs, deadReason }, at) => {
-      const too = other.tries[at];
-      const isSameDeliveryState = too?.index === index && too.deliveries === deliveries;
-      return isSameDeliveryState && too.dueMs === dueMs && too.deadReason === deadReason;
+      const otherTry = other.tries[at];
+      const isSameDeliveryState = otherTry?.index === index && otherTry.deliveries === deliveries;
+      return isSameDeliveryState && otherTry.dueMs === dueMs && otherTry.deadReason === deadReason;
     })
   );
 }

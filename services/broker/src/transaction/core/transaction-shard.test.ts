@@ -7,7 +7,7 @@ import type { InitResponse, ProducerIdentity, TransactionDecision, TransactionRe
 const { TransactionState: State } = internal;
 const SETTINGS = { maxTimeoutMs: 900_000, idExpirationMs: 7 * 86_400_000, mayPrepare: true };
 const ID = 'payments';
-const NEITHER = { direct: false, registers: false };
+const REGULAR_WRITE = { direct: false, registers: false };
 
 let log: TransactionRecord[];
 let core: TransactionShard;
@@ -36,18 +36,18 @@ function write<T>({ records, response }: TransactionDecision<T>): T {
   return response;
 }
 
-function pass(ms: number): void {
+function advance(ms: number): void {
   wallMs += ms;
   monotonicMs += ms;
   for (const decision of core.tick({ wallMs, monotonicMs })) write(decision);
 }
 
-function ask(claim?: ProducerIdentity, freshId?: number): InitResponse {
+function requestInit(claim?: ProducerIdentity, freshId?: number): InitResponse {
   return write(core.init({ transactionalId: ID, timeoutMs: 1000, claim }, freshId, { wallMs, monotonicMs }));
 }
 
 /** Marks all participants as notified of the pending outcomes. */
-function tellParts(partitions: readonly number[] = [], keptGroups: readonly string[] = []): void {
+function notifyParticipants(partitions: readonly number[] = [], keptGroups: readonly string[] = []): void {
   const kept = partitions.map((partition) => ({ topicId: 'topic', partitions: [partition], assignmentEpochs: [] }));
   for (const ending of [...core.pendingCompletions()])
     core.markNotified(ending, { kept, keptGroups }, { wallMs, monotonicMs });
@@ -55,17 +55,17 @@ function tellParts(partitions: readonly number[] = [], keptGroups: readonly stri
 
 /** Retries initialization until it completes, as the runtime does. */
 function init(claim?: ProducerIdentity): ProducerIdentity {
-  const answer = ask(claim, 7);
-  if (answer.kind !== 'ready') {
-    tellParts();
+  const response = requestInit(claim, 7);
+  if (response.kind !== 'ready') {
+    notifyParticipants();
     return init(claim);
   }
-  const { producerId, producerEpoch } = answer;
+  const { producerId, producerEpoch } = response;
   return { producerId, producerEpoch };
 }
 
 function add(producer: ProducerIdentity): void {
-  const request = { transactionalId: ID, ...producer, partitions: new Set<never>(), groups: ['g'], ...NEITHER };
+  const request = { transactionalId: ID, ...producer, partitions: new Set<never>(), groups: ['g'], ...REGULAR_WRITE };
   write(core.add(request, { wallMs, monotonicMs }, emptyImage));
 }
 
@@ -78,11 +78,11 @@ const stateNow = () => core.find(ID)?.state;
 
 test.each([
   ['with a transaction open', () => {}],
-  ['after a transaction timeout', () => pass(1000)],
-])('re-initializing a producer %s is idempotent', (_when, happens) => {
+  ['after a transaction timeout', () => advance(1000)],
+])('re-initializing a producer %s is idempotent', (_when, beforeInit) => {
   const first = init();
   add(first);
-  happens();
+  beforeInit();
   const next = init(first);
   expect(next.producerEpoch).toBeGreaterThan(first.producerEpoch);
   expect(init(first)).toEqual(next);
@@ -102,35 +102,35 @@ test('fences a producer that re-initializes after another producer has taken its
 });
 
 test('remembers a producer’s initial epoch until the coordinator aborts its transaction', () => {
-  const began = () => core.find(ID)?.beganEpoch;
+  const initialEpoch = () => core.find(ID)?.beganEpoch;
   const first = init();
   add(first);
   const second = end(first, true);
   takeOver();
-  tellParts();
-  expect([second.producerEpoch, began()]).toEqual([first.producerEpoch + 1, first.producerEpoch]);
+  notifyParticipants();
+  expect([second.producerEpoch, initialEpoch()]).toEqual([first.producerEpoch + 1, first.producerEpoch]);
   add(second);
   end(second, false);
-  tellParts();
-  expect(began()).toBe(first.producerEpoch);
+  notifyParticipants();
+  expect(initialEpoch()).toBe(first.producerEpoch);
   const third = init();
-  expect(began()).toBe(third.producerEpoch);
+  expect(initialEpoch()).toBe(third.producerEpoch);
   add(third);
-  pass(1000);
-  expect([stateNow(), began()]).toEqual([State.PREPARE_ABORT, undefined]);
+  advance(1000);
+  expect([stateNow(), initialEpoch()]).toEqual([State.PREPARE_ABORT, undefined]);
 });
 
 test('aborts a transaction at its timeout, even after a coordinator failover', () => {
   const producer = init();
   add(producer);
-  pass(600);
+  advance(600);
   takeOver();
-  pass(399);
+  advance(399);
   expect(stateNow()).toBe(State.ONGOING);
-  pass(1);
+  advance(1);
   expect(stateNow()).toBe(State.PREPARE_ABORT);
   expect(() => add(producer)).toThrow(expect.objectContaining({ errorName: 'INVALID_TXN_STATE' }));
-  tellParts();
+  notifyParticipants();
   expect(() => add(producer)).toThrow(expect.objectContaining({ errorName: 'INVALID_TXN_STATE' }));
   expect(() => end(producer, true)).toThrow(expect.objectContaining({ errorName: 'INVALID_TXN_STATE' }));
   expect(end(producer, false).producerEpoch).toBe(producer.producerEpoch + 1);
@@ -144,25 +144,25 @@ test('allocates a new producer id when the epoch is exhausted', () => {
   add({ producerId, producerEpoch: EXHAUSTED_EPOCH - 1 });
   const producer = end({ producerId, producerEpoch: EXHAUSTED_EPOCH - 1 }, true);
   expect(producer).toEqual({ producerId, producerEpoch: EXHAUSTED_EPOCH });
-  tellParts();
+  notifyParticipants();
   expect(() => add(producer)).toThrow(fenced);
-  expect(ask()).toEqual({ kind: 'needs-id' });
-  expect(ask(undefined, 8)).toEqual({ kind: 'ready', producerId: 8, producerEpoch: 0 });
+  expect(requestInit()).toEqual({ kind: 'needs-id' });
+  expect(requestInit(undefined, 8)).toEqual({ kind: 'ready', producerId: 8, producerEpoch: 0 });
 });
 
 test('expires an idle transactional id, but not while a transaction is open', () => {
   const producer = init();
   add(producer);
   wallMs += SETTINGS.idExpirationMs;
-  pass(0);
+  advance(0);
   expect(core.size).toBe(1);
   end(producer, true);
-  tellParts();
-  pass(1_000);
+  notifyParticipants();
+  advance(1_000);
   takeOver();
-  pass(SETTINGS.idExpirationMs - 1_001);
+  advance(SETTINGS.idExpirationMs - 1_001);
   expect(core.size).toBe(1);
-  pass(3_600_000);
+  advance(3_600_000);
   expect(core.size).toBe(0);
 });
 
@@ -171,21 +171,21 @@ test('omits the completion record if the next transaction starts at once', () =>
   const first = init();
   add(first);
   const second = end(first, true);
-  tellParts();
+  notifyParticipants();
   expect(stateNow()).toBe(State.COMPLETE_COMMIT);
   add(second);
   end(second, false);
   expect(states()).toEqual([State.EMPTY, State.ONGOING, State.PREPARE_COMMIT, State.ONGOING, State.PREPARE_ABORT]);
   // A new coordinator does not know that the participants have been notified.
-  tellParts();
+  notifyParticipants();
   takeOver();
   expect([...core.pendingCompletions()]).toHaveLength(1);
-  tellParts();
-  pass(999);
+  notifyParticipants();
+  advance(999);
   expect(log).toHaveLength(5);
-  pass(1);
+  advance(1);
   expect(states().slice(5)).toEqual([State.COMPLETE_ABORT]);
-  pass(5_000);
+  advance(5_000);
   expect(log).toHaveLength(6);
 });
 
@@ -193,7 +193,7 @@ describe('a prepared transaction', () => {
   const prepare = (producer: ProducerIdentity): string =>
     write(core.prepare({ transactionalId: ID, ...producer, hasWritten: true }, { wallMs, monotonicMs }));
   const complete = (state: string) => write(core.complete(ID, state, { wallMs, monotonicMs }));
-  const refused = (errorName: string) => expect.objectContaining({ errorName });
+  const rejected = (errorName: string) => expect.objectContaining({ errorName });
   let producer: ProducerIdentity;
   let state: string;
 
@@ -205,17 +205,17 @@ describe('a prepared transaction', () => {
 
   test('a prepared transaction never times out, and blocks new producers until it ends', () => {
     takeOver();
-    pass(SETTINGS.maxTimeoutMs * 100);
+    advance(SETTINGS.maxTimeoutMs * 100);
     expect(stateNow()).toBe(State.ONGOING);
-    expect(() => init()).toThrow(refused('INVALID_TXN_STATE'));
-    expect(() => add(producer)).toThrow(refused('INVALID_TXN_STATE'));
+    expect(() => init()).toThrow(rejected('INVALID_TXN_STATE'));
+    expect(() => add(producer)).toThrow(rejected('INVALID_TXN_STATE'));
     expect(prepare(producer)).toBe(state);
   });
 
   test('commits a prepared transaction idempotently when given its state token', () => {
     expect(complete(state)).toBe(true);
     expect(complete(state)).toBe(true);
-    tellParts();
+    notifyParticipants();
     expect(complete(state)).toBe(true);
     expect(end(producer, true).producerEpoch).toBe(producer.producerEpoch + 1);
     expect(init().producerEpoch).toBeGreaterThan(producer.producerEpoch);
@@ -225,7 +225,7 @@ describe('a prepared transaction', () => {
   test.each(['', '7:99', '8:0'])('aborts a prepared transaction when given a different state token: "%s"', (kept) => {
     expect(complete(kept)).toBe(false);
     expect(stateNow()).toBe(State.PREPARE_ABORT);
-    expect(() => end(producer, true)).toThrow(refused('INVALID_TXN_STATE'));
+    expect(() => end(producer, true)).toThrow(rejected('INVALID_TXN_STATE'));
   });
 
   test('a producer can commit its own prepared transaction', () => {
@@ -235,7 +235,7 @@ describe('a prepared transaction', () => {
 
   test('preparing an empty transaction returns an empty state token', () => {
     end(producer, true);
-    tellParts();
+    notifyParticipants();
     const next = init();
     expect(prepare(next)).toBe('');
     add(next);
@@ -245,16 +245,16 @@ describe('a prepared transaction', () => {
 
   test('aborts an open transaction that was never prepared, and rejects a malformed state token', () => {
     end(producer, true);
-    tellParts();
+    notifyParticipants();
     const next = init();
     add(next);
     expect(complete(`${next.producerId}:${next.producerEpoch}`)).toBe(false);
-    expect(() => complete('what?')).toThrow(refused('INVALID_REQUEST'));
+    expect(() => complete('what?')).toThrow(rejected('INVALID_REQUEST'));
   });
 });
 
 const image = { topics: { withId: () => ({ partitions: [{}, {}] }) } } as never;
-const told = () =>
+const pendingNotifications = () =>
   [...core.pendingCompletions()].map(({ partitions, committed }) => [partitions[0]?.partitions, committed]);
 
 function writesTo(producer: ProducerIdentity, partition: number, { registers = false } = {}): void {
@@ -271,8 +271,8 @@ describe('a producer of single-batch transactions', () => {
     writesTo(producer, 0);
     expect(log).toHaveLength(3);
     expect(stateNow()).toBe(State.EMPTY);
-    pass(SETTINGS.maxTimeoutMs);
-    expect(told()).toEqual([]);
+    advance(SETTINGS.maxTimeoutMs);
+    expect(pendingNotifications()).toEqual([]);
   });
 
   test('is fenced on all its partitions before another producer starts, even after a failover', () => {
@@ -280,13 +280,13 @@ describe('a producer of single-batch transactions', () => {
     writesTo(first, 0);
     writesTo(first, 1);
     takeOver();
-    expect(ask()).toEqual({ kind: 'wait' });
-    expect(told()).toEqual([[[0, 1], false]]);
+    expect(requestInit()).toEqual({ kind: 'wait' });
+    expect(pendingNotifications()).toEqual([[[0, 1], false]]);
     expect(() => writesTo(first, 0)).toThrow(expect.objectContaining({ errorName: 'INVALID_TXN_STATE' }));
-    tellParts();
+    notifyParticipants();
     const second = init();
     expect(second.producerEpoch).toBe(first.producerEpoch + 2);
-    expect(ask()).toMatchObject({ kind: 'ready' });
+    expect(requestInit()).toMatchObject({ kind: 'ready' });
   });
 
   test('notifies its partitions of the new epoch when a regular transaction ends', () => {
@@ -295,21 +295,21 @@ describe('a producer of single-batch transactions', () => {
     add(producer);
     expect(() => writesTo(producer, 1)).toThrow(expect.objectContaining({ errorName: 'INVALID_TXN_STATE' }));
     const next = end(producer, true);
-    expect(told()).toEqual([[[1], true]]);
-    tellParts();
+    expect(pendingNotifications()).toEqual([[[1], true]]);
+    notifyParticipants();
     writesTo(next, 1);
     end(next, false);
-    expect(told()).toEqual([[[1], false]]);
+    expect(pendingNotifications()).toEqual([[[1], false]]);
   });
 
   test('keeps its transactional id from expiring while it writes', () => {
     const producer = init();
     for (let day = 0; day < 20; day++) {
       writesTo(producer, 0);
-      pass(86_400_000);
+      advance(86_400_000);
     }
     expect(core.size).toBe(1);
-    pass(SETTINGS.idExpirationMs);
+    advance(SETTINGS.idExpirationMs);
     expect(core.size).toBe(0);
   });
 });
@@ -327,11 +327,11 @@ describe('a producer whose transactions a partition leader may commit', () => {
     add(producer);
     writesTo(producer, 1, { registers: true });
     const next = end(producer, true);
-    expect(told()).toEqual([[[0, 1], true]]);
-    tellParts();
+    expect(pendingNotifications()).toEqual([[[0, 1], true]]);
+    notifyParticipants();
     writesTo(next, 1, { registers: true });
     end(next, false);
-    expect(told()).toEqual([[[1], false]]);
+    expect(pendingNotifications()).toEqual([[[1], false]]);
   });
 
   test('aborts a transaction only once a leader reports it open for longer than its timeout', () => {
@@ -340,7 +340,7 @@ describe('a producer whose transactions a partition leader may commit', () => {
     expect(expire({ producerId, producerEpoch: producerEpoch + 1 }, 5_000)).toEqual([]);
     expect(stateNow()).toBe(State.EMPTY);
     expect(expire(producer, 1_000)).toEqual([]);
-    expect(told()).toEqual([[[0], false]]);
+    expect(pendingNotifications()).toEqual([[[0], false]]);
     expect(() => end(producer, true)).toThrow(expect.objectContaining({ errorName: 'INVALID_TXN_STATE' }));
   });
 
@@ -353,12 +353,12 @@ describe('a producer whose transactions a partition leader may commit', () => {
     expire(producer, 5_000);
     expect(stateNow()).toBe(State.ONGOING);
     expect(write(core.complete(ID, state, now))).toBe(true);
-    expect(told()).toEqual([[[0], true]]);
+    expect(pendingNotifications()).toEqual([[[0], true]]);
   });
 
   test('an operator can abort a transaction that only leaders know of', () => {
     write(core.abort(ID, { wallMs, monotonicMs }));
-    expect(told()).toEqual([[[0], false]]);
+    expect(pendingNotifications()).toEqual([[[0], false]]);
     expect(() => core.abort(ID, { wallMs, monotonicMs })).toThrow(
       expect.objectContaining({ errorName: 'INVALID_TXN_STATE' }),
     );
@@ -369,28 +369,28 @@ describe('a producer whose transactions a partition leader may commit', () => {
     expect([...core.pendingCompletions()]).toMatchObject([{ keepsPartitions: true }]);
     // A partition that was notified early may already have accepted the next transaction.
     expect(() => end(next, true)).toThrow(expect.objectContaining({ errorName: 'CONCURRENT_TRANSACTIONS' }));
-    tellParts([0, 1]);
+    notifyParticipants([0, 1]);
     const records = log.length;
     writesTo(next, 0, { registers: true });
     expect(log).toHaveLength(records);
-    pass(1_000);
+    advance(1_000);
     takeOver();
-    expect(ask()).toEqual({ kind: 'wait' });
-    expect(told()).toEqual([[[0, 1], false]]);
+    expect(requestInit()).toEqual({ kind: 'wait' });
+    expect(pendingNotifications()).toEqual([[[0, 1], false]]);
     expect([...core.pendingCompletions()]).toMatchObject([{ keepsPartitions: false }]);
-    tellParts();
-    expect(ask()).toMatchObject({ kind: 'ready' });
+    notifyParticipants();
+    expect(requestInit()).toMatchObject({ kind: 'ready' });
   });
 
   test('notifies retained groups of each transaction’s outcome', () => {
     add(producer);
     const next = end(producer, true, true);
-    tellParts([], ['g']);
+    notifyParticipants([], ['g']);
     expect(stateNow()).toBe(State.COMPLETE_COMMIT);
     end(next, false, true);
     expect([...core.pendingCompletions()]).toMatchObject([{ groups: ['g'], partitions: [], committed: false }]);
-    tellParts();
-    expect(ask()).toMatchObject({ kind: 'ready' });
+    notifyParticipants();
+    expect(requestInit()).toMatchObject({ kind: 'ready' });
   });
 
   test('retains no partitions when the epoch is exhausted', () => {
@@ -415,10 +415,10 @@ describe('a producer that keeps its epoch', () => {
     initKept();
     expect(addKept(client)).toEqual({ kind: 'ready', ...client });
     end(client, false);
-    pass(3_600_000);
+    advance(3_600_000);
     takeOver();
     expect(addKept(client)).toEqual({ kind: 'wait' });
-    tellParts();
+    notifyParticipants();
     expect(addKept(client)).toEqual({ kind: 'ready', producerId: 7, producerEpoch: 1 });
   });
 
@@ -431,13 +431,13 @@ describe('a producer that keeps its epoch', () => {
     });
     expect(addKept(client)).toEqual({ kind: 'ready', ...last });
     end(last, true);
-    tellParts();
+    notifyParticipants();
     expect(addKept(client)).toEqual({ kind: 'needs-id' });
     const next = { producerId: 8, producerEpoch: 0 };
     expect(addKept(client, 8)).toEqual({ kind: 'ready', ...next });
     takeOver();
     end(next, true);
-    tellParts();
+    notifyParticipants();
     expect(addKept(client)).toEqual({ kind: 'ready', producerId: 8, producerEpoch: 1 });
     expect(() => add(last)).toThrow(expect.objectContaining({ errorName: 'INVALID_PRODUCER_ID_MAPPING' }));
   });
@@ -445,8 +445,8 @@ describe('a producer that keeps its epoch', () => {
   test('is fenced by a timeout, and recovers through an idempotent re-initialization', () => {
     initKept();
     addKept(client);
-    pass(1000);
-    tellParts();
+    advance(1000);
+    notifyParticipants();
     expect(() => addKept(client)).toThrow(fenced);
     const recovered = { kind: 'ready', producerId: 7, producerEpoch: 2 };
     expect([initKept(client), initKept(client)]).toEqual([recovered, recovered]);

@@ -440,10 +440,10 @@ export class TransactionShard {
       const one = requested.get(value.producerId);
       if (one === undefined || one.producerEpoch !== value.producerEpoch) continue;
       const leftMs = value.timeoutMs - one.openMs;
-      const isLeaders = value.directPartitions.length + value.directGroups.length > 0 && !value.prepared;
-      if (leftMs <= 0 && isLeaders) records.push(preparing(transactionalId, value, false, now));
+      const isLeaderManaged = value.directPartitions.length + value.directGroups.length > 0 && !value.prepared;
+      if (leftMs <= 0 && isLeaderManaged) records.push(preparing(transactionalId, value, false, now));
       // This shard tracks the timeout itself, unless the transaction is open only at leaders.
-      else response.push({ producerId: value.producerId, leftMs: isLeaders ? leftMs : value.timeoutMs });
+      else response.push({ producerId: value.producerId, leftMs: isLeaderManaged ? leftMs : value.timeoutMs });
     }
     return { records, response };
   }
@@ -652,8 +652,8 @@ function checkClaim(transactionalId: string, current: Value, claim: ProducerIden
   const { producerId, producerEpoch } = claim;
   // A producer with an open transaction knows its epoch, so a claim to the previous epoch is stale.
   const mayBeUnaware = current.state !== State.ONGOING && producerEpoch >= 0;
-  const isIts = producerEpoch === current.producerEpoch || (mayBeUnaware && producerEpoch === current.endedEpoch);
-  if (producerId !== current.producerId || !isIts) throw fenced({ transactionalId, ...claim }, current);
+  const isSameEpoch = producerEpoch === current.producerEpoch || (mayBeUnaware && producerEpoch === current.endedEpoch);
+  if (producerId !== current.producerId || !isSameEpoch) throw fenced({ transactionalId, ...claim }, current);
 }
 
 function checkExists(key: PartitionKey, image: MetadataImage): void {

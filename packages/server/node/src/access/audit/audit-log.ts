@@ -182,7 +182,7 @@ export class AuditLog {
   #recording(method: string, handler: Handler): Handler {
     const describe = CHANGES[method] as Describe;
     return async (request, context) => {
-      if (isOfNode(context.caller)) return handler(request, context);
+      if (isFromNode(context.caller)) return handler(request, context);
       const finished = (response: unknown, { errors, ...result }: Result): void => {
         const change = describe(request, response);
         if (change === undefined || (result.outcome === 'success' && this.#isRetry(request, context))) return;
@@ -207,7 +207,7 @@ export class AuditLog {
   /** Remembers who names a missing topic, in case it is then created automatically. */
   #watching(method: string, isStream: boolean, handler: Handler): Handler {
     const topicsOf = AUTO_CREATING[method] as (message: unknown) => readonly { readonly topic: string }[];
-    const note = (message: unknown, context: CallContext): undefined => {
+    const record = (message: unknown, context: CallContext): undefined => {
       const known = this.options.image()?.topics;
       let previous: string | undefined;
       for (const { topic } of topicsOf(message)) {
@@ -218,10 +218,10 @@ export class AuditLog {
         this.#wanted.set(shortened(topic), context.caller);
       }
     };
-    return (given, context) => {
-      if (!isStream) return note(given, context) ?? handler(given, context);
-      const guard = { received: (message: unknown) => note(message, context), sent: (message: unknown) => message };
-      return handler(new GuardedStream(given as MessageStream<unknown, unknown>, guard), context);
+    return (inner, context) => {
+      if (!isStream) return record(inner, context) ?? handler(inner, context);
+      const guard = { received: (message: unknown) => record(message, context), sent: (message: unknown) => message };
+      return handler(new GuardedStream(inner as MessageStream<unknown, unknown>, guard), context);
     };
   }
 
@@ -280,7 +280,7 @@ export class AuditLog {
 }
 
 /** The call is a node's own, or a node has forwarded it. */
-const isOfNode = ({ isNode, gateway }: Caller): boolean => isNode === true || gateway !== undefined;
+const isFromNode = ({ isNode, gateway }: Caller): boolean => isNode === true || gateway !== undefined;
 
 function originOf(caller: Caller, { details }: Pick<Change, 'details'>): Partial<AuditEvent> {
   const { principal, address, clientId, listener, isByToken, groups = [] } = caller;

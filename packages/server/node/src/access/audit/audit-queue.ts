@@ -32,7 +32,7 @@ export const MAX_QUEUED_BYTES = 16 * 1024 * 1024;
 const MAX_BATCH_RECORDS = 1_000;
 const BACKOFF = { minMs: 50, maxMs: 2_000 };
 /** Leader elections and the creation of the topic take a few attempts. */
-const QUIET_ATTEMPTS = 8;
+const ATTEMPTS_BEFORE_WARNING = 8;
 
 export class AuditQueue {
   /** The batch in flight stays at the front until it is written. */
@@ -61,7 +61,7 @@ export class AuditQueue {
   /** Waits up to `timeoutMs` for queued records, unless the topic is known to be unavailable. */
   async close(timeoutMs: number): Promise<void> {
     const { timers, logger } = this.options;
-    if (this.size > 0 && timeoutMs > 0 && this.#failures < QUIET_ATTEMPTS && !this.#closing.signal.aborted) {
+    if (this.size > 0 && timeoutMs > 0 && this.#failures < ATTEMPTS_BEFORE_WARNING && !this.#closing.signal.aborted) {
       let limit: Timer | undefined;
       await new Promise<void>((resolve) => {
         this.#onIdle = resolve;
@@ -112,7 +112,7 @@ export class AuditQueue {
     const { signal } = this.#closing;
     sink.append(id, batch, signal).then(
       () => {
-        if (this.#failures >= QUIET_ATTEMPTS) logger.info('The audit topic is available again');
+        if (this.#failures >= ATTEMPTS_BEFORE_WARNING) logger.info('The audit topic is available again');
         this.#failures = 0;
         if (this.#unreported > 0) this.#push(this.options.gapRecord(this.#unreported));
         this.#unreported = 0;
@@ -128,7 +128,7 @@ export class AuditQueue {
           return;
         }
         this.#failures += 1;
-        if (this.#failures === QUIET_ATTEMPTS) {
+        if (this.#failures === ATTEMPTS_BEFORE_WARNING) {
           logger.warn('Cannot write to the audit topic; queueing records and retrying', {
             action: 'run "barnabas cluster health", and check the topic __audit_log',
             error,

@@ -48,10 +48,10 @@ export function formatRecord(event: AuditEvent, node: string, nowMs: number): st
     resources: resources.map(shortened),
     details,
   };
-  const whole = JSON.stringify(record);
-  if (Buffer.byteLength(whole) <= MAX_RECORD_BYTES) return whole;
-  const brief = { ...record, details: { truncated: true, resourceCount: resources.length } };
-  const withNames = JSON.stringify(brief);
+  const full = JSON.stringify(record);
+  if (Buffer.byteLength(full) <= MAX_RECORD_BYTES) return full;
+  const truncated = { ...record, details: { truncated: true, resourceCount: resources.length } };
+  const withNames = JSON.stringify(truncated);
   if (Buffer.byteLength(withNames) <= MAX_RECORD_BYTES) return withNames;
-  return JSON.stringify({ ...brief, resources: record.resources.slice(0, KEPT_RESOURCES) });
+  return JSON.stringify({ ...truncated, resources: record.resources.slice(0, KEPT_RESOURCES) });
 }

@@ -66,7 +66,7 @@ function alterConfigs({ resources, validateOnly }: v1.IncrementalAlterConfigsReq
 }
 
 /** A change of the named resources. The request is its details, without the fields that only control the call. */
-function of(resourceType: string, names: readonly (string | number)[], request: object = {}): Change | undefined {
+function changeOf(resourceType: string, names: readonly (string | number)[], request: object = {}): Change | undefined {
   const { timeoutMs: _timeoutMs, validateOnly, ...details } = request as Readonly<Record<string, unknown>>;
   if (validateOnly === true || names.length === 0) return undefined;
   return { resourceType, resources: [...new Set(names.map(String))], details };
@@ -100,61 +100,65 @@ export const CHANGES: Readonly<Record<string, Describe>> = {
         Object.entries(topic.configs).map(([key, value]) => [key, shown('topic', key, value)]),
       ),
     }));
-    return of('TOPIC', named(topics), { ...request, topics });
+    return changeOf('TOPIC', named(topics), { ...request, topics });
   },
-  DeleteTopics: ({ names }: v1.DeleteTopicsRequest) => of('TOPIC', names),
-  CreatePartitions: (request: v1.CreatePartitionsRequest) => of('TOPIC', named(request.topics), request),
-  DeleteRecords: (request: v1.DeleteRecordsRequest) => of('TOPIC', topicsOf(request.entries), request),
+  DeleteTopics: ({ names }: v1.DeleteTopicsRequest) => changeOf('TOPIC', names),
+  CreatePartitions: (request: v1.CreatePartitionsRequest) => changeOf('TOPIC', named(request.topics), request),
+  DeleteRecords: (request: v1.DeleteRecordsRequest) => changeOf('TOPIC', topicsOf(request.entries), request),
   IncrementalAlterConfigs: alterConfigs,
   AlterPartitionReassignments: (request: v1.AlterPartitionReassignmentsRequest) =>
-    of('TOPIC', topicsOf(request.partitions), request),
+    changeOf('TOPIC', topicsOf(request.partitions), request),
   ElectLeaders: (request: v1.ElectLeadersRequest) =>
-    of('TOPIC', request.topics.length === 0 ? ['*'] : topicsOf(request.topics), {
+    changeOf('TOPIC', request.topics.length === 0 ? ['*'] : topicsOf(request.topics), {
       ...request,
       type: nameOf(v1.ElectionType, request.type),
     }),
-  AlterReplicaLogDirs: (request: v1.AlterReplicaLogDirsRequest) => of('TOPIC', topicsOf(request.replicas), request),
+  AlterReplicaLogDirs: (request: v1.AlterReplicaLogDirsRequest) =>
+    changeOf('TOPIC', topicsOf(request.replicas), request),
   AlterMirrors: (request: v1.AlterMirrorsRequest) =>
-    of('MIRROR', [request.link], { ...request, action: nameOf(v1.MirrorAction, request.action) }),
+    changeOf('MIRROR', [request.link], { ...request, action: nameOf(v1.MirrorAction, request.action) }),
 
-  DecommissionBroker: (request: v1.DecommissionBrokerRequest) => of('BROKER', [request.brokerId], request),
-  UnregisterBroker: (request: v1.UnregisterBrokerRequest) => of('BROKER', [request.brokerId], request),
-  AddVoter: (request: v1.AddVoterRequest) => of('CONTROLLER', [request.id], request),
-  RemoveVoter: (request: v1.RemoveVoterRequest) => of('CONTROLLER', [request.id], request),
-  TransferQuorumLeadership: (request: v1.TransferQuorumLeadershipRequest) => of('CONTROLLER', [request.to], request),
+  DecommissionBroker: (request: v1.DecommissionBrokerRequest) => changeOf('BROKER', [request.brokerId], request),
+  UnregisterBroker: (request: v1.UnregisterBrokerRequest) => changeOf('BROKER', [request.brokerId], request),
+  AddVoter: (request: v1.AddVoterRequest) => changeOf('CONTROLLER', [request.id], request),
+  RemoveVoter: (request: v1.RemoveVoterRequest) => changeOf('CONTROLLER', [request.id], request),
+  TransferQuorumLeadership: (request: v1.TransferQuorumLeadershipRequest) =>
+    changeOf('CONTROLLER', [request.to], request),
   AlterHealing: (request: v1.AlterHealingRequest) =>
-    of('CLUSTER', [CLUSTER_NAME], { ...request, mode: nameOf(v1.HealingMode, request.mode) }),
-  UpdateFeatures: (request: v1.UpdateFeaturesRequest) => of('FEATURE', named(request.updates), request),
+    changeOf('CLUSTER', [CLUSTER_NAME], { ...request, mode: nameOf(v1.HealingMode, request.mode) }),
+  UpdateFeatures: (request: v1.UpdateFeaturesRequest) => changeOf('FEATURE', named(request.updates), request),
 
   // The commits of members and transactions are part of consuming.
   CommitOffsets: ({ groupId, memberId, transaction, offsets }: v1.CommitOffsetsRequest) =>
     memberId !== '' || transaction !== undefined
       ? undefined
-      : of('GROUP', [groupId], { offsets: offsets.map(({ partition, offset }) => ({ ...partition, offset })) }),
-  DeleteOffsets: ({ groupId, partitions }: v1.DeleteOffsetsRequest) => of('GROUP', [groupId], { partitions }),
-  DeleteGroups: ({ groupIds }: v1.DeleteGroupsRequest) => of('GROUP', groupIds),
+      : changeOf('GROUP', [groupId], { offsets: offsets.map(({ partition, offset }) => ({ ...partition, offset })) }),
+  DeleteOffsets: ({ groupId, partitions }: v1.DeleteOffsetsRequest) => changeOf('GROUP', [groupId], { partitions }),
+  DeleteGroups: ({ groupIds }: v1.DeleteGroupsRequest) => changeOf('GROUP', groupIds),
   AlterShareGroupOffsets: ({ groupId, offsets }: v1.AlterShareGroupOffsetsRequest) =>
-    of('GROUP', [groupId], { offsets }),
-  AlterShareGroupConfig: ({ groupId, config }: v1.AlterShareGroupConfigRequest) => of('GROUP', [groupId], { config }),
-  DeleteShareGroups: ({ groupIds }: v1.DeleteShareGroupsRequest) => of('GROUP', groupIds),
+    changeOf('GROUP', [groupId], { offsets }),
+  AlterShareGroupConfig: ({ groupId, config }: v1.AlterShareGroupConfigRequest) =>
+    changeOf('GROUP', [groupId], { config }),
+  DeleteShareGroups: ({ groupIds }: v1.DeleteShareGroupsRequest) => changeOf('GROUP', groupIds),
   WriteShareGroupState: ({ state = v1.ShareGroupState.create() }: v1.WriteShareGroupStateRequest) =>
-    of('GROUP', [state.groupId], {
+    changeOf('GROUP', [state.groupId], {
       ...state,
       partitions: state.partitions.map(({ topic, partition, startOffset }) => ({ topic, partition, startOffset })),
     }),
-  AbortTransaction: (request: v1.AbortTransactionRequest) => of('TRANSACTIONAL_ID', [request.transactionalId], request),
+  AbortTransaction: (request: v1.AbortTransactionRequest) =>
+    changeOf('TRANSACTIONAL_ID', [request.transactionalId], request),
 
   RegisterSchema: ({ subject }: v1.RegisterSchemaRequest, response?: v1.RegisterSchemaResponse) =>
-    of('SUBJECT', [subject], { id: response?.version?.id, version: response?.version?.version }),
-  DeleteSchemas: (request: v1.DeleteSchemasRequest) => of('SUBJECT', [request.subject], request),
-  AlterSchemaConfig: (request: v1.AlterSchemaConfigRequest) => of('SUBJECT', [request.subject || '*'], request),
+    changeOf('SUBJECT', [subject], { id: response?.version?.id, version: response?.version?.version }),
+  DeleteSchemas: (request: v1.DeleteSchemasRequest) => changeOf('SUBJECT', [request.subject], request),
+  AlterSchemaConfig: (request: v1.AlterSchemaConfigRequest) => changeOf('SUBJECT', [request.subject || '*'], request),
 
   CreateDelegationToken: (request: v1.CreateDelegationTokenRequest, response?: v1.CreateDelegationTokenResponse) =>
-    of('DELEGATION_TOKEN', [response?.token?.tokenId ?? ''], request),
+    changeOf('DELEGATION_TOKEN', [response?.token?.tokenId ?? ''], request),
   RenewDelegationToken: ({ tokenId, ...rest }: v1.RenewDelegationTokenRequest) =>
-    of('DELEGATION_TOKEN', [tokenIdOf(tokenId)], rest),
+    changeOf('DELEGATION_TOKEN', [tokenIdOf(tokenId)], rest),
   ExpireDelegationToken: ({ tokenId, ...rest }: v1.ExpireDelegationTokenRequest) =>
-    of('DELEGATION_TOKEN', [tokenIdOf(tokenId)], rest),
+    changeOf('DELEGATION_TOKEN', [tokenIdOf(tokenId)], rest),
 };
 
 /** The topics that a message may create automatically, by method name. */

@@ -19,7 +19,7 @@ interface Source {
 
 export class EventLimits {
   readonly #sources = new Map<string, Source>();
-  #omittedOfOthers = 0;
+  #omittedFromOtherSources = 0;
 
   /** Whether to record the event. Events with the same source and key are repeats of each other. */
   admits(event: AuditEvent, name: string, key: string, maxRepeats: number): boolean {
@@ -30,7 +30,7 @@ export class EventLimits {
       repeats: new Map<string, number>(),
     };
     if (!this.#sources.has(name) && this.#sources.size >= MAX_SOURCES) {
-      this.#omittedOfOthers += 1;
+      this.#omittedFromOtherSources += 1;
       return false;
     }
     this.#sources.set(name, source);
@@ -48,12 +48,12 @@ export class EventLimits {
   endWindow(action: string): readonly AuditEvent[] {
     const summary = (count: number): AuditEvent => ({ action, outcome: 'omitted', details: { count } });
     const summaries = [...this.#sources].flatMap(([source, { isPrincipal, omitted }]) => {
-      const who = isPrincipal ? { principal: source } : { address: source };
-      return omitted === 0 ? [] : [{ ...summary(omitted), ...who }];
+      const origin = isPrincipal ? { principal: source } : { address: source };
+      return omitted === 0 ? [] : [{ ...summary(omitted), ...origin }];
     });
-    const others = this.#omittedOfOthers === 0 ? [] : [summary(this.#omittedOfOthers)];
+    const others = this.#omittedFromOtherSources === 0 ? [] : [summary(this.#omittedFromOtherSources)];
     this.#sources.clear();
-    this.#omittedOfOthers = 0;
+    this.#omittedFromOtherSources = 0;
     return [...summaries, ...others];
   }
 }

@@ -63,6 +63,6 @@ const NOTHING_ASSIGNED = {
 /** The initial state of a member before any of its records are applied. */
 function unassigned(id: string): StreamsMember {
   const identity = { instanceId: '', rackId: '', clientId: '', clientHost: '', processId: '' };
-  const what = { rebalanceTimeoutMs: 0, topologyEpoch: 0, userEndpoint: undefined, clientTags: {} };
-  return { id, ...identity, ...what, target: new Set(), ...NOTHING_ASSIGNED };
+  const defaults = { rebalanceTimeoutMs: 0, topologyEpoch: 0, userEndpoint: undefined, clientTags: {} };
+  return { id, ...identity, ...defaults, target: new Set(), ...NOTHING_ASSIGNED };
 }

@@ -56,8 +56,8 @@ export function describeAsGroup(group: GroupImage, image: MetadataImage | undefi
   const members = sortedStreamsMembers(streams).map((member): DescribedMember => {
     const { id: memberId, instanceId, rackId, clientId, clientHost, assigned, target } = member;
     const identity = { memberId, instanceId, rackId, clientId, clientHost, epoch: member.epoch };
-    const what = { assignment: partitionsOf(assigned.keys()), target: partitionsOf(target) };
-    return { ...identity, topicNames, topicPattern: '', ...what };
+    const assignments = { assignment: partitionsOf(assigned.keys()), target: partitionsOf(target) };
+    return { ...identity, topicNames, topicPattern: '', ...assignments };
   });
   const state = stateOf(group);
   return { groupId, state, epoch, targetEpoch, assignor: 'sticky', protocolType: STREAMS, members };

@@ -9,57 +9,57 @@ import { runs } from '../../../../../../test/support/runs.js';
 import type { TestCoordinator } from '../test-kit/coordinator.js';
 import { TestInstance, settle, streamsCoordinator } from '../test-kit/instance.js';
 
-const LIVES = runs(25);
+const SEEDS = runs(25);
 const STEPS = 120;
 const PARTITIONS = 5;
 const SESSION_MS = 45_000;
 
-class Life {
-  readonly at: TestCoordinator;
+class RandomizedRun {
+  readonly coordinator: TestCoordinator;
   readonly random: SeededRandom;
   readonly standbys: number;
   instances: TestInstance[] = [];
-  #made = 0;
+  #created = 0;
 
   constructor(seed: number) {
     this.random = new SeededRandom(seed);
     this.standbys = this.random.below(2);
-    this.at = streamsCoordinator(PARTITIONS, { standbyReplicas: this.standbys, sessionTimeoutMs: SESSION_MS });
+    this.coordinator = streamsCoordinator(PARTITIONS, { standbyReplicas: this.standbys, sessionTimeoutMs: SESSION_MS });
   }
 
   step(): void {
-    const { at, random } = this;
+    const { coordinator, random } = this;
     const one = this.instances[random.below(Math.max(1, this.instances.length))];
     const chance = random.below(100);
     if (chance < 12 && this.instances.length < 6) {
-      const id = `m${this.#made++}`;
-      const instance = new TestInstance(at, id, { processId: `p${random.below(4)}` });
+      const id = `m${this.#created++}`;
+      const instance = new TestInstance(coordinator, id, { processId: `p${random.below(4)}` });
       instance.join();
       this.instances.push(instance);
-    } else if (chance < 16) at.move({ compacted: random.below(2) === 0 });
+    } else if (chance < 16) coordinator.move({ compacted: random.below(2) === 0 });
     else if (one === undefined) return;
     else if (chance < 20) {
-      one.say({ memberEpoch: -1 });
+      one.send({ memberEpoch: -1 });
       this.#forget(one);
     } else if (chance < 23) {
       // The instance crashes. Its tasks are released when its session expires.
       this.#forget(one);
       for (let passed = 0; passed <= SESSION_MS; passed += 1_000) {
-        at.pass(1_000);
-        at.tick();
-        if (passed % 10_000 === 0) for (const instance of this.instances) this.beat(instance);
+        coordinator.advance(1_000);
+        coordinator.tick();
+        if (passed % 10_000 === 0) for (const instance of this.instances) this.heartbeat(instance);
       }
     } else if (chance < 30) {
       // The response is lost.
       const { epoch, tasks } = one;
-      this.beat(one);
+      this.heartbeat(one);
       if (one.epoch > 0) Object.assign(one, { epoch, tasks });
-    } else this.beat(one);
+    } else this.heartbeat(one);
   }
 
-  beat(one: TestInstance): void {
+  heartbeat(one: TestInstance): void {
     try {
-      one.beat();
+      one.heartbeat();
     } catch (error) {
       if (!(error instanceof BarnabasError)) throw error;
       expect(['UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH']).toContain(error.errorName);
@@ -84,15 +84,15 @@ class Life {
 }
 
 test('a task is never active on two instances, and all tasks are eventually assigned', () => {
-  for (let seed = 1; seed <= LIVES; seed++) {
-    const life = new Life(seed);
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const run = new RandomizedRun(seed);
     for (let step = 0; step < STEPS; step++) {
-      life.step();
-      life.check();
+      run.step();
+      run.check();
     }
-    const { at, instances, standbys } = life;
+    const { coordinator, instances, standbys } = run;
     if (instances.length === 0) continue;
-    for (const one of instances) life.beat(one);
+    for (const one of instances) run.heartbeat(one);
     settle(instances);
     const counts = instances.map(({ active }) => active.length);
     expect([seed, counts.reduce((sum, count) => sum + count, 0)]).toEqual([seed, 2 * PARTITIONS]);
@@ -101,8 +101,8 @@ test('a task is never active on two instances, and all tasks are eventually assi
     const copies = instances.flatMap(({ tasks }) => [...tasks].filter((key) => key.startsWith('standby/')));
     expect(copies).toHaveLength(PARTITIONS * Math.min(standbys, processes - 1));
     // A balanced assignment stays unchanged.
-    const { length } = at.log;
+    const { length } = coordinator.log;
     settle(instances);
-    expect(at.log).toHaveLength(length);
+    expect(coordinator.log).toHaveLength(length);
   }
 });

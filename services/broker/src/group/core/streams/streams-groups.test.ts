@@ -1,19 +1,19 @@
 /** The rules of streams groups, one per test. streams-groups.property.test.ts has the randomized runs. */
 import { v1 } from '@barnabas/protocol';
-import { refused } from '../test-kit/coordinator.js';
+import { errorNameOf } from '../test-kit/coordinator.js';
 import { GROUP, TOPOLOGY, TestInstance, settle, streamsCoordinator } from '../test-kit/instance.js';
 import { configureTopology } from './topology.js';
 
 const { StreamsStatusCode } = v1;
 
 test('assigns tasks evenly after the initial rebalance delay', () => {
-  const at = streamsCoordinator(4, { initialRebalanceDelayMs: 3_000 });
-  const [a, b] = [new TestInstance(at, 'a'), new TestInstance(at, 'b')];
+  const coordinator = streamsCoordinator(4, { initialRebalanceDelayMs: 3_000 });
+  const [a, b] = [new TestInstance(coordinator, 'a'), new TestInstance(coordinator, 'b')];
   a.join();
   b.join();
   expect([a.epoch, a.tasks.size, a.statuses]).toEqual([1, 0, [StreamsStatusCode.ASSIGNMENT_DELAYED]]);
-  at.pass(3_000);
-  at.tick();
+  coordinator.advance(3_000);
+  coordinator.tick();
   settle([a, b]);
   expect([a.active.length, b.active.length, a.statuses]).toEqual([4, 4, []]);
   // Each member gets half of each subtopology, because stateful tasks are balanced separately.
@@ -21,110 +21,114 @@ test('assigns tasks evenly after the initial rebalance delay', () => {
 });
 
 test('moves a task only after its owner has released it', () => {
-  const at = streamsCoordinator();
-  const [a, b] = [new TestInstance(at, 'a'), new TestInstance(at, 'b')];
+  const coordinator = streamsCoordinator();
+  const [a, b] = [new TestInstance(coordinator, 'a'), new TestInstance(coordinator, 'b')];
   a.join();
   expect(a.active).toHaveLength(8);
   const before = a.tasks;
   b.join();
   expect(b.active).toHaveLength(0);
   // The member must release some tasks, but still reports all of them.
-  a.beat();
+  a.heartbeat();
   const kept = a.tasks;
   expect(kept.size).toBe(4);
   a.tasks = before;
-  a.beat();
-  b.beat();
+  a.heartbeat();
+  b.heartbeat();
   expect(b.active).toHaveLength(0);
   a.tasks = kept;
-  a.beat();
-  b.beat();
+  a.heartbeat();
+  b.heartbeat();
   expect(b.active).toHaveLength(4);
   expect([...a.tasks].filter((key) => b.tasks.has(key))).toEqual([]);
 });
 
 test('removes a member whose session expires or that releases its tasks too late', () => {
-  const at = streamsCoordinator();
-  const [a, b] = [new TestInstance(at, 'a', { rebalanceTimeoutMs: 10_000 }), new TestInstance(at, 'b')];
+  const coordinator = streamsCoordinator();
+  const [a, b] = [
+    new TestInstance(coordinator, 'a', { rebalanceTimeoutMs: 10_000 }),
+    new TestInstance(coordinator, 'b'),
+  ];
   a.join();
   const all = a.tasks;
   b.join();
-  a.beat();
-  const pass = (seconds: number, each: () => void = () => undefined): void => {
+  a.heartbeat();
+  const advance = (seconds: number, each: () => void = () => undefined): void => {
     for (let second = 0; second < seconds; second++) {
-      at.pass(1_000);
-      at.tick();
+      coordinator.advance(1_000);
+      coordinator.tick();
       each();
     }
   };
-  pass(9, () => {
+  advance(9, () => {
     a.tasks = all;
-    a.beat();
+    a.heartbeat();
   });
-  b.beat();
+  b.heartbeat();
   expect(b.active).toHaveLength(0);
-  pass(1);
-  b.beat();
+  advance(1);
+  b.heartbeat();
   expect(b.active).toHaveLength(8);
-  expect(refused(() => a.beat())).toBe('UNKNOWN_MEMBER_ID');
-  pass(44);
-  expect(at.shard.listGroups(new Set()).response).toMatchObject([{ state: 'Stable', members: 1 }]);
-  pass(1);
-  expect(at.shard.listGroups(new Set()).response).toMatchObject([{ state: 'Empty', protocolType: 'streams' }]);
+  expect(errorNameOf(() => a.heartbeat())).toBe('UNKNOWN_MEMBER_ID');
+  advance(44);
+  expect(coordinator.shard.listGroups(new Set()).response).toMatchObject([{ state: 'Stable', members: 1 }]);
+  advance(1);
+  expect(coordinator.shard.listGroups(new Set()).response).toMatchObject([{ state: 'Empty', protocolType: 'streams' }]);
 });
 
 test('resends a lost response, and fences a member with an older epoch', () => {
-  const at = streamsCoordinator();
-  const [a, b] = [new TestInstance(at, 'a'), new TestInstance(at, 'b')];
+  const coordinator = streamsCoordinator();
+  const [a, b] = [new TestInstance(coordinator, 'a'), new TestInstance(coordinator, 'b')];
   a.join();
   b.join();
   settle([a, b]);
   const { epoch, tasks } = b;
-  at.take(
-    at.shard.streamsHeartbeat(
+  coordinator.take(
+    coordinator.shard.streamsHeartbeat(
       v1.StreamsGroupHeartbeatRequest.create({ ...a.facts, groupId: GROUP, memberId: 'a', memberEpoch: -1 }),
-      at.now,
-      at.metadata.image,
+      coordinator.now,
+      coordinator.metadata.image,
     ),
   );
-  b.beat();
+  b.heartbeat();
   expect(b.epoch).toBeGreaterThan(epoch);
   // The member repeats its previous heartbeat.
   Object.assign(b, { epoch, tasks });
-  b.beat();
+  b.heartbeat();
   expect(b.active).toHaveLength(8);
   b.epoch = 1;
-  expect(refused(() => b.beat())).toBe('FENCED_MEMBER_EPOCH');
+  expect(errorNameOf(() => b.heartbeat())).toBe('FENCED_MEMBER_EPOCH');
   b.join();
   expect(b.active).toHaveLength(8);
 });
 
 test('reports missing source topics, and lists the internal topics to create with their partition counts', () => {
-  const at = streamsCoordinator(0);
-  const a = new TestInstance(at, 'a');
+  const coordinator = streamsCoordinator(0);
+  const a = new TestInstance(coordinator, 'a');
   a.join();
   expect(a.statuses).toEqual([StreamsStatusCode.MISSING_SOURCE_TOPICS]);
-  const listed = at.shard.listGroups(new Set(), at.metadata.image).response;
+  const listed = coordinator.shard.listGroups(new Set(), coordinator.metadata.image).response;
   expect(listed).toMatchObject([{ groupId: GROUP, isNotReady: true }]);
-  at.follow(at.metadata.addTopic('in', 3));
-  const { topicsToCreate } = a.beat();
+  coordinator.follow(coordinator.metadata.addTopic('in', 3));
+  const { topicsToCreate } = a.heartbeat();
   expect(topicsToCreate).toMatchObject([
     { name: 'words-repartition', partitions: 3 },
     { name: 'words-changelog', partitions: 3 },
   ]);
   expect(a.statuses).toEqual([StreamsStatusCode.MISSING_INTERNAL_TOPICS]);
-  for (const { name, partitions } of topicsToCreate) at.follow(at.metadata.addTopic(name, partitions));
-  a.beat();
+  for (const { name, partitions } of topicsToCreate)
+    coordinator.follow(coordinator.metadata.addTopic(name, partitions));
+  a.heartbeat();
   expect([a.active.length, a.statuses]).toEqual([6, []]);
-  at.follow(at.metadata.remove('in'));
-  a.beat();
+  coordinator.follow(coordinator.metadata.remove('in'));
+  a.heartbeat();
   expect([a.active.length, a.statuses]).toEqual([0, [StreamsStatusCode.MISSING_SOURCE_TOPICS]]);
 });
 
 test('places standby tasks in other processes, which take over when the active members leave', () => {
-  const at = streamsCoordinator(4, { standbyReplicas: 1 });
+  const coordinator = streamsCoordinator(4, { standbyReplicas: 1 });
   const instances = ['a', 'b', 'c'].map(
-    (id) => new TestInstance(at, id, { processId: id === 'c' ? 'p-b' : `p-${id}` }),
+    (id) => new TestInstance(coordinator, id, { processId: id === 'c' ? 'p-b' : `p-${id}` }),
   );
   const [a, b, c] = instances as [TestInstance, TestInstance, TestInstance];
   for (const one of instances) one.join();
@@ -134,79 +138,79 @@ test('places standby tasks in other processes, which take over when the active m
   const shared = new Set([...b.active, ...c.active].map((key) => key.slice('active/'.length)));
   expect([...copiesOf(b), ...copiesOf(c)].filter((task) => shared.has(task))).toEqual([]);
   const copies = copiesOf(a).filter((task) => !a.tasks.has(`active/${task}`));
-  b.say({ memberEpoch: -1 });
-  c.say({ memberEpoch: -1 });
+  b.send({ memberEpoch: -1 });
+  c.send({ memberEpoch: -1 });
   settle([a]);
   expect(copies.length).toBeGreaterThan(0);
   expect(a.active).toHaveLength(8);
 });
 
 test('a static member that rejoins gets its tasks back without affecting other members', () => {
-  const at = streamsCoordinator();
-  const [a, b] = [new TestInstance(at, 'a', { instanceId: 'one' }), new TestInstance(at, 'b')];
+  const coordinator = streamsCoordinator();
+  const [a, b] = [new TestInstance(coordinator, 'a', { instanceId: 'one' }), new TestInstance(coordinator, 'b')];
   a.join();
   b.join();
   settle([a, b]);
-  const [own, others] = [a.active, b.active];
-  const again = new TestInstance(at, 'c', { instanceId: 'one', processId: 'p-a' });
-  expect(refused(() => again.join())).toBe('UNRELEASED_INSTANCE_ID');
-  a.say({ memberEpoch: -2 });
-  b.beat();
+  const [staticTasks, others] = [a.active, b.active];
+  const again = new TestInstance(coordinator, 'c', { instanceId: 'one', processId: 'p-a' });
+  expect(errorNameOf(() => again.join())).toBe('UNRELEASED_INSTANCE_ID');
+  a.send({ memberEpoch: -2 });
+  b.heartbeat();
   expect(b.active).toEqual(others);
   again.join();
   settle([again, b]);
-  expect([again.active, b.active]).toEqual([own, others]);
-  expect(refused(() => a.say({ memberEpoch: 3, instanceId: 'one' }))).toBe('FENCED_INSTANCE_ID');
+  expect([again.active, b.active]).toEqual([staticTasks, others]);
+  expect(errorNameOf(() => a.send({ memberEpoch: 3, instanceId: 'one' }))).toBe('FENCED_INSTANCE_ID');
 });
 
 test('accepts a changed topology only after the old application has left the group', () => {
-  const at = streamsCoordinator();
-  const [a, b] = [new TestInstance(at, 'a'), new TestInstance(at, 'b')];
+  const coordinator = streamsCoordinator();
+  const [a, b] = [new TestInstance(coordinator, 'a'), new TestInstance(coordinator, 'b')];
   a.join();
   const [first] = TOPOLOGY.subtopologies;
   const topology = { epoch: 0, subtopologies: first === undefined ? [] : [{ ...first, repartitionSinkTopics: [] }] };
-  expect(refused(() => b.join({ topology }))).toBe('INVALID_REQUEST');
-  a.say({ memberEpoch: a.epoch, shutdownApplication: true });
+  expect(errorNameOf(() => b.join({ topology }))).toBe('INVALID_REQUEST');
+  a.send({ memberEpoch: a.epoch, shutdownApplication: true });
   expect(a.statuses).toEqual([StreamsStatusCode.SHUTDOWN_APPLICATION]);
-  at.move();
-  a.beat();
+  coordinator.move();
+  a.heartbeat();
   expect(a.statuses).toEqual([StreamsStatusCode.SHUTDOWN_APPLICATION]);
-  a.say({ memberEpoch: -1 });
+  a.send({ memberEpoch: -1 });
   b.join({ topology });
   expect([b.active.length, b.statuses]).toEqual([4, []]);
 });
 
 test('only members can commit, and only for tasks that they owned at their epoch', () => {
-  const at = streamsCoordinator();
-  const [a, b] = [new TestInstance(at, 'a'), new TestInstance(at, 'b')];
+  const coordinator = streamsCoordinator();
+  const [a, b] = [new TestInstance(coordinator, 'a'), new TestInstance(coordinator, 'b')];
   a.join();
   const commit = (memberId: string, memberEpoch: number, partition: number) => () =>
-    at.commit({
+    coordinator.commit({
       groupId: GROUP,
       memberId,
       memberEpoch,
       incarnation: 0,
-      offsets: [{ topicId: at.metadata.topicId('in'), partition, offset: 5, leaderEpoch: -1, metadata: '' }],
+      offsets: [{ topicId: coordinator.metadata.topicId('in'), partition, offset: 5, leaderEpoch: -1, metadata: '' }],
     });
   const old = a.epoch;
   b.join();
   settle([a, b]);
   const numberOf = (one: TestInstance) => Number(one.active[0]?.split('/')[2]);
   expect(commit('a', old, numberOf(a))()).toEqual([undefined]);
-  expect(refused(commit('a', old, numberOf(b)))).toBe('STALE_MEMBER_EPOCH');
-  expect(refused(commit('b', old, numberOf(b)))).toBe('STALE_MEMBER_EPOCH');
-  expect(refused(commit('', -1, 0))).toBe('UNKNOWN_MEMBER_ID');
-  expect(refused(() => at.take(at.shard.deleteGroup(GROUP)))).toBe('NON_EMPTY_GROUP');
-  for (const one of [a, b]) one.say({ memberEpoch: -1 });
+  expect(errorNameOf(commit('a', old, numberOf(b)))).toBe('STALE_MEMBER_EPOCH');
+  expect(errorNameOf(commit('b', old, numberOf(b)))).toBe('STALE_MEMBER_EPOCH');
+  expect(errorNameOf(commit('', -1, 0))).toBe('UNKNOWN_MEMBER_ID');
+  expect(errorNameOf(() => coordinator.take(coordinator.shard.deleteGroup(GROUP)))).toBe('NON_EMPTY_GROUP');
+  for (const one of [a, b]) one.send({ memberEpoch: -1 });
   expect(commit('', -1, 0)()).toEqual([undefined]);
-  at.take(at.shard.deleteGroup(GROUP));
-  at.move({ compacted: true });
-  expect(at.shard.size).toBe(0);
+  coordinator.take(coordinator.shard.deleteGroup(GROUP));
+  coordinator.move({ compacted: true });
+  expect(coordinator.shard.size).toBe(0);
 });
 
 test('rejects mixing streams and consumer members, and requires the streams.version feature', () => {
-  const at = streamsCoordinator();
-  const a = new TestInstance(at, 'a');
+  const coordinator = streamsCoordinator();
+  const a = new TestInstance(coordinator, 'a');
   const consumer = {
     groupId: GROUP,
     memberId: 'c',
@@ -216,23 +220,25 @@ test('rejects mixing streams and consumer members, and requires the streams.vers
     rebalanceTimeoutMs: 1,
   };
   a.join();
-  expect(refused(() => at.heartbeat(consumer))).toBe('INCONSISTENT_GROUP_PROTOCOL');
-  a.say({ memberEpoch: -1 });
-  at.heartbeat(consumer);
-  expect(refused(() => a.join())).toBe('INCONSISTENT_GROUP_PROTOCOL');
-  at.heartbeat({ ...consumer, memberEpoch: -1 });
-  expect(at.shard.listGroups(new Set()).response).toMatchObject([{ protocolType: '', state: 'Empty' }]);
+  expect(errorNameOf(() => coordinator.heartbeat(consumer))).toBe('INCONSISTENT_GROUP_PROTOCOL');
+  a.send({ memberEpoch: -1 });
+  coordinator.heartbeat(consumer);
+  expect(errorNameOf(() => a.join())).toBe('INCONSISTENT_GROUP_PROTOCOL');
+  coordinator.heartbeat({ ...consumer, memberEpoch: -1 });
+  expect(coordinator.shard.listGroups(new Set()).response).toMatchObject([{ protocolType: '', state: 'Empty' }]);
   // The member rejoins at the epoch that the group has reached.
   a.join();
   expect(a.active).toHaveLength(8);
-  at.metadata.setFeature('streams.version', 0);
-  expect(refused(() => a.join())).toBe('UNSUPPORTED_VERSION');
+  coordinator.metadata.setFeature('streams.version', 0);
+  expect(errorNameOf(() => a.join())).toBe('UNSUPPORTED_VERSION');
 });
 
 describe('the topics of a topology', () => {
   const topic = (name: string, partitions = 0) => v1.StreamsInternalTopic.create({ name, partitions });
   const configured = (subtopologies: readonly Partial<v1.Subtopology>[], topics: Readonly<Record<string, number>>) => {
-    const all = subtopologies.map((one, at) => v1.Subtopology.create({ subtopologyId: `${at}`, ...one }));
+    const all = subtopologies.map((one, coordinator) =>
+      v1.Subtopology.create({ subtopologyId: `${coordinator}`, ...one }),
+    );
     return configureTopology({ epoch: 0, subtopologies: all }, (name) => {
       return topics[name] === undefined ? undefined : { id: name, partitions: topics[name] };
     });
@@ -255,9 +261,13 @@ describe('the topics of a topology', () => {
   });
 
   test('copartitioned topics must have the same partition count, which repartition topics inherit', () => {
-    const joins = (names: string[], own: v1.StreamsInternalTopic) => [
-      { sourceTopics: ['wide'], repartitionSinkTopics: [own.name] },
-      { sourceTopics: names, repartitionSourceTopics: [own], copartitionGroups: [{ topics: [...names, own.name] }] },
+    const joins = (names: string[], staticTasks: v1.StreamsInternalTopic) => [
+      { sourceTopics: ['wide'], repartitionSinkTopics: [staticTasks.name] },
+      {
+        sourceTopics: names,
+        repartitionSourceTopics: [staticTasks],
+        copartitionGroups: [{ topics: [...names, staticTasks.name] }],
+      },
     ];
     const topics = { wide: 8, a: 3, b: 4 };
     expect(configured(joins(['a'], topic('r')), topics).topicsToCreate).toMatchObject([{ name: 'r', partitions: 3 }]);

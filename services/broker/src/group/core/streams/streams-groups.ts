@@ -172,7 +172,7 @@ export class StreamsGroups {
         .filter(([{ role }]) => role === 'active')
         .map(([task, epoch]) => [taskId(task), epoch]),
     );
-    const isOwn = ({ topicId, partition }: TopicPartitionId): boolean =>
+    const isOwned = ({ topicId, partition }: TopicPartitionId): boolean =>
       subtopologies.some(({ id: subtopologyId, topics }) => {
         const epoch = since.get(taskId({ subtopologyId, partition }));
         return (
@@ -181,7 +181,7 @@ export class StreamsGroups {
           topics.some(({ name }) => name === image.topics.withId(topicId)?.name)
         );
       });
-    if (claim.memberEpoch < member.epoch && offsets.every(isOwn)) return;
+    if (claim.memberEpoch < member.epoch && offsets.every(isOwned)) return;
     throw staleEpoch(member, claim.memberEpoch);
   }
 

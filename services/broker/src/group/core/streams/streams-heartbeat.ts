@@ -13,9 +13,9 @@ import { JOINING_EPOCH, LEAVING_EPOCH, STATIC_LEAVING_EPOCH } from '../group-ima
 import type { GroupImage } from '../group-image.js';
 import { groupRecord, targetRecord } from '../member-records.js';
 import type { Plan } from '../decision-plan.js';
-import { OWNS_NOTHING, UNKNOWN_OWNERSHIP, reconcile } from '../reconciliation.js';
+import { NO_OWNED_PARTITIONS, UNKNOWN_OWNERSHIP, reconcile } from '../reconciliation.js';
 import type { OwnershipReport } from '../reconciliation.js';
-import { answerTo, leftGroupResponse } from './streams-response.js';
+import { buildStreamsResponse, leftGroupResponse } from './streams-response.js';
 import { NO_STREAMS, blockerOf, holderOf } from './streams-image.js';
 import type { StreamsMember } from './streams-image.js';
 import {
@@ -49,7 +49,7 @@ export function streamsHeartbeat(
     case JOINING_EPOCH:
       return join(plan, request, context);
     default:
-      return live(plan, request, context);
+      return updateMember(plan, request, context);
   }
 }
 
@@ -92,7 +92,7 @@ function join(plan: Plan, request: StreamsHeartbeat, context: StreamsContext): S
   const before = known ?? holder;
   if (holder !== undefined && holder.id !== memberId) takeOver(plan, groupId, holder, memberId);
   const isChanged = describe(plan, request) || before === undefined;
-  return settle(plan, request, { isChanged, report: OWNS_NOTHING }, context);
+  return settle(plan, request, { isChanged, report: NO_OWNED_PARTITIONS }, context);
 }
 
 /** Starts the group at epoch 1 or higher, because a member with epoch 0 would join again. */
@@ -129,7 +129,7 @@ function takeOver(plan: Plan, groupId: string, old: StreamsMember, memberId: str
 
 // --- regular heartbeats ---
 
-function live(plan: Plan, request: StreamsHeartbeat, context: StreamsContext): StreamsResponse {
+function updateMember(plan: Plan, request: StreamsHeartbeat, context: StreamsContext): StreamsResponse {
   const member = memberOf(plan, request);
   const { groupId, memberEpoch, owned, appliedVersion } = request;
   const tasks = owned && fromTasks(owned);
@@ -221,7 +221,7 @@ function settle(
   const member = memberOf(plan, { groupId, memberId });
   const current = reconciled(plan.group(groupId), member, report);
   if (current !== member) plan.add(streamsAssignmentRecord(groupId, memberId, current));
-  return answerTo(request, plan.group(groupId), context);
+  return buildStreamsResponse(request, plan.group(groupId), context);
 }
 
 function reconciled(group: GroupImage, member: StreamsMember, report: OwnershipReport): ReturnType<typeof reconcile> {

@@ -17,7 +17,11 @@ import type { ConfiguredTopology } from './topology.js';
 
 const { StreamsStatusCode } = v1;
 
-export function answerTo(request: StreamsHeartbeat, group: GroupImage, context: StreamsContext): StreamsResponse {
+export function buildStreamsResponse(
+  request: StreamsHeartbeat,
+  group: GroupImage,
+  context: StreamsContext,
+): StreamsResponse {
   const { settings, image } = context;
   const { heartbeatIntervalMs, taskOffsetIntervalMs, acceptableRecoveryLag } = settings.streamsOf(group.id);
   const { streams = NO_STREAMS } = group;

@@ -111,17 +111,17 @@ class TaskDistribution {
     const extras = total % this.#workers.length;
     let above = this.#workers.filter(({ active }) => active > min).length;
     const mayTake = ({ active }: Worker): boolean => active < min || (active === min && above < extras);
-    const give = (task: Task, worker: Worker): void => {
+    const assign = (task: Task, worker: Worker): void => {
       if (worker.active === min) above += 1;
       worker.active += 1;
-      this.#give(worker, 'active', task);
+      this.#assign(worker, 'active', task);
     };
     // Sort by partition number, so that joined tasks are distributed in the same way.
     let left = tasks.toSorted((one, other) => one.partition - other.partition || compareTasks(one, other));
     const keep = (candidates: (task: string) => readonly Worker[]): void => {
       left = left.filter((task) => {
         const worker = candidates(taskId(task)).find(mayTake);
-        if (worker !== undefined) give(task, worker);
+        if (worker !== undefined) assign(task, worker);
         return worker === undefined;
       });
     };
@@ -132,7 +132,7 @@ class TaskDistribution {
     for (const task of left.toSorted(compareTasks)) {
       const worker = leastLoaded(this.#workers, mayTake);
       assert(worker !== undefined, 'there is capacity for every task', { task: taskId(task) });
-      give(task, worker);
+      assign(task, worker);
     }
   }
 
@@ -147,12 +147,12 @@ class TaskDistribution {
       for (let copy = 0; copy < replicas; copy++) {
         const worker = known.find(({ process, tasks: own }) => !process.tasks.has(id) && own.size < max);
         if (worker === undefined) left.push(task);
-        else this.#give(worker, 'standby', task);
+        else this.#assign(worker, 'standby', task);
       }
     }
     for (const task of left) {
       const worker = leastLoaded(this.#workers, ({ process }) => !process.tasks.has(taskId(task)));
-      if (worker !== undefined) this.#give(worker, 'standby', task);
+      if (worker !== undefined) this.#assign(worker, 'standby', task);
     }
   }
 
@@ -160,7 +160,7 @@ class TaskDistribution {
     return new Map(this.#workers.map(({ id, tasks }) => [id, tasks]));
   }
 
-  #give(worker: Worker, role: TaskRole, task: Task): void {
+  #assign(worker: Worker, role: TaskRole, task: Task): void {
     const { process } = worker;
     const id = taskId(task);
     if (process.tasks.has(id))

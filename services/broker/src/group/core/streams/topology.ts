@@ -43,7 +43,7 @@ const { StreamsStatusCode } = v1;
 
 export function configureTopology(topology: v1.StreamsTopology, findTopic: FindTopic): ConfiguredTopology {
   const partitions = new Map<string, number>();
-  const work = new Work(topology, findTopic, partitions);
+  const work = new TopologyResolver(topology, findTopic, partitions);
   const problem = work.problem();
   const subtopologies = problem === undefined ? topology.subtopologies.map((one) => work.configured(one)) : [];
   const missing = problem?.code === StreamsStatusCode.MISSING_INTERNAL_TOPICS ? work.missing() : [];
@@ -57,7 +57,7 @@ export function configureTopology(topology: v1.StreamsTopology, findTopic: FindT
   };
 }
 
-class Work {
+class TopologyResolver {
   readonly #repartitioned: ReadonlyMap<string, v1.StreamsInternalTopic>;
 
   constructor(
@@ -132,12 +132,13 @@ class Work {
 
   #copartitions(): TopologyProblem | undefined {
     for (const { topics } of this.topology.subtopologies.flatMap((one) => one.copartitionGroups)) {
-      const own = topics.filter((name) => this.#repartitioned.has(name));
+      const repartitioned = topics.filter((name) => this.#repartitioned.has(name));
       const fixed = topics.filter((name) => (this.#repartitioned.get(name)?.partitions ?? 1) > 0);
-      const leading = own.length < topics.length ? topics.filter((name) => !own.includes(name)) : fixed;
-      const counts = (leading.length > 0 ? leading : own).map((name) => this.#partitionsOf(name) ?? 0);
+      const leading =
+        repartitioned.length < topics.length ? topics.filter((name) => !repartitioned.includes(name)) : fixed;
+      const counts = (leading.length > 0 ? leading : repartitioned).map((name) => this.#partitionsOf(name) ?? 0);
       const count = Math.max(0, ...counts);
-      for (const name of own) if (!fixed.includes(name)) this.decided.set(name, count);
+      for (const name of repartitioned) if (!fixed.includes(name)) this.decided.set(name, count);
       if (topics.every((name) => this.#partitionsOf(name) === count)) continue;
       const each = topics.map((name) => `${name} (${this.#partitionsOf(name) ?? 0})`).join(', ');
       return mismatch(`Joined topics must have the same number of partitions: ${each}`);

@@ -57,7 +57,7 @@ export class TestCoordinator {
     this.take(this.shard.metadataChanged(this.metadata.image, changes));
   }
 
-  pass(ms: number): void {
+  advance(ms: number): void {
     this.now = { monotonicMs: this.now.monotonicMs + ms, wallMs: this.now.wallMs + ms };
   }
 
@@ -66,10 +66,10 @@ export class TestCoordinator {
   }
 
   /** Advances time in steps small enough that the coordinator does not appear to have stalled. */
-  passAwake(ms: number): void {
+  advanceInSteps(ms: number): void {
     const step = this.settings.sessionTimeoutMs / 4;
     for (let left = ms; left > 0; left -= step) {
-      this.pass(Math.min(step, left));
+      this.advance(Math.min(step, left));
       this.tick();
     }
   }
@@ -92,17 +92,17 @@ export function compacted(log: readonly EncodedGroupRecord[]): EncodedGroupRecor
 }
 
 /** Creates a coordinator with a topic `orders`. */
-export function coordinator(
+export function createCoordinator(
   partitions = 4,
   settings: ConstructorParameters<typeof TestCoordinator>[0] = {},
 ): TestCoordinator {
-  const made = new TestCoordinator({ metadata: new TestMetadata(['a', 'b', 'c']), ...settings });
-  if (made.metadata.image.topics.named('orders') === undefined) made.metadata.addTopic('orders', partitions);
-  return made;
+  const created = new TestCoordinator({ metadata: new TestMetadata(['a', 'b', 'c']), ...settings });
+  if (created.metadata.image.topics.named('orders') === undefined) created.metadata.addTopic('orders', partitions);
+  return created;
 }
 
 /** Returns the name of the error that the call throws, or undefined if it succeeds. */
-export function refused(call: () => unknown): ErrorName | undefined {
+export function errorNameOf(call: () => unknown): ErrorName | undefined {
   try {
     call();
     return undefined;
@@ -113,7 +113,7 @@ export function refused(call: () => unknown): ErrorName | undefined {
 }
 
 /** Returns the state of group `g`. */
-export const state = (at: TestCoordinator): string => {
-  const group = at.shard.group('g');
+export const state = (coordinator: TestCoordinator): string => {
+  const group = coordinator.shard.group('g');
   return group === undefined ? 'Dead' : stateOf(group);
 };

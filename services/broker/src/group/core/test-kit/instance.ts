@@ -28,13 +28,13 @@ export const TOPOLOGY: v1.StreamsTopology = {
 
 /** Creates a coordinator with all topics of the topology, each with `partitions` partitions. */
 export function streamsCoordinator(partitions = 4, settings: Partial<StreamsSettings> = {}): TestCoordinator {
-  const own = { ...DEFAULT_STREAMS_SETTINGS, initialRebalanceDelayMs: 0, ...settings };
-  const at = new TestCoordinator({ settings: { streamsOf: () => own } });
-  at.metadata.setFeature(STREAMS_VERSION, 1);
+  const streamsSettings = { ...DEFAULT_STREAMS_SETTINGS, initialRebalanceDelayMs: 0, ...settings };
+  const coordinator = new TestCoordinator({ settings: { streamsOf: () => streamsSettings } });
+  coordinator.metadata.setFeature(STREAMS_VERSION, 1);
   for (const name of partitions > 0 ? ['in', 'words-repartition', 'words-changelog'] : []) {
-    at.metadata.addTopic(name, partitions);
+    coordinator.metadata.addTopic(name, partitions);
   }
-  return at;
+  return coordinator;
 }
 
 export class TestInstance {
@@ -44,7 +44,7 @@ export class TestInstance {
   statuses: readonly v1.StreamsStatusCode[] = [];
 
   constructor(
-    readonly at: TestCoordinator,
+    readonly coordinator: TestCoordinator,
     readonly memberId: string,
     readonly facts: Partial<StreamsHeartbeat> = {},
   ) {}
@@ -54,13 +54,18 @@ export class TestInstance {
   }
 
   join(change: Partial<StreamsHeartbeat> = {}): StreamsResponse {
-    const about = { topology: TOPOLOGY, rebalanceTimeoutMs: 60_000, processId: `p-${this.memberId}`, ...this.facts };
+    const description = {
+      topology: TOPOLOGY,
+      rebalanceTimeoutMs: 60_000,
+      processId: `p-${this.memberId}`,
+      ...this.facts,
+    };
     this.tasks = new Set();
-    return this.say({ memberEpoch: 0, ...about, ...change });
+    return this.send({ memberEpoch: 0, ...description, ...change });
   }
 
   /** Reports the owned tasks, and applies the assignment in the response. */
-  beat(change: Partial<StreamsHeartbeat> = {}): StreamsResponse {
+  heartbeat(change: Partial<StreamsHeartbeat> = {}): StreamsResponse {
     const lists = { active: 'active/', standby: 'standby/', warmup: 'warmup/' } as const;
     const owned = v1.StreamsTasks.create();
     for (const [role, prefix] of Object.entries(lists)) {
@@ -74,16 +79,18 @@ export class TestInstance {
         });
       }
     }
-    return this.say({ memberEpoch: this.epoch, owned, ...change });
+    return this.send({ memberEpoch: this.epoch, owned, ...change });
   }
 
-  say(change: Partial<StreamsHeartbeat>): StreamsResponse {
+  send(change: Partial<StreamsHeartbeat>): StreamsResponse {
     const request = v1.StreamsGroupHeartbeatRequest.create({ groupId: GROUP, memberId: this.memberId, ...change });
-    const answer = this.at.take(this.at.shard.streamsHeartbeat(request, this.at.now, this.at.metadata.image));
-    this.epoch = answer.memberEpoch;
-    this.statuses = answer.statuses.map(({ code }) => code);
-    if (answer.assignment !== undefined) this.tasks = new Set(fromTasks(answer.assignment).keys());
-    return answer;
+    const response = this.coordinator.take(
+      this.coordinator.shard.streamsHeartbeat(request, this.coordinator.now, this.coordinator.metadata.image),
+    );
+    this.epoch = response.memberEpoch;
+    this.statuses = response.statuses.map(({ code }) => code);
+    if (response.assignment !== undefined) this.tasks = new Set(fromTasks(response.assignment).keys());
+    return response;
   }
 }
 
@@ -91,7 +98,7 @@ export class TestInstance {
 export function settle(instances: readonly TestInstance[]): void {
   for (let round = 0; round < 20; round++) {
     const before = instances.map(({ epoch, tasks }) => `${epoch} ${[...tasks].sort().join(' ')}`).join('\n');
-    for (const instance of instances) instance.beat();
+    for (const instance of instances) instance.heartbeat();
     if (before === instances.map(({ epoch, tasks }) => `${epoch} ${[...tasks].sort().join(' ')}`).join('\n')) return;
   }
   throw new Error('the group does not settle');

@@ -32,7 +32,7 @@ export class TestMember {
   }
 
   /** Sends a heartbeat and applies the response immediately. */
-  beat(change: Partial<HeartbeatRequest> = {}): HeartbeatResponse {
+  heartbeat(change: Partial<HeartbeatRequest> = {}): HeartbeatResponse {
     const response = this.coordinator.heartbeat(this.request(change));
     this.epoch = response.memberEpoch;
     if (response.assignment !== undefined) {
@@ -47,7 +47,7 @@ export class TestMember {
   }
 
   leave(): void {
-    this.beat({ memberEpoch: -1 });
+    this.heartbeat({ memberEpoch: -1 });
     this.forget();
   }
 
@@ -62,7 +62,7 @@ export class TestMember {
 export function converge(...members: readonly TestMember[]): void {
   for (let round = 0; round < 20; round++) {
     const before = members.map(({ epoch, version }) => `${epoch}/${version}`).join();
-    for (const member of members) member.beat();
+    for (const member of members) member.heartbeat();
     if (members.map(({ epoch, version }) => `${epoch}/${version}`).join() === before) return;
   }
   throw new Error('the group does not settle');

@@ -22,10 +22,10 @@ const GROUP = 'g';
 const SESSION_MS = 10_000;
 const REBALANCE_MS = 4_000;
 
-export interface LifeReport {
+export interface RunReport {
   readonly heartbeats: number;
   readonly commits: number;
-  readonly refusedCommits: number;
+  readonly rejectedCommits: number;
   readonly moves: number;
   readonly removals: number;
 }
@@ -38,7 +38,7 @@ class Consumer {
   /** The partitions that it works on, with their positions. */
   readonly working = new Map<PartitionKey, number>();
   /** The partitions assigned to it. */
-  told = new Set<PartitionKey>();
+  assigned = new Set<PartitionKey>();
   isStalled = false;
   isAlive = true;
   /** The request whose response it is waiting for. */
@@ -47,7 +47,7 @@ class Consumer {
   constructor(
     readonly id: string,
     readonly instanceId: string,
-    readonly isLiar: boolean,
+    readonly isDishonest: boolean,
   ) {}
 
   /** Stops all work: the consumer was fenced, or starts over. */
@@ -55,17 +55,17 @@ class Consumer {
     this.epoch = 0;
     this.version = -1;
     this.working.clear();
-    this.told.clear();
+    this.assigned.clear();
   }
 }
 
-interface Letter {
+interface HeartbeatMessage {
   readonly id: number;
   readonly from: Consumer;
   readonly request: HeartbeatRequest;
 }
 
-interface CommitLetter {
+interface CommitMessage {
   readonly from: Consumer;
   readonly epoch: number;
   readonly incarnation: number;
@@ -73,57 +73,57 @@ interface CommitLetter {
   readonly offset: number;
 }
 
-export class GroupLife {
+export class RandomizedGroupRun {
   readonly #random: SeededRandom;
-  readonly #at: TestCoordinator;
+  readonly #coordinator: TestCoordinator;
   readonly #consumers: Consumer[] = [];
-  #letters: Letter[] = [];
-  #commits: CommitLetter[] = [];
+  #heartbeats: HeartbeatMessage[] = [];
+  #commits: CommitMessage[] = [];
   /** The end of the committed part of the log, which survives coordinator changes. */
   #committedTo = 0;
   /** Acknowledged commits, for GL3. */
-  readonly #answered = new Map<PartitionKey, number>();
+  readonly #hasResponded = new Map<PartitionKey, number>();
   /** Every partition that was ever assigned to a member. */
   readonly #seen = new Set<PartitionKey>();
   #sent = 0;
   #names = 0;
-  readonly #counts = { heartbeats: 0, commits: 0, refusedCommits: 0, moves: 0, removals: 0 };
+  readonly #counts = { heartbeats: 0, commits: 0, rejectedCommits: 0, moves: 0, removals: 0 };
   #history: string[] = [];
 
   constructor(
     readonly seed: number,
-    private readonly options: { readonly liars: boolean } = { liars: true },
+    private readonly options: { readonly dishonestMembers: boolean } = { dishonestMembers: true },
   ) {
     this.#random = new SeededRandom(seed);
     const metadata = new TestMetadata(['a', 'b', 'c']);
     metadata.addTopic('orders', 1 + this.#below(6), (partition) => [1 + (partition % 3)]);
     metadata.addTopic('payments', 1 + this.#below(4));
-    this.#at = new TestCoordinator({ metadata, settings: { sessionTimeoutMs: SESSION_MS } });
+    this.#coordinator = new TestCoordinator({ metadata, settings: { sessionTimeoutMs: SESSION_MS } });
   }
 
-  run(steps: number): LifeReport {
+  run(steps: number): RunReport {
     for (let step = 0; step < steps; step++) {
       this.#step();
-      this.#judge();
+      this.#check();
     }
-    this.#heal();
+    this.#recover();
     return this.#counts;
   }
 
   #step(): void {
-    const dice = this.#below(100);
-    if (dice < 4) this.#arrive();
-    else if (dice < 34) this.#send();
-    else if (dice < 64) this.#deliver();
-    else if (dice < 72) this.#work();
-    else if (dice < 79) this.#deliverCommit();
-    else if (dice < 86) this.#pass(this.#below(1_500));
-    else if (dice < 89) this.#depart();
-    else if (dice < 92) this.#crash();
-    else if (dice < 94) this.#stall();
-    else if (dice < 97) this.#move();
-    else if (dice < 98) this.#grow();
-    else this.#loseLetters();
+    const roll = this.#below(100);
+    if (roll < 4) this.#arrive();
+    else if (roll < 34) this.#send();
+    else if (roll < 64) this.#deliver();
+    else if (roll < 72) this.#work();
+    else if (roll < 79) this.#deliverCommit();
+    else if (roll < 86) this.#advance(this.#below(1_500));
+    else if (roll < 89) this.#depart();
+    else if (roll < 92) this.#crash();
+    else if (roll < 94) this.#stall();
+    else if (roll < 97) this.#move();
+    else if (roll < 98) this.#grow();
+    else this.#loseMessages();
   }
 
   // --- members ---
@@ -132,8 +132,8 @@ export class GroupLife {
     if (this.#alive().length >= 6) return;
     const isStatic = this.#below(4) === 0;
     const instance = isStatic ? `i${this.#below(2)}` : '';
-    const isLiar = this.options.liars && this.#below(5) === 0;
-    this.#consumers.push(new Consumer(`m${this.#names++}`, instance, isLiar));
+    const isDishonest = this.options.dishonestMembers && this.#below(5) === 0;
+    this.#consumers.push(new Consumer(`m${this.#names++}`, instance, isDishonest));
   }
 
   /** Sends a heartbeat, and stops waiting for the response to any earlier one. */
@@ -141,26 +141,27 @@ export class GroupLife {
     const from = this.#pick(this.#alive().filter(({ isStalled }) => !isStalled));
     if (from === undefined) return;
     // The consumer stops working on revoked partitions after a random delay.
-    if (this.#below(3) > 0) for (const key of from.working.keys()) if (!from.told.has(key)) from.working.delete(key);
+    if (this.#below(3) > 0)
+      for (const key of from.working.keys()) if (!from.assigned.has(key)) from.working.delete(key);
     const id = ++this.#sent;
     from.waitingFor = id;
-    this.#letters.push({ id, from, request: this.#request(from) });
+    this.#heartbeats.push({ id, from, request: this.#request(from) });
   }
 
   #request(from: Consumer): HeartbeatRequest {
     const { id: memberId, epoch, incarnation, instanceId } = from;
     const names = this.#names % 3 === 0 ? ['orders'] : ['orders', 'payments'];
     const joining = { topicNames: names, rebalanceTimeoutMs: REBALANCE_MS };
-    const lie = from.isLiar && this.#below(3) === 0;
-    const owned = lie ? [] : [...from.working.keys()].map(parsePartitionKey);
+    const misreports = from.isDishonest && this.#below(3) === 0;
+    const owned = misreports ? [] : [...from.working.keys()].map(parsePartitionKey);
     return {
       groupId: GROUP,
       memberId,
       incarnation,
       clientId: '',
       clientHost: '',
-      memberEpoch: lie && this.#below(4) === 0 ? this.#below(epoch + 2) : epoch,
-      ...(epoch === 0 || lie ? joining : {}),
+      memberEpoch: misreports && this.#below(4) === 0 ? this.#below(epoch + 2) : epoch,
+      ...(epoch === 0 || misreports ? joining : {}),
       ...(epoch === 0 ? {} : { owned, appliedVersion: from.version }),
       ...(instanceId === '' ? {} : { instanceId }),
     };
@@ -175,13 +176,13 @@ export class GroupLife {
       this.#commits.push({ ...this.#claim(from), partition, offset: from.working.get(partition) ?? 0 });
     }
     const other = this.#pick([...this.#seen]);
-    if (from.isLiar && other !== undefined) {
-      const isForeign = !from.told.has(other);
+    if (from.isDishonest && other !== undefined) {
+      const isForeign = !from.assigned.has(other);
       if (isForeign) this.#commits.push({ ...this.#claim(from), partition: other, offset: this.#below(1_000) });
     }
   }
 
-  #claim(from: Consumer): Pick<CommitLetter, 'from' | 'epoch' | 'incarnation'> {
+  #claim(from: Consumer): Pick<CommitMessage, 'from' | 'epoch' | 'incarnation'> {
     return { from, epoch: from.epoch, incarnation: from.incarnation };
   }
 
@@ -193,7 +194,7 @@ export class GroupLife {
     const request = { ...this.#request(from), memberEpoch };
     from.reset();
     from.isAlive = false;
-    this.#letters.push({ id, from, request });
+    this.#heartbeats.push({ id, from, request });
   }
 
   /** Kills a consumer, or restarts it with the same id, no partitions and a new stream. */
@@ -219,94 +220,103 @@ export class GroupLife {
   // --- the network ---
 
   #deliver(): void {
-    const letter = this.#takeLetter(this.#letters, (letters) => (this.#letters = letters));
-    if (letter === undefined) return;
+    const message = this.#takeMessage(this.#heartbeats, (messages) => (this.#heartbeats = messages));
+    if (message === undefined) return;
     this.#counts.heartbeats++;
-    const { from, request } = letter;
+    const { from, request } = message;
     let response: HeartbeatResponse;
     try {
-      const decided = this.#at.shard.heartbeat(request, this.#at.now, this.#at.metadata.image);
+      const decided = this.#coordinator.shard.heartbeat(
+        request,
+        this.#coordinator.now,
+        this.#coordinator.metadata.image,
+      );
       if (!this.#append(decided)) return;
       response = decided.response;
     } catch (error) {
       if (!(error instanceof BarnabasError)) throw error;
-      this.#note(`${from.id} refused: ${error.errorName}`);
+      this.#trace(`${from.id} refused: ${error.errorName}`);
       const isFenced = ['UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH', 'FENCED_INSTANCE_ID'].includes(error.errorName);
-      if (isFenced && from.waitingFor === letter.id) {
+      if (isFenced && from.waitingFor === message.id) {
         from.reset();
         from.incarnation++;
       }
       return;
     }
-    this.#note(`${from.id} e${request.memberEpoch} -> e${response.memberEpoch} v${response.assignment?.version}`);
+    this.#trace(`${from.id} e${request.memberEpoch} -> e${response.memberEpoch} v${response.assignment?.version}`);
     // The response may be lost. One that the member no longer waits for is discarded.
-    if (from.waitingFor !== letter.id || this.#below(8) === 0 || !from.isAlive) return;
-    this.#hear(from, response);
+    if (from.waitingFor !== message.id || this.#below(8) === 0 || !from.isAlive) return;
+    this.#applyResponse(from, response);
   }
 
-  #hear(from: Consumer, response: HeartbeatResponse): void {
+  #applyResponse(from: Consumer, response: HeartbeatResponse): void {
     from.epoch = response.memberEpoch;
     if (response.assignment === undefined) return;
     from.version = response.assignment.version;
-    from.told = new Set(response.assignment.partitions.map((one) => partitionKey(one.topicId, one.partition)));
-    for (const key of from.told) this.#seen.add(key);
-    for (const key of from.told) if (!from.working.has(key)) from.working.set(key, this.#positionOf(key));
+    from.assigned = new Set(response.assignment.partitions.map((one) => partitionKey(one.topicId, one.partition)));
+    for (const key of from.assigned) this.#seen.add(key);
+    for (const key of from.assigned) if (!from.working.has(key)) from.working.set(key, this.#positionOf(key));
   }
 
   #positionOf(key: PartitionKey): number {
-    return this.#at.shard.group(GROUP)?.offsets.get(key)?.offset ?? 0;
+    return this.#coordinator.shard.group(GROUP)?.offsets.get(key)?.offset ?? 0;
   }
 
   #deliverCommit(): void {
-    const letter = this.#takeLetter(this.#commits, (letters) => (this.#commits = letters));
-    if (letter === undefined) return;
+    const message = this.#takeMessage(this.#commits, (messages) => (this.#commits = messages));
+    if (message === undefined) return;
     this.#counts.commits++;
-    const { from, epoch: memberEpoch, incarnation, partition, offset } = letter;
-    const at = parsePartitionKey(partition);
+    const { from, epoch: memberEpoch, incarnation, partition, offset } = message;
+    const topicPartition = parsePartitionKey(partition);
     const claim = { groupId: GROUP, memberId: from.id, memberEpoch, incarnation };
     try {
-      const request = { ...claim, offsets: [{ ...at, offset, leaderEpoch: -1, metadata: '' }] };
-      const decided = this.#at.shard.commitOffsets(request, this.#at.now, this.#at.metadata.image);
+      const request = { ...claim, offsets: [{ ...topicPartition, offset, leaderEpoch: -1, metadata: '' }] };
+      const decided = this.#coordinator.shard.commitOffsets(
+        request,
+        this.#coordinator.now,
+        this.#coordinator.metadata.image,
+      );
       const isAppended = this.#append(decided);
-      if (decided.response[0]?.error !== undefined) this.#counts.refusedCommits++;
+      if (decided.response[0]?.error !== undefined) this.#counts.rejectedCommits++;
       else {
         const worker = this.#workers().get(partition);
         if (worker !== undefined && worker !== from) this.#fail(`GL2: ${from.id} commits ${partition} of ${worker.id}`);
-        if (isAppended) this.#answered.set(partition, Math.max(offset, this.#answered.get(partition) ?? 0));
+        if (isAppended) this.#hasResponded.set(partition, Math.max(offset, this.#hasResponded.get(partition) ?? 0));
       }
     } catch (error) {
       if (!(error instanceof BarnabasError)) throw error;
-      this.#counts.refusedCommits++;
+      this.#counts.rejectedCommits++;
     }
   }
 
-  #loseLetters(): void {
-    this.#letters = this.#letters.filter(() => this.#below(3) > 0);
+  #loseMessages(): void {
+    this.#heartbeats = this.#heartbeats.filter(() => this.#below(3) > 0);
     this.#commits = this.#commits.filter(() => this.#below(3) > 0);
   }
 
   /** Takes a random message, which may be delivered again later. */
-  #takeLetter<T>(letters: readonly T[], leave: (letters: T[]) => void): T | undefined {
-    const index = letters.length === 0 ? -1 : this.#below(letters.length);
-    const letter = letters[index];
-    if (letter !== undefined && this.#below(6) > 0) leave(letters.filter((_, at) => at !== index));
-    return letter;
+  #takeMessage<T>(messages: readonly T[], leave: (messages: T[]) => void): T | undefined {
+    const index = messages.length === 0 ? -1 : this.#below(messages.length);
+    const message = messages[index];
+    if (message !== undefined && this.#below(6) > 0)
+      leave(messages.filter((_, topicPartition) => topicPartition !== index));
+    return message;
   }
 
   // --- the coordinator ---
 
   /** Returns true if the decision is known to be committed. Otherwise the log may still contain it. */
   #append(decision: Decision<unknown>): boolean {
-    this.#at.take(decision);
+    this.#coordinator.take(decision);
     // Either this decision commits together with all earlier ones, or its outcome is unknown.
     if (this.#below(12) === 0) return false;
-    this.#committedTo = this.#at.log.length;
+    this.#committedTo = this.#coordinator.log.length;
     return true;
   }
 
-  #pass(ms: number): void {
-    this.#at.pass(ms);
-    for (const decision of this.#at.shard.tick(this.#at.now, this.#at.metadata.image)) {
+  #advance(ms: number): void {
+    this.#coordinator.advance(ms);
+    for (const decision of this.#coordinator.shard.tick(this.#coordinator.now, this.#coordinator.metadata.image)) {
       this.#counts.removals++;
       this.#append(decision);
     }
@@ -315,30 +325,30 @@ export class GroupLife {
   /** Moves the coordinator. The new log has all committed records and a random prefix of the rest. */
   #move(): void {
     this.#counts.moves++;
-    const lost = this.#at.log.length - this.#committedTo;
-    this.#at.log = this.#at.log.slice(0, this.#at.log.length - this.#below(lost + 1));
+    const lost = this.#coordinator.log.length - this.#committedTo;
+    this.#coordinator.log = this.#coordinator.log.slice(0, this.#coordinator.log.length - this.#below(lost + 1));
     // Compact a random prefix of the committed records.
     const cleanTo = this.#below(2) === 0 ? 0 : this.#below(this.#committedTo + 1);
-    const clean = compacted(this.#at.log.slice(0, cleanTo));
-    this.#at.log = [...clean, ...this.#at.log.slice(cleanTo)];
-    this.#at.move();
-    this.#committedTo = this.#at.log.length;
-    this.#note('moved');
+    const clean = compacted(this.#coordinator.log.slice(0, cleanTo));
+    this.#coordinator.log = [...clean, ...this.#coordinator.log.slice(cleanTo)];
+    this.#coordinator.move();
+    this.#committedTo = this.#coordinator.log.length;
+    this.#trace('moved');
   }
 
   #grow(): void {
-    const { image } = this.#at.metadata;
+    const { image } = this.#coordinator.metadata;
     const topic = image.topics.named(this.#below(2) === 0 ? 'orders' : 'payments');
     if (topic === undefined || topic.partitions.length > 9) return;
-    const changes = this.#at.metadata.grow(topic.name, topic.partitions.length + 1);
-    this.#append(this.#at.shard.metadataChanged(this.#at.metadata.image, changes));
+    const changes = this.#coordinator.metadata.grow(topic.name, topic.partitions.length + 1);
+    this.#append(this.#coordinator.shard.metadataChanged(this.#coordinator.metadata.image, changes));
   }
 
   // --- checks ---
 
   /** The honest members that are in the group, by the partitions that they work on. */
   #workers(): Map<PartitionKey, Consumer> {
-    const group = this.#at.shard.group(GROUP);
+    const group = this.#coordinator.shard.group(GROUP);
     const workers = new Map<PartitionKey, Consumer>();
     for (const consumer of this.#consumers) {
       const member = group?.members.get(consumer.id);
@@ -346,7 +356,7 @@ export class GroupLife {
       // rejected.
       const isFenced =
         member === undefined || member.incarnation > consumer.incarnation || consumer.epoch > member.epoch;
-      if (consumer.isLiar || isFenced) continue;
+      if (consumer.isDishonest || isFenced) continue;
       for (const key of consumer.working.keys()) {
         const other = workers.get(key);
         if (other !== undefined) this.#fail(`GL1: ${consumer.id} and ${other.id} work on ${key}`);
@@ -356,18 +366,18 @@ export class GroupLife {
     return workers;
   }
 
-  #judge(): void {
+  #check(): void {
     this.#workers();
-    const group = this.#at.shard.group(GROUP);
-    for (const [key, offset] of this.#answered) {
+    const group = this.#coordinator.shard.group(GROUP);
+    for (const [key, offset] of this.#hasResponded) {
       const now = group?.offsets.get(key)?.offset ?? -1;
       if (now < offset) this.#fail(`GL3: ${key} was committed at ${offset} and is at ${now}`);
     }
   }
 
   /** Ends all faults and misbehavior. */
-  #heal(): void {
-    this.#letters = [];
+  #recover(): void {
+    this.#heartbeats = [];
     this.#commits = [];
     const last = new Map<string, Consumer>();
     for (const consumer of this.#alive()) last.set(consumer.instanceId || consumer.id, consumer);
@@ -375,15 +385,15 @@ export class GroupLife {
     for (const consumer of this.#alive()) consumer.isAlive = last.get(consumer.instanceId || consumer.id) === consumer;
     if (this.#alive().length === 0) this.#consumers.push(new Consumer('last', '', false));
     for (let round = 0; round < 40; round++) {
-      for (const consumer of this.#alive()) this.#beatTruly(consumer);
-      this.#judge();
-      this.#pass(1_000);
+      for (const consumer of this.#alive()) this.#sendHonestHeartbeat(consumer);
+      this.#check();
+      this.#advance(1_000);
     }
-    const group = this.#at.shard.group(GROUP);
+    const group = this.#coordinator.shard.group(GROUP);
     if (group === undefined || stateOf(group) !== 'Stable') this.#fail('GL4: the group is not stable');
     const loads = [...group.members.values()].map(({ assigned }) => assigned.size);
     const partitions = ['orders', 'payments'].reduce(
-      (sum, name) => sum + (this.#at.metadata.image.topics.named(name)?.partitions.length ?? 0),
+      (sum, name) => sum + (this.#coordinator.metadata.image.topics.named(name)?.partitions.length ?? 0),
       0,
     );
     if (group.owners.size !== partitions) this.#fail(`GL4: ${group.owners.size} of ${partitions} partitions are owned`);
@@ -391,18 +401,22 @@ export class GroupLife {
     if (group.members.size !== this.#alive().length) this.#fail('GL4: the members are not those that live');
   }
 
-  #beatTruly(consumer: Consumer): void {
-    for (const key of consumer.working.keys()) if (!consumer.told.has(key)) consumer.working.delete(key);
-    const truth = new Consumer(consumer.id, consumer.instanceId, false);
-    Object.assign(truth, { epoch: consumer.epoch, version: consumer.version, incarnation: consumer.incarnation });
-    for (const [key, position] of consumer.working) truth.working.set(key, position);
+  #sendHonestHeartbeat(consumer: Consumer): void {
+    for (const key of consumer.working.keys()) if (!consumer.assigned.has(key)) consumer.working.delete(key);
+    const honest = new Consumer(consumer.id, consumer.instanceId, false);
+    Object.assign(honest, { epoch: consumer.epoch, version: consumer.version, incarnation: consumer.incarnation });
+    for (const [key, position] of consumer.working) honest.working.set(key, position);
     const subscription = { topicNames: ['orders', 'payments'], rebalanceTimeoutMs: REBALANCE_MS };
     try {
-      const request = { ...this.#request(truth), ...subscription };
-      const decided = this.#at.shard.heartbeat(request, this.#at.now, this.#at.metadata.image);
-      this.#at.take(decided);
-      this.#committedTo = this.#at.log.length;
-      this.#hear(consumer, decided.response);
+      const request = { ...this.#request(honest), ...subscription };
+      const decided = this.#coordinator.shard.heartbeat(
+        request,
+        this.#coordinator.now,
+        this.#coordinator.metadata.image,
+      );
+      this.#coordinator.take(decided);
+      this.#committedTo = this.#coordinator.log.length;
+      this.#applyResponse(consumer, decided.response);
     } catch (error) {
       if (!(error instanceof BarnabasError)) throw error;
       if (error.errorName === 'UNRELEASED_INSTANCE_ID') return;
@@ -423,11 +437,11 @@ export class GroupLife {
     return this.#random.below(bound);
   }
 
-  #note(what: string): void {
-    this.#history = [...this.#history.slice(-40), what];
+  #trace(event: string): void {
+    this.#history = [...this.#history.slice(-40), event];
   }
 
-  #fail(what: string): never {
-    throw new Error(`seed ${this.seed}: ${what}\n  ${this.#history.join('\n  ')}`);
+  #fail(event: string): never {
+    throw new Error(`seed ${this.seed}: ${event}\n  ${this.#history.join('\n  ')}`);
   }
 }
