@@ -167,7 +167,10 @@ test('reports a server that does not use the Kafka protocol', async () => {
   server.prependListener('connection', (socket) => {
     socket.write('HTTP/1.1 400 Bad Request\r\n\r\n');
   });
-  await expect(client.admin().listTopics({ timeoutMs: 1_000 })).rejects.toMatchObject({
+  // The backoff exceeds the timeout, so the call ends with its first error. A retry could be cut short by the deadline.
+  await client.close();
+  client = new BarnabasClient({ ...link.reached, retryBackoffMs: 60_000, retryBackoffMaxMs: 60_000 });
+  await expect(client.admin().listTopics({ timeoutMs: 30_000 })).rejects.toMatchObject({
     message: expect.stringContaining('does not use the Kafka protocol'),
   });
 });

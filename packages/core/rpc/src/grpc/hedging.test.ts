@@ -93,6 +93,8 @@ describe('through a round-robin proxy with a frozen gateway', () => {
 
   /** The first call reaches the healthy gateway, and the second one times out at the frozen one. */
   beforeEach(async () => {
+    // The hedging delay grows with the measured latency, which must not depend on the machine.
+    jest.spyOn(performance, 'now').mockReturnValue(0);
     let calls = 0;
     proxy = createServer().listen(0, '127.0.0.1');
     proxy.on('stream', (stream) => {
@@ -110,6 +112,7 @@ describe('through a round-robin proxy with a frozen gateway', () => {
   });
 
   afterEach(async () => {
+    jest.restoreAllMocks();
     connector.close();
     await new Promise((resolve) => proxy.close(resolve));
   });

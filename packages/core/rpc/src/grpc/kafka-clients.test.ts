@@ -22,7 +22,8 @@ describe('a Kafka client on a gRPC port', () => {
   test('is disconnected, and a warning with the remedy is logged once', async () => {
     const brokers = [`127.0.0.1:${server.port}`];
     for (let round = 0; round < 2; round++) {
-      const admin = new Kafka({ brokers, logLevel: logLevel.NOTHING, retry: { retries: 0 } }).admin();
+      const options = { brokers, logLevel: logLevel.NOTHING, retry: { retries: 0 }, connectionTimeout: 30_000 };
+      const admin = new Kafka(options).admin();
       await expect(admin.connect()).rejects.toThrow(/[Cc]losed|ECONNRESET/);
       await admin.disconnect();
     }
