@@ -21,7 +21,7 @@ export class SiteServer {
     this.#server = http.createServer((request, response) => {
       const site = sites.find(({ path }) => request.url?.startsWith(path));
       if (site === undefined) response.writeHead(404).end();
-      else void site.answer(request, response);
+      else void site.handle(request, response);
     });
   }
 

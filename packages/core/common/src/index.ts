@@ -5,7 +5,7 @@ export * from './concurrency-limit.js';
 export * from './deferred.js';
 export * from './event-queue.js';
 export * from './logger.js';
-export * from './machines.js';
+export * from './broker-machines.js';
 export * from './metrics.js';
 export type * from './port-probe.js';
 export * from './purgatory.js';

@@ -44,4 +44,4 @@ export {
   validateBatch,
   validateProducerBatch,
 } from './record-batch/header.js';
-export { markWaiting } from './record-batch/mark-waiting.js';
+export { markWaiting } from './record-batch/mark-delayed-records.js';

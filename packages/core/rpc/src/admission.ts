@@ -91,7 +91,7 @@ export class ListenerAdmission {
     if (authenticator === undefined) {
       return {
         admit: () => {
-          if (peer.refusal !== undefined) throw peer.refusal;
+          if (peer.rejection !== undefined) throw peer.rejection;
           return undefined;
         },
         callers: () => peer.callersOf(peer.principal),
@@ -171,7 +171,7 @@ class Connection {
   readonly principal: string;
   /** The certificate's identity, for calls without credentials; undefined if credentials are required. */
   readonly certified: (() => Identity) | undefined;
-  readonly refusal: BarnabasError | undefined;
+  readonly rejection: BarnabasError | undefined;
   readonly #callers = new Map<string, ConnectionCallers>();
 
   constructor(
@@ -193,7 +193,7 @@ class Connection {
       rejection ??= principalNotAllowed(listener, principal);
     }
     this.principal = principal;
-    this.refusal = rejection;
+    this.rejection = rejection;
     this.certified = isCertified(listener, peer)
       ? () => ({ principal: principalOfPeer(listener, peer), isValid: () => true })
       : undefined;

@@ -6,7 +6,7 @@ import path from 'node:path';
 import { S3Client } from '@aws-sdk/client-s3';
 import type { S3ClientConfig } from '@aws-sdk/client-s3';
 import { reasonOf, S3Error } from './errors.js';
-import { checkIsFromStore } from './foreign-responses.js';
+import { checkIsFromStore } from './non-s3-responses.js';
 import { keysFromEnvironment } from './options.js';
 import type { S3Options } from './options.js';
 import { fetchTransport } from './transport.js';

@@ -72,7 +72,7 @@ export class ConsoleSite implements HttpSite {
     this.#guard = new OriginGuard(signOn === undefined ? hosts : [...hosts, signOn.host]);
   }
 
-  async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
     for (const [name, value] of Object.entries(HEADERS)) response.setHeader(name, value);
     const { method = '', url = '' } = request;
     const [route = '', query = ''] = splitOnce(url, '?');

@@ -63,7 +63,7 @@ export class HttpApi implements HttpSite {
     this.#timers = localServer.environment.timers;
   }
 
-  async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { method = '', url = '' } = request;
     const [route = '', query = ''] = url.split(/\?(.*)/s);
     const [, name] = RECORDS.exec(route) ?? [];

@@ -27,7 +27,7 @@ export function otlpSites({ localServer, hosts, signals }: OtlpSitesOptions): re
   const guard = new OriginGuard(hosts);
   return signals.map((signal) => ({
     path: `/v1/${signal}`,
-    answer: async (request, response) => {
+    handle: async (request, response) => {
       response.setHeader('x-content-type-options', 'nosniff');
       const isJson = typeOf(request) === JSON_TYPE;
       try {

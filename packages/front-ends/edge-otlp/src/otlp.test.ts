@@ -137,7 +137,7 @@ describe('OTLP export over HTTP', () => {
   let server: Server;
   beforeEach(async () => {
     const sites = otlpSites({ localServer, hosts: [], signals: ['logs'] });
-    server = createServer((request, response) => void sites[0]?.answer(request, response));
+    server = createServer((request, response) => void sites[0]?.handle(request, response));
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   });
   afterEach(() => new Promise((resolve) => server.close(resolve)));

@@ -28,7 +28,7 @@ const CODES: Readonly<Record<number, number>> = { 400: 400, 401: 40101, 403: 403
 /** Returns one site for each path of the API. */
 export function schemaRegistrySites({ localServer, hosts }: SchemaRegistrySitesOptions): readonly HttpSite[] {
   const guard = new OriginGuard(hosts);
-  const answer = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
+  const handle = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     response.setHeader('x-content-type-options', 'nosniff');
     try {
       guard.checkSite(request);
@@ -39,7 +39,7 @@ export function schemaRegistrySites({ localServer, hosts }: SchemaRegistrySitesO
       fail(response, toBarnabasError(error));
     }
   };
-  return ROOTS.map((path) => ({ path, answer }));
+  return ROOTS.map((path) => ({ path, handle }));
 }
 
 async function handleRequest(localServer: LocalServer, request: IncomingMessage): Promise<unknown> {

@@ -16,7 +16,7 @@ test('counts connections and authentications per listener', async () => {
   const mechanism = counts.counted('CLIENT', {
     name: 'PLAIN',
     begin: () => ({
-      answer: async () => {
+      evaluate: async () => {
         const isDone = answers.shift();
         if (isDone === undefined) throw new Error('refused');
         return { message, isDone };
@@ -24,9 +24,9 @@ test('counts connections and authentications per listener', async () => {
     }),
   });
   const exchange = mechanism.begin();
-  await exchange.answer(message);
-  await exchange.answer(message);
-  await expect(exchange.answer(message)).rejects.toThrow('refused');
+  await exchange.evaluate(message);
+  await exchange.evaluate(message);
+  await expect(exchange.evaluate(message)).rejects.toThrow('refused');
   expect(refusals.login.mock.calls).toEqual([['CLIENT', 'ann']]);
   expect(refusals.connection.mock.calls).toEqual([['CLIENT', 'full']]);
 

@@ -75,12 +75,12 @@ export class AccessMetrics {
         const exchange = mechanism.begin(known, address);
         let user = known;
         return {
-          answer: async (message) => {
+          evaluate: async (message) => {
             if (mechanism.name !== 'GSSAPI') user ??= claimedUser(message.toString('utf8'));
             try {
-              const answer = await exchange.answer(message);
-              if (answer.isDone) this.login(listener, true);
-              return answer;
+              const evaluate = await exchange.evaluate(message);
+              if (evaluate.isDone) this.login(listener, true);
+              return evaluate;
             } catch (error) {
               this.login(listener, false, user, address);
               throw error;

@@ -107,6 +107,6 @@ export function otherNameOf(key: string): string | undefined {
 }
 
 /** Explains why a Kafka key is not supported. Returns undefined if it is not a known Kafka key. */
-export function whyNotHere(key: string): string | undefined {
+export function unsupportedReasonOf(key: string): string | undefined {
   return REMOVED.find(([keys]) => keys.test(key))?.[1];
 }

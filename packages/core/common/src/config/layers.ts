@@ -7,7 +7,7 @@
 import { closest, distance } from 'fastest-levenshtein';
 import { shown, throwProblems } from './error.js';
 import type { ConfigProblem } from './error.js';
-import { otherNameOf, whyNotHere } from './kafka-keys.js';
+import { otherNameOf, unsupportedReasonOf } from './kafka-keys.js';
 
 /** The sources of values, lowest precedence first. */
 export const CONFIG_SOURCES = ['default', 'file', 'environment', 'flag'] as const;
@@ -59,7 +59,7 @@ export function unknownKey(key: string, known: Iterable<string>, where?: string)
   const names = [...known];
   const nearest = names.length === 0 ? undefined : closest(key, names);
   const isMistyped = nearest !== undefined && distance(key, nearest) <= MISTYPED;
-  const ofKafka = otherNameOf(key) ?? (isMistyped ? undefined : whyNotHere(key));
+  const ofKafka = otherNameOf(key) ?? (isMistyped ? undefined : unsupportedReasonOf(key));
   const allowed = nearest === undefined ? 'no keys are accepted' : (ofKafka ?? `the nearest known key is ${nearest}`);
   return {
     key,

@@ -18,7 +18,7 @@ export class CliError extends Error {
   }
 }
 
-/** The user asked for something that the command cannot mean. */
+/** The command line is invalid. */
 export class UsageError extends CliError {
   constructor(message: string) {
     super(message, EXIT_USAGE);

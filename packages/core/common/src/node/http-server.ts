@@ -27,7 +27,7 @@ export interface HttpSite {
   /** A path such as `/console`. The site serves it and all paths below it, unless a site with a longer path matches. */
   readonly path: string;
   /** Handles a request with any method and ends the response. If it rejects, the connection is closed. */
-  answer(request: IncomingMessage, response: ServerResponse): Promise<void>;
+  handle(request: IncomingMessage, response: ServerResponse): Promise<void>;
 }
 
 export interface HttpServerOptions {
@@ -86,17 +86,17 @@ async function handleRequest(
   };
   const { method = '', url = '' } = request;
   const [path = ''] = url.split('?');
-  const refusal = tls && rejectionOf(tls, request.socket, PROBES.includes(path));
-  if (refusal !== undefined) {
+  const rejection = tls && rejectionOf(tls, request.socket, PROBES.includes(path));
+  if (rejection !== undefined) {
     response.setHeader('connection', 'close');
-    send(refusal.status, JSON_TYPE, JSON.stringify({ message: refusal.message }));
+    send(rejection.status, JSON_TYPE, JSON.stringify({ message: rejection.message }));
     return;
   }
   const found = (site === undefined ? moreSites : [site, ...moreSites])
     .filter((one) => path === one.path || path.startsWith(`${one.path}/`))
     .reduce<HttpSite | undefined>((best, one) => (best && best.path.length >= one.path.length ? best : one), undefined);
   if (found !== undefined) {
-    await found.answer(request, response);
+    await found.handle(request, response);
     return;
   }
   if (method !== 'GET' && method !== 'HEAD') {

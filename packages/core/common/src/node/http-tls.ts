@@ -3,7 +3,7 @@
  * Renewed certificates apply to new connections, and existing connections stay open.
  *
  * Client certificates are requested, but a missing one never fails the handshake, because probes have none. The server
- * uses `refusalOf` to decide which requests to serve.
+ * uses `rejectionOf` to decide which requests to serve.
  */
 import type { Server } from 'node:http';
 import type { Socket } from 'node:net';

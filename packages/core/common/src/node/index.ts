@@ -5,7 +5,7 @@
 export * from './http-server.js';
 export type { HttpTls } from './http-tls.js';
 export * from './otlp-tracer.js';
-export * from './own-module.js';
+export * from './load-module.js';
 export * from './pino-logger.js';
 export * from './prometheus.js';
 export * from './system.js';

@@ -1,11 +1,11 @@
 /**
  * Implements the metrics interface with prom-client. All roles in a process share one registry. Label cardinality is
- * bounded (counted-series.ts).
+ * bounded (metric-series.ts).
  */
 import { performance } from 'node:perf_hooks';
 import * as prometheus from 'prom-client';
 import type { Labels, MetricOptions, Metrics, Sample } from '../metrics.js';
-import { CountedBuckets, CountedSum, Series } from './counted-series.js';
+import { HistogramSeries, CounterSeries, Series } from './metric-series.js';
 
 export interface MetricDescription {
   readonly name: string;
@@ -35,7 +35,7 @@ export class PrometheusMetrics implements Metrics {
   }
 
   counter(options: MetricOptions) {
-    const { add } = this.#once(options.name, () => new CountedSum(options));
+    const { add } = this.#once(options.name, () => new CounterSeries(options));
     return { add };
   }
 
@@ -68,7 +68,7 @@ export class PrometheusMetrics implements Metrics {
   }
 
   histogram(options: MetricOptions & { readonly buckets: readonly number[] }) {
-    const { observe } = this.#once(options.name, () => new CountedBuckets(options));
+    const { observe } = this.#once(options.name, () => new HistogramSeries(options));
     return { observe };
   }
 

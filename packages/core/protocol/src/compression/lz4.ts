@@ -5,7 +5,7 @@
 import type * as Lz4 from 'lz4-napi';
 import { undecodable } from './limits.js';
 import { lz4ContentSize } from './lz4-frame.js';
-import { onDemand } from './on-demand.js';
+import { onDemand } from './lazy-load.js';
 
 const lz4 = onDemand('lz4-napi', () => require('lz4-napi') as typeof Lz4);
 

@@ -7,7 +7,7 @@
  */
 import type * as Snappy from 'snappy';
 import { tooLargeWhenDecompressed, undecodable } from './limits.js';
-import { onDemand } from './on-demand.js';
+import { onDemand } from './lazy-load.js';
 
 const snappy = onDemand('snappy', () => require('snappy') as typeof Snappy);
 

@@ -3,8 +3,8 @@
  * enums, and 64-bit integers as strings. Unknown fields are ignored.
  */
 import protobuf from 'protobufjs/minimal.js';
-import { LENGTH_DELIMITED, MAX_DEPTH } from './shapes.js';
-import type { Field, Scalar, Shape } from './shapes.js';
+import { LENGTH_DELIMITED, MAX_DEPTH } from './message-schemas.js';
+import type { Field, Scalar, Shape } from './message-schemas.js';
 
 type Members = Record<string, unknown>;
 

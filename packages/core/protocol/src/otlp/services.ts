@@ -6,8 +6,8 @@ import protobuf from 'protobufjs/minimal.js';
 import { BarnabasError } from '../errors.js';
 import { parseJson } from '../json-text.js';
 import { fromJsonValue, toJsonValue } from './json.js';
-import { checkMessage, shapeOf } from './shapes.js';
-import type { Shape } from './shapes.js';
+import { checkMessage, shapeOf } from './message-schemas.js';
+import type { Shape } from './message-schemas.js';
 import { encodeResources, messagesIn } from './telemetry.js';
 
 export interface ExportRequest {

@@ -4,7 +4,7 @@
  * functions require validated input.
  */
 import protobuf from 'protobufjs/minimal.js';
-import { LENGTH_DELIMITED } from './shapes.js';
+import { LENGTH_DELIMITED } from './message-schemas.js';
 
 export interface TelemetryItem {
   /**

@@ -11,7 +11,7 @@ import { computeCrc, patchBatch, writeProducerState } from './header.js';
 import * as layout from './layout.js';
 import { NO_PRODUCER } from './types.js';
 import type { ProducerState, Record, RecordHeader } from './types.js';
-import { keptUntilMs } from './waiting.js';
+import { keptUntilMs } from './delayed-records.js';
 
 /** Kafka's default for max.message.bytes and for the producer's max.request.size. */
 export const DEFAULT_MAX_BATCH_BYTES = 1024 * 1024;

@@ -6,7 +6,7 @@
 import { BarnabasError } from '../errors.js';
 import { RecordReader } from './records.js';
 import type { RecordSpan } from './records.js';
-import { keptUntilMs } from './waiting.js';
+import { keptUntilMs } from './delayed-records.js';
 
 export interface RecordsSummary {
   /** The earliest and the latest record timestamp. Both are -1 if no record has one. */

@@ -14,7 +14,7 @@ import { RecordReader } from './records.js';
 import type { DecodeOptions } from './records.js';
 import { NO_PRODUCER } from './types.js';
 import type { BatchHeader, StoredRecord } from './types.js';
-import { keptUntilMs } from './waiting.js';
+import { keptUntilMs } from './delayed-records.js';
 
 /** Returns a batch with only the retained records: the same batch if all are retained, or undefined if none is. */
 export function retainRecords(

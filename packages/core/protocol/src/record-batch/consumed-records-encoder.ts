@@ -11,7 +11,7 @@
  */
 import * as v1 from '../messages/v1.js';
 import { readBatchHeader, validateBatch } from './header.js';
-import { openOrPlaceholder, oversizedRecord } from './oversized.js';
+import { openOrPlaceholder, oversizedRecord } from './oversized-records.js';
 import { RecordReader, newSpan } from './records.js';
 import type { RecordSpan } from './records.js';
 import type { BatchHeader, RecordHeader } from './types.js';

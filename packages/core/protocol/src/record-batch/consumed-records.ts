@@ -4,7 +4,7 @@
  */
 import type * as v1 from '../messages/v1.js';
 import { readBatchHeader, validateBatch } from './header.js';
-import { openOrPlaceholder, oversizedRecord } from './oversized.js';
+import { openOrPlaceholder, oversizedRecord } from './oversized-records.js';
 import { RecordReader } from './records.js';
 import type { StoredRecord } from './types.js';
 

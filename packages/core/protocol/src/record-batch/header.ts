@@ -294,7 +294,7 @@ export function setLogAppendTime(buffer: Buffer, at: number, timestampMs: number
 
 /**
  * Sets the batch's max timestamp: that of its latest record, or the time until which a delayed record is retained (see
- * waiting.ts).
+ * delayed-records.ts).
  */
 export function setMaxTimestamp(buffer: Buffer, at: number, timestampMs: number): void {
   layout.writeInt64(buffer, timestampMs, at + layout.MAX_TIMESTAMP_AT);

@@ -8,7 +8,7 @@ export type { EncodedRecords, EncodedSource, EncodeFrame, EncodeLimits } from '.
 export { buildTransactionMarker, MARKER_BATCH, markerRecord, readControlRecord } from './control.js';
 export type { ControlRecord, TransactionMarker, TransactionOutcome } from './control.js';
 export { checkFilter, filterBatches } from './filter.js';
-export { checkMaxRecordBytes } from './oversized.js';
+export { checkMaxRecordBytes } from './oversized-records.js';
 export {
   countRecords,
   forEachBatch,
@@ -23,9 +23,9 @@ export type { BatchLimits, BatchSlice } from './header.js';
 export { RECORDS_AT as BATCH_HEADER_BYTES } from './layout.js';
 export { checksumIn, patchBatch, setLogAppendTime, setMaxTimestamp, setProducerState } from './header.js';
 export type { LeaderAssignment } from './header.js';
-export { markCompressed, markWaiting } from './mark-waiting.js';
+export { markCompressed, markWaiting } from './mark-delayed-records.js';
 export { decodeRecords, iterateRecords, RecordReader } from './records.js';
 export type { DecodeOptions, RecordSpan } from './records.js';
 export * from './types.js';
-export { DELIVER_AT_HEADER, keptUntilMs, toStoredHeader, waitsUntilMs } from './waiting.js';
+export { DELIVER_AT_HEADER, keptUntilMs, toStoredHeader, waitsUntilMs } from './delayed-records.js';
 export { checkRecords } from './check-records.js';

@@ -45,7 +45,7 @@ export interface BatchHeader {
   readonly baseTimestamp: number;
   /**
    * The largest record timestamp, or -1 if there is none. Later than every record's timestamp if the batch has a
-   * delayed record (see waiting.ts).
+   * delayed record (see delayed-records.ts).
    */
   readonly maxTimestamp: number;
   /**

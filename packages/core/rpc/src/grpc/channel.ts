@@ -19,7 +19,7 @@ import { GrpcClientStream } from './client-stream.js';
 import { hasHeartbeats, HEARTBEAT_HEADER } from './heartbeats.js';
 import { Hedging } from './hedging.js';
 import { CONNECT_TIMEOUT_OPTION, isRefusedStream, tuneClients } from './grpc-internals.js';
-import './quiet.js';
+import './disable-grpc-logging.js';
 import { ServerProfile } from './server-profile.js';
 
 /** TLS settings of a client, as PEM contents. */

@@ -84,14 +84,14 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
   test('can ping a caller at any time to check that it is still connected', async () => {
     await start({});
     const stream = deferred<Parameters<TestHandlers['chat']>[0]>();
-    onChat = (given) => {
-      given.handle({ onMessage() {}, onClose() {} });
-      stream.resolve(given);
+    onChat = (serverStream) => {
+      serverStream.handle({ onMessage() {}, onClose() {} });
+      stream.resolve(serverStream);
     };
     const open = call('Chat');
     open.on('error', () => {});
-    const given = await stream.promise;
-    const ping = () => given.ping?.() ?? Promise.reject(new Error('it cannot be asked'));
+    const serverStream = await stream.promise;
+    const ping = () => serverStream.ping?.() ?? Promise.reject(new Error('the stream does not support ping'));
     // More concurrent pings than HTTP/2 allows.
     await expect(Promise.all(Array.from({ length: 30 }, ping))).resolves.toHaveLength(30);
     await ping();
@@ -105,7 +105,8 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
   test('does not report a lost connection as a half-close', async () => {
     await start({});
     const received = deferred<StreamRecorder<v1.Record, v1.Record>>();
-    onChat = (given) => received.resolve(new StreamRecorder(given, (message) => given.write(message)));
+    onChat = (serverStream) =>
+      received.resolve(new StreamRecorder(serverStream, (message) => serverStream.write(message)));
     session.destroy();
     const socket = connectSocket(server.port, '127.0.0.1');
     session = connect(`http://127.0.0.1:${server.port}`, { createConnection: () => socket }).on('error', () => {});

@@ -31,8 +31,8 @@ import { toWireStatus } from '../wire-status.js';
 import { gateConnections } from './connection-gate.js';
 import type { ConnectionGate } from './connection-gate.js';
 import { connectionOf, metadataEntries, peerFacts, tuneServer } from './grpc-internals.js';
-import { rejectKafkaClients } from './kafka-clients.js';
-import './quiet.js';
+import { rejectKafkaClients } from './reject-kafka-clients.js';
+import './disable-grpc-logging.js';
 import type { Sessions } from './grpc-internals.js';
 import { GrpcServerStream, terminationError } from './server-stream.js';
 

@@ -22,7 +22,7 @@ import type { ServiceRegistration } from '../role.js';
 import type { StreamEnd } from '../stream-end.js';
 import { LOCAL_PEER } from '../types.js';
 import type { FaultListener, ServerInterceptor } from '../types.js';
-import { DeliveryQueue, estimateBytes } from './delivery.js';
+import { DeliveryQueue, estimateBytes } from './delivery-queue.js';
 import { localPair } from './local-stream.js';
 
 export interface LocalServeOptions {

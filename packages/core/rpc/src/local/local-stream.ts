@@ -18,8 +18,8 @@ import {
 import type { Limits } from '../limits.js';
 import { StreamEnd } from '../stream-end.js';
 import type { Classify } from '../stream-end.js';
-import { estimateBytes } from './delivery.js';
-import type { DeliveryQueue } from './delivery.js';
+import { estimateBytes } from './delivery-queue.js';
+import type { DeliveryQueue } from './delivery-queue.js';
 
 interface Envelope {
   readonly message: unknown;

@@ -16,7 +16,7 @@ export interface SaslResponse {
 
 export interface SaslExchange {
   /** Rejects with SASL_AUTHENTICATION_FAILED, which ends the exchange. */
-  answer(message: Buffer): Promise<SaslResponse>;
+  evaluate(message: Buffer): Promise<SaslResponse>;
 }
 
 /** A SASL authentication mechanism. */
@@ -36,7 +36,7 @@ const EMPTY = Buffer.alloc(0);
 export function plainLogin(
   authenticate: (value: string) => Identity | Promise<Identity> | undefined | Promise<undefined>,
 ): SaslMechanism {
-  const answer = async (message: Buffer): Promise<SaslResponse> => {
+  const evaluate = async (message: Buffer): Promise<SaslResponse> => {
     const [authorizationId = '', user = '', password, ...rest] = message.toString('utf8').split('\0');
     const isForOther = authorizationId !== '' && authorizationId !== user;
     // A colon in the user name would be read as the separator in the Basic value.
@@ -44,19 +44,19 @@ export function plainLogin(
     const identity = await authenticate(Buffer.from(`${user}:${password}`).toString('base64'));
     return { message: EMPTY, isDone: true, identity };
   };
-  return { name: 'PLAIN', begin: () => ({ answer }) };
+  return { name: 'PLAIN', begin: () => ({ evaluate }) };
 }
 
 const BEARER = /^n,(?:a=([^,]*))?,\x01(?:[^\x01]*\x01)*?auth=Bearer +([^\x01]+)\x01/i;
 
 /** `n,,^Aauth=Bearer TOKEN^A^A` (RFC 7628). `authenticate` takes the token. */
 export function bearerLogin(authenticate: (token: string) => Promise<Identity>): SaslMechanism {
-  const answer = async (message: Buffer): Promise<SaslResponse> => {
+  const evaluate = async (message: Buffer): Promise<SaslResponse> => {
     const [, user = '', token] = BEARER.exec(message.toString('utf8')) ?? [];
     if (token === undefined) throw notAuthenticated();
     const identity = await authenticate(token);
     if (user !== '' && identity.principal !== `User:${user}`) throw notAuthenticated();
     return { message: EMPTY, isDone: true, identity };
   };
-  return { name: 'OAUTHBEARER', begin: () => ({ answer }) };
+  return { name: 'OAUTHBEARER', begin: () => ({ evaluate }) };
 }

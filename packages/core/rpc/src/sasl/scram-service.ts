@@ -27,7 +27,7 @@ import type { ScramUsers } from './plain.js';
 import { MIN_ITERATIONS, SCRAM_MECHANISMS } from './scram-credential.js';
 import type { ScramCredential, ScramMechanism } from './scram-credential.js';
 import { readClientFirst, serverFinal, serverFirst } from './scram-exchange.js';
-import { UsedExchanges } from './used-exchanges.js';
+import { ScramReplayCache } from './scram-replay-cache.js';
 
 /** Adds enumeration of all users in the metadata log. */
 export interface ScramDirectory extends ScramUsers {
@@ -58,7 +58,7 @@ const PREFIX = 'scram.';
 /** The time of the first step, at the end of the nonce in the server-first-message. */
 const ISSUED_AT = /^r=[^,]*~(\d+),/;
 
-const USED_EXCHANGES = new UsedExchanges();
+const REPLAY_CACHE = new ScramReplayCache();
 const PROCESS_DECOY_KEY = randomBytes(32);
 
 interface Step {
@@ -118,7 +118,7 @@ export class ScramService implements Mechanism {
     const { users } = this.options;
     const begin = (knownUser?: string): SaslExchange => {
       let step: Step | undefined;
-      const answer = async (bytes: Buffer): Promise<SaslResponse> => {
+      const evaluate = async (bytes: Buffer): Promise<SaslResponse> => {
         const message = bytes.toString('utf8');
         if (step === undefined) {
           step = this.#begin(mechanism, message, 'connection', knownUser);
@@ -129,7 +129,7 @@ export class ScramService implements Mechanism {
         const isValid = () => this.#credential(user, mechanism)?.storedKey.equals(credential.storedKey) === true;
         return { message: Buffer.from(text), isDone: true, identity: { ...authenticatedBy(users, user), isValid } };
       };
-      return { answer };
+      return { evaluate };
     };
     return { name: mechanism, begin };
   }
@@ -195,7 +195,7 @@ export class ScramService implements Mechanism {
     const step = { ...readState(state), mechanism };
     const { text: response, credential } = this.#finish(step, message);
     if (
-      !USED_EXCHANGES.use(`${step.clientFirstBare},${step.serverFirst}`, step.issuedAtMs + STEP_TIMEOUT_MS, this.#now())
+      !REPLAY_CACHE.use(`${step.clientFirstBare},${step.serverFirst}`, step.issuedAtMs + STEP_TIMEOUT_MS, this.#now())
     ) {
       throw new BarnabasError(
         'SASL_AUTHENTICATION_FAILED',

@@ -48,9 +48,9 @@ test("a connection's exchange cannot be replayed to obtain a token", async () =>
   });
   const client = new ScramClient('SCRAM-SHA-256', 'ann', 'secret');
   const exchange = scram.login('SCRAM-SHA-256').begin();
-  const challenge = (await exchange.answer(Buffer.from(client.first))).message.toString();
+  const challenge = (await exchange.evaluate(Buffer.from(client.first))).message.toString();
   const message = await client.final(challenge);
-  expect((await exchange.answer(Buffer.from(message))).isDone).toBe(true);
+  expect((await exchange.evaluate(Buffer.from(message))).isDone).toBe(true);
   const state = Buffer.from(JSON.stringify({ clientFirst: client.first, serverFirst: challenge })).toString(
     'base64url',
   );
@@ -69,8 +69,8 @@ test('authenticates a connection with SCRAM, and parses the delegation token ext
   const { begin } = new ScramService({ users: directory, mechanisms: [] }).login('SCRAM-SHA-256');
   const client = new ScramClient('SCRAM-SHA-256', 'ann', 'secret');
   const exchange = begin();
-  const first = await exchange.answer(Buffer.from(client.first));
-  const last = await exchange.answer(Buffer.from(await client.final(first.message.toString())));
+  const first = await exchange.evaluate(Buffer.from(client.first));
+  const last = await exchange.evaluate(Buffer.from(await client.final(first.message.toString())));
   client.check(last.message.toString());
   expect([first.isDone, last.isDone, last.identity?.principal]).toEqual([false, true, 'User:ann']);
   expect(last.identity?.isValid()).toBe(true);
@@ -141,19 +141,19 @@ test('every SASL mechanism rejects malformed messages', async () => {
     for (const { name, begin } of mechanisms) {
       // Skip inputs that happen to be well formed: a user and a nonce for SCRAM, two zero bytes for PLAIN.
       const isWhole = name === 'PLAIN' ? /^(.*)\0[^\0]*\0[^\0]*$/s.test(text) : /^n,(a=[^,]+)?,n=[^,]+,r=/.test(text);
-      if (!isWhole) await expect(begin().answer(Buffer.from(text))).rejects.toMatchObject(AUTHENTICATION_FAILED);
+      if (!isWhole) await expect(begin().evaluate(Buffer.from(text))).rejects.toMatchObject(AUTHENTICATION_FAILED);
     }
   }
   const asBob = Buffer.from('bob\0ann\0secret');
   await expect(
     plainLogin(() => identity)
       .begin()
-      .answer(asBob),
+      .evaluate(asBob),
   ).rejects.toMatchObject(AUTHENTICATION_FAILED);
   const bearer = (header: string) =>
     bearerLogin(async () => identity)
       .begin()
-      .answer(Buffer.from(`${header}\x01auth=Bearer t\x01\x01`));
+      .evaluate(Buffer.from(`${header}\x01auth=Bearer t\x01\x01`));
   expect((await bearer('n,a=ann,')).identity).toBe(identity);
   await expect(bearer('n,a=bob,')).rejects.toMatchObject(AUTHENTICATION_FAILED);
 });

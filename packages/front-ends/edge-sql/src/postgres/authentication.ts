@@ -77,7 +77,7 @@ async function authenticatePlain(
 ): Promise<Identity | undefined> {
   parts.out.write(authenticationCleartextPassword());
   const password = (await readAuthResponse(parts)).text();
-  return (await exchange.answer(Buffer.from(`\0${user}\0${password}`))).identity;
+  return (await exchange.evaluate(Buffer.from(`\0${user}\0${password}`))).identity;
 }
 
 async function authenticateScram(exchange: SaslExchange, parts: LoginOptions): Promise<Identity | undefined> {
@@ -85,9 +85,9 @@ async function authenticateScram(exchange: SaslExchange, parts: LoginOptions): P
   out.write(authenticationSasl([MECHANISM]));
   const first = await readAuthResponse(parts);
   if (first.text() !== MECHANISM) throw malformed(`the SASL mechanism must be ${MECHANISM}`);
-  const started = await exchange.answer(first.value() ?? Buffer.alloc(0));
+  const started = await exchange.evaluate(first.value() ?? Buffer.alloc(0));
   out.write(saslContinue(started.message));
-  const { message, identity } = await exchange.answer((await readAuthResponse(parts)).rest());
+  const { message, identity } = await exchange.evaluate((await readAuthResponse(parts)).rest());
   out.write(saslFinal(message));
   return identity;
 }

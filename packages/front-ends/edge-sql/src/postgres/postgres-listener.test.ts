@@ -255,8 +255,8 @@ test('closes a connection when its authentication expires or is revoked', async 
   /** A SASL mechanism that accepts any credentials, in two steps. */
   const begin = () => {
     let steps = 0;
-    const answer = () => Promise.resolve({ message: Buffer.from('x'), isDone: ++steps === 2, identity });
-    return { answer };
+    const evaluate = () => Promise.resolve({ message: Buffer.from('x'), isDone: ++steps === 2, identity });
+    return { evaluate };
   };
   const refuse = (): never => {
     throw new Error('the client has not logged in');

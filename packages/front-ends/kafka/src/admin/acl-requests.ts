@@ -96,13 +96,15 @@ async function change(
 
 export const createAcls: RequestHandler<typeof KEYS.createAcls> = async (ports, { creations }) => {
   const results = creations.map(async ({ resourcePatternType, principal, host, ...rule }) => {
-    const named = {
+    const fields = {
       resourceType: RESOURCES[rule.resourceType] ?? UNKNOWN,
       resourceName: rule.resourceName,
       patternType: PATTERNS[resourcePatternType] ?? UNKNOWN,
       operation: OPERATIONS[rule.operation] ?? UNKNOWN,
     };
-    return errorFields(await change(ports, { ...named, principal, host }, PERMISSIONS[rule.permissionType] ?? UNKNOWN));
+    return errorFields(
+      await change(ports, { ...fields, principal, host }, PERMISSIONS[rule.permissionType] ?? UNKNOWN),
+    );
   });
   return { results: await Promise.all(results) };
 };

@@ -85,7 +85,7 @@ export class KafkaAuthentication {
   async handleToken(token: Buffer): Promise<Buffer | undefined> {
     try {
       if (this.#exchange === undefined) return undefined;
-      const { message, isDone, identity } = await this.#exchange.answer(token);
+      const { message, isDone, identity } = await this.#exchange.evaluate(token);
       if (isDone) {
         this.#completeAuthentication(identity, this.#rawTokenClientId ?? '');
         this.#rawTokenClientId = undefined;
@@ -148,7 +148,7 @@ export class KafkaAuthentication {
       };
     }
     try {
-      const { message, isDone, identity } = await this.#exchange.answer(token);
+      const { message, isDone, identity } = await this.#exchange.evaluate(token);
       const sessionLifetimeMs = isDone ? this.#completeAuthentication(identity, clientId) : 0;
       return { ...NO_ERROR, authBytes: message, sessionLifetimeMs };
     } catch (error) {

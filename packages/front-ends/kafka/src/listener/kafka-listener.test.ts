@@ -141,18 +141,18 @@ async function pass(ms: number): Promise<void> {
 test('holds a connection briefly while the node starts, and closes it if startup takes longer', async () => {
   const serve = await listenEarly();
   const connectEarly = async () => {
-    const answer = new Client().sendRequest({ ...API.apiVersions, version: 0 });
+    const pending = new Client().sendRequest({ ...API.apiVersions, version: 0 });
     await until(() => time.nextDeadline() !== undefined);
-    return { answer };
+    return { pending };
   };
   const first = await connectEarly();
   await pass(2_000);
-  expect(await first.answer).toBe('closed');
+  expect(await first.pending).toBe('closed');
   const second = await connectEarly();
   await pass(1_000);
   serve();
   await pass(2_000);
-  const response = await second.answer;
+  const response = await second.pending;
   expect(response === 'closed' || response.int16()).toBe(0);
 });
 

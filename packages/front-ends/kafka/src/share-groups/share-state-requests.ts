@@ -58,7 +58,7 @@ export const writeShareState: RequestHandler<typeof KEYS.writeShareGroupState> =
     return write({ ...state, startOffset, pages: withBatches(state.pages, checked(request.stateBatches)) });
   });
 
-/** Handles the partitions sequentially. An error that `answer` throws becomes that partition's error. */
+/** Handles the partitions sequentially. An error that `handler` throws becomes that partition's error. */
 async function forEachPartition<P extends { readonly partition: number }, R extends object>(
   { channel, cluster, permits }: AdminPorts,
   { groupId, topics }: StateRequest<P>,

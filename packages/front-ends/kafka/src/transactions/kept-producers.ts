@@ -28,7 +28,7 @@ export interface OpenTransaction extends v1.ProducerIdAndEpoch {
   readonly groups: readonly string[];
 }
 
-/** What the coordinator said at some moment after `askedAtMs`. */
+/** The coordinator's state at some moment after `startedAtMs`. */
 interface Lookup {
   readonly startedAtMs: number;
   readonly found: Promise<Found>;

@@ -46,7 +46,7 @@ const MAX_ENTRIES = 100_000;
 export class SeenSequences {
   readonly runs = new Map<string, Run>();
   /** The rejected sequence number, and the epoch of its transaction. */
-  readonly refused = new Map<string, { readonly sequence: number; readonly epoch: number }>();
+  readonly rejected = new Map<string, { readonly sequence: number; readonly epoch: number }>();
 }
 
 /** One instance per connection. */
@@ -108,7 +108,7 @@ export class MovedProducers {
     if (found === undefined || isPermanentError(found.error) || found.keptProducer !== undefined) return;
     const { producerId, producerEpoch: epoch, beganEpoch } = found;
     const suspects = batches.filter(({ key, header }) => {
-      const rejected = this.seen.refused.get(key);
+      const rejected = this.seen.rejected.get(key);
       // The client has aborted, and has not written to the partition since.
       if (rejected?.sequence === header.baseSequence && rejected.epoch < epoch) return false;
       // Other producers are fenced. The first transaction starts at sequence 0, as its client does.
@@ -116,7 +116,8 @@ export class MovedProducers {
     });
     if (suspects.length === 0) return;
     const written = await alreadyWritten(service, found, suspects);
-    for (const { key, header } of written) putBounded(this.seen.refused, key, { sequence: header.baseSequence, epoch });
+    for (const { key, header } of written)
+      putBounded(this.seen.rejected, key, { sequence: header.baseSequence, epoch });
     const [first] = written;
     if (first === undefined) return;
     throw new BarnabasError(

@@ -148,7 +148,7 @@ export class KafkaTransactions {
 
   /**
    * Returns the producer with the epoch of its open or next transaction. Undefined if it has no epoch other than that
-   * of `refused`, which means that it is fenced.
+   * of `rejected`, which means that it is fenced.
    */
   async renewed(
     transactions: Pick<Transactions, 'describeTransactions'>,

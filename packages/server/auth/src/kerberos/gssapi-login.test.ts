@@ -119,31 +119,31 @@ function server(rules?: string): SaslMechanism {
   return gssapiLogin(acceptor, new KerberosNames(REALM, rules));
 }
 
-async function logIn(at: SaslMechanism, given: Buffer): Promise<string | undefined> {
+async function logIn(at: SaslMechanism, token: Buffer): Promise<string | undefined> {
   const exchange = at.begin();
-  const offer = await exchange.answer(given);
+  const offer = await exchange.evaluate(token);
   expect([offer.isDone, offer.message.subarray(16, 20)]).toEqual([false, NO_LAYER]);
-  return (await exchange.answer(signed(NO_LAYER))).identity?.principal;
+  return (await exchange.evaluate(signed(NO_LAYER))).identity?.principal;
 }
 
 test('authenticates the owner of a ticket, and rejects a replay', async () => {
   const at = server();
-  const given = ticket();
-  expect(await logIn(at, given)).toBe('User:ann');
+  const token = ticket();
+  expect(await logIn(at, token)).toBe('User:ann');
   expect(await logIn(at, ticket())).toBe('User:ann');
-  await expect(at.begin().answer(given)).rejects.toThrow('was replayed');
+  await expect(at.begin().evaluate(token)).rejects.toThrow('was replayed');
 });
 
 test('proves the server’s identity first if the client requests mutual authentication', async () => {
   const exchange = server().begin();
-  const { message } = await exchange.answer(ticket({ wantsReply: true }));
+  const { message } = await exchange.evaluate(ticket({ wantsReply: true }));
   const reply = readOne(message, 0x60).subarray(13);
   const proof = session.decrypt(USAGE.reply, new DerFields(new DerFields(reply, 15).raw(2)).octets(2));
   expect(new DerFields(proof, 27).time(0)).toBe(NOW);
-  const offer = await exchange.answer(Buffer.alloc(0));
+  const offer = await exchange.evaluate(Buffer.alloc(0));
   expect(offer.message.subarray(16, 20)).toEqual(NO_LAYER);
   // The ticket determines the principal, whatever authorization ID the client sends.
-  const last = await exchange.answer(signed(Buffer.concat([NO_LAYER, Buffer.from('root')])));
+  const last = await exchange.evaluate(signed(Buffer.concat([NO_LAYER, Buffer.from('root')])));
   expect([last.isDone, last.identity?.principal]).toEqual([true, 'User:ann']);
 });
 
@@ -158,29 +158,29 @@ test.each([
   ['a ticket with unchecked transited realms', { realm: 'ABROAD', transitedRealms: 'BETWEEN' }, 'transited realms'],
 ])('rejects %s', async (_, facts, reason) => {
   const failure = { errorName: 'SASL_AUTHENTICATION_FAILED', message: expect.stringContaining(reason) };
-  await expect(server().begin().answer(ticket(facts))).rejects.toMatchObject(failure);
+  await expect(server().begin().evaluate(ticket(facts))).rejects.toMatchObject(failure);
 });
 
 test('rejects a truncated ticket, and a message that is not a ticket', async () => {
   const at = server();
-  const given = ticket();
+  const token = ticket();
   const failure = { errorName: 'SASL_AUTHENTICATION_FAILED' };
-  for (let length = 0; length < given.length; length += 7) {
-    await expect(at.begin().answer(given.subarray(0, length))).rejects.toMatchObject(failure);
+  for (let length = 0; length < token.length; length += 7) {
+    await expect(at.begin().evaluate(token.subarray(0, length))).rejects.toMatchObject(failure);
   }
-  await expect(at.begin().answer(Buffer.from('\0ann\0secret'))).rejects.toMatchObject(failure);
+  await expect(at.begin().evaluate(Buffer.from('\0ann\0secret'))).rejects.toMatchObject(failure);
 });
 
 test('requires the client to sign with the session key, and rejects a security layer', async () => {
-  const begun = async () => {
+  const startedExchange = async () => {
     const exchange = server().begin();
-    await exchange.answer(ticket());
+    await exchange.evaluate(ticket());
     return exchange;
   };
   const other = new KerberosKey(18, Buffer.alloc(32, 5));
-  await expect((await begun()).answer(signed(NO_LAYER, other))).rejects.toThrow('is not signed');
-  await expect((await begun()).answer(NO_LAYER)).rejects.toThrow('is not signed');
-  await expect((await begun()).answer(signed(Buffer.from([4, 0, 0, 0])))).rejects.toThrow('Use TLS');
+  await expect((await startedExchange()).evaluate(signed(NO_LAYER, other))).rejects.toThrow('is not signed');
+  await expect((await startedExchange()).evaluate(NO_LAYER)).rejects.toThrow('is not signed');
+  await expect((await startedExchange()).evaluate(signed(Buffer.from([4, 0, 0, 0])))).rejects.toThrow('Use TLS');
 });
 
 test('maps Kerberos principals to user names by default or with Kafka’s principal.to.local rules', async () => {

@@ -26,7 +26,7 @@ export function gssapiLogin(acceptor: KerberosAcceptor, names: KerberosNames): S
       hasOffered = true;
       return { message: wrapping.wrap(LAYERS), isDone: false };
     };
-    const answer = async (message: Buffer): Promise<SaslResponse> => {
+    const evaluate = async (message: Buffer): Promise<SaslResponse> => {
       if (ticket === undefined) {
         ticket = acceptor.accept(message);
         return ticket.reply === undefined ? offer(ticket) : { message: ticket.reply, isDone: false };
@@ -41,7 +41,7 @@ export function gssapiLogin(acceptor: KerberosAcceptor, names: KerberosNames): S
       const user = names.userOf(ticket.principal, ticket.realm);
       return { message: EMPTY, isDone: true, identity: { principal: `User:${user}`, isValid: () => true } };
     };
-    return { answer };
+    return { evaluate };
   };
   return { name: 'GSSAPI', begin };
 }

@@ -3,7 +3,7 @@
  * re-encodes a producer's records. It is needed in only two cases:
  *   - compression.type is not 'producer'.
  *   - message.timestamp.type is LogAppendTime and the batch has delayed records. A LogAppendTime batch stores its
- *     single timestamp in the field that holds their retention deadline (waiting.ts in @barnabas/protocol), so
+ *     single timestamp in the field that holds their retention deadline (delayed-records.ts in @barnabas/protocol), so
  *     each record is stamped individually instead.
  */
 import { BarnabasError, BatchBuilder, decodeRecords, splitBatches, validateBatch } from '@barnabas/protocol';

@@ -173,7 +173,7 @@ describe('paper 5.2, leader election', () => {
     scenario.deliver({ type: 'vote', from: 2, to: 3, term: 1, ...vote });
     const responses = scenario.do('ready 3');
     expect(responses).toContain('3->1 term 1 voteResponse granted');
-    expect(responses).toContain('3->2 term 1 voteResponse refused');
+    expect(responses).toContain('3->2 term 1 voteResponse rejected');
   });
 
   it('a split vote elects no leader, and a new election follows in a higher term', () => {
@@ -302,7 +302,7 @@ describe('paper 5.4.1, election restriction', () => {
       const scenario = new Scenario('3');
       scenario.startWithLog(2, terms, 2);
       scenario.deliver({ type: 'vote', from: 1, to: 2, term: 3, lastIndex, lastTerm, force: false });
-      expect(scenario.do('ready 2')).toContain(granted ? 'granted' : 'refused');
+      expect(scenario.do('ready 2')).toContain(granted ? 'granted' : 'rejected');
     },
   );
 });
@@ -357,7 +357,7 @@ describe('paper 5.5, follower and candidate crashes', () => {
     scenario.do('propose 1 a', 'settle', 'crash 2', 'start 2');
     expect(scenario.core(2).status).toMatchObject({ term: 1, votedFor: 1, lastIndex: 2, role: 'follower' });
     scenario.deliver({ type: 'vote', from: 3, to: 2, term: 1, ...vote });
-    expect(scenario.do('ready 2')).toContain('2->3 term 1 voteResponse refused');
+    expect(scenario.do('ready 2')).toContain('2->3 term 1 voteResponse rejected');
   });
 });
 
@@ -443,7 +443,7 @@ describe('dissertation 3.10, leadership transfer', () => {
     const scenario = new Scenario('3').electFirstLeader();
     scenario.do('cut 3', 'propose 1 a', 'settle 1 2', 'join');
     expect(scenario.do('transfer 1 3')).toBe('to 3');
-    expect(scenario.do('propose 1 b')).toBe('refused');
+    expect(scenario.do('propose 1 b')).toBe('rejected');
     scenario.do('tick 1', 'settle');
     expect([scenario.role(3), scenario.term(3), scenario.applied(3)]).toEqual(['leader', 2, ['a']]);
   });
@@ -476,7 +476,7 @@ describe('dissertation 4.1, safety of single-server changes', () => {
   it('a membership change is rejected until the previous one is committed', () => {
     const scenario = new Scenario('5').electFirstLeader();
     scenario.do('remove 1 5');
-    expect(scenario.do('remove 1 4')).toBe('refused: busy');
+    expect(scenario.do('remove 1 4')).toBe('rejected: busy');
     scenario.do('settle');
     expect(scenario.do('remove 1 4')).toContain('remove {1 2 3}');
   });
@@ -495,7 +495,7 @@ describe('dissertation 4.1, safety of single-server changes', () => {
       'store 2',
     );
     scenario.do('deliver 2->3', 'ready 3', 'store 3', 'deliver 3->2');
-    expect([scenario.role(2), scenario.do('remove 2 1')]).toEqual(['leader', 'refused: busy']);
+    expect([scenario.role(2), scenario.do('remove 2 1')]).toEqual(['leader', 'rejected: busy']);
     scenario.do('settle');
     expect(scenario.do('remove 2 1')).toContain('remove {2 3}');
   });
@@ -538,7 +538,7 @@ describe('dissertation 4.2.1, catching up new servers', () => {
   it('a learner is promoted to voter only after it has caught up', () => {
     const scenario = new Scenario('4 of 3').electFirstLeader();
     scenario.do('observe 1 4', 'add 1 4', 'settle 1 2 3');
-    expect(scenario.do('promote 1 4')).toBe('refused: behind');
+    expect(scenario.do('promote 1 4')).toBe('rejected: behind');
     scenario.do('settle', 'tick 1', 'settle');
     expect(scenario.do('promote 1 4')).toContain('promote {1 2 3 4}');
   });

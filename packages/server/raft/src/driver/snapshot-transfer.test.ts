@@ -108,9 +108,9 @@ describe('a snapshot transfer', () => {
   it('sends a window of chunks, and one more for each response', async () => {
     const transfer = await Transfer.begin();
     expect(sequences(transfer.chunks)).toEqual([0, 1, 2, 3]);
-    transfer.receiver.onChunk(present(transfer.chunks.shift(), 'piece'));
+    transfer.receiver.onChunk(present(transfer.chunks.shift(), 'chunk'));
     await turns();
-    transfer.sender.onResponse(present(transfer.responses.shift(), 'answer'));
+    transfer.sender.onResponse(present(transfer.responses.shift(), 'response'));
     await turns();
     expect(sequences(transfer.chunks)).toEqual([1, 2, 3, 4]);
     await transfer.finish();
@@ -167,7 +167,7 @@ describe('a snapshot transfer', () => {
     const old = transfer.chunks.slice();
     await transfer.exchange(({ sequence }) => sequence < 2);
     const newer: SnapshotChunk = {
-      ...present(old[0], 'piece'),
+      ...present(old[0], 'chunk'),
       snapshot: { index: 60, term: 3 },
       sequence: 0,
       last: true,
@@ -179,7 +179,7 @@ describe('a snapshot transfer', () => {
     transfer.responses.length = 0;
     transfer.receiver.onChunk({ ...newer, snapshot: { index: 70, term: 3 }, last: false });
     await turns();
-    transfer.receiver.onChunk(present(old[0], 'piece'));
+    transfer.receiver.onChunk(present(old[0], 'chunk'));
     await turns();
     expect(transfer.responses.map(({ snapshot, nextSequence }) => [snapshot.index, nextSequence])).toEqual([
       [70, 1],

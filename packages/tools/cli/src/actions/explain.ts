@@ -1,5 +1,5 @@
 /** `barnabas explain`: searches the reference and prints the matching entries. */
-import { nearNames, otherNameOf, whyNotHere } from '@barnabas/common/config';
+import { nearNames, otherNameOf, unsupportedReasonOf } from '@barnabas/common/config';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, UsageError } from '../errors.js';
 import type { Section } from '../explain/entries.js';
@@ -80,7 +80,7 @@ function whyMissing(sections: readonly Section[], name: string): string {
   const near = nearNames(name, names, SUGGESTIONS);
   const why =
     otherKeyOf(name) ??
-    (near.length > 0 ? `did you mean ${near.join(', ')}?` : whyNotHere(name)) ??
+    (near.length > 0 ? `did you mean ${near.join(', ')}?` : unsupportedReasonOf(name)) ??
     'run "barnabas explain" to list the available sections';
   return `No entry found for ${JSON.stringify(name)}: ${why}`;
 }

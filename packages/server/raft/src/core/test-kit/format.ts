@@ -38,7 +38,7 @@ function detail(message: Message): string {
       return `, log ends ${message.lastIndex}/${message.lastTerm}${message.type === 'vote' && message.force ? ', forced' : ''}`;
     case 'preVoteResponse':
     case 'voteResponse':
-      return message.granted ? ' granted' : ' refused';
+      return message.granted ? ' granted' : ' rejected';
     case 'append': {
       const { prevIndex, prevTerm, entries, commitIndex } = message;
       return ` after ${prevIndex}/${prevTerm} ${describeEntries(entries)}, commit ${commitIndex}`;

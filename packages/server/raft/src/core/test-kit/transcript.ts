@@ -115,10 +115,10 @@ export class TranscriptRun {
         return this.#status(node);
       case 'propose': {
         const placed = node.core.propose(words.map(bytesOf));
-        return [placed === undefined ? 'refused' : `${placed.firstIndex} to ${placed.lastIndex}, term ${placed.term}`];
+        return [placed === undefined ? 'rejected' : `${placed.firstIndex} to ${placed.lastIndex}, term ${placed.term}`];
       }
       case 'read':
-        return node.core.read(Number(words[0])) ? [] : ['refused'];
+        return node.core.read(Number(words[0])) ? [] : ['rejected'];
       case 'observe':
         return words.flatMap((id) => (node.core.observe(this.#node(Number(id)).member) ? [] : [`not ${id}`]));
       case 'add':
@@ -129,7 +129,7 @@ export class TranscriptRun {
         return this.#change(node, { kind: 'remove', id: Number(words[0]) });
       case 'transfer': {
         const target = node.core.transferLeadership(words[0] === undefined ? undefined : Number(words[0]));
-        return [typeof target === 'string' ? `refused: ${target}` : `to ${target}`];
+        return [typeof target === 'string' ? `rejected: ${target}` : `to ${target}`];
       }
       case 'ready':
         return this.#ready(node);
@@ -158,7 +158,7 @@ export class TranscriptRun {
 
   #change(node: TestNode, change: MembershipChange): string[] {
     const placed = node.core.changeMembership(change);
-    if (typeof placed === 'string') return [`refused: ${placed}`];
+    if (typeof placed === 'string') return [`rejected: ${placed}`];
     return [`${placed.index}/${placed.term} ${change.kind} ${describeConfiguration(node.core.status.configuration)}`];
   }
 

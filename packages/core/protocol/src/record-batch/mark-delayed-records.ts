@@ -1,5 +1,5 @@
 /**
- * Adds delayed-record retention (waiting.ts) to batches from Kafka clients, which are unaware of it. The batch's max
+ * Adds delayed-record retention (delayed-records.ts) to batches from Kafka clients, which are unaware of it. The batch's max
  * timestamp is raised to the time until which such a record must be retained, as Barnabas clients do themselves.
  *
  * Records are decoded only if the header name occurs in their bytes, a search that costs about 1% of decoding.
@@ -10,7 +10,7 @@ import { setMaxTimestamp, splitBatches, validateBatch } from './header.js';
 import type { BatchSlice } from './header.js';
 import { ATTRIBUTES_AT, COMPRESSION_MASK } from './layout.js';
 import { RecordReader, iterateRecords } from './records.js';
-import { DELIVER_AT_HEADER, keptUntilMs } from './waiting.js';
+import { DELIVER_AT_HEADER, keptUntilMs } from './delayed-records.js';
 
 const NAME = Buffer.from(DELIVER_AT_HEADER);
 

@@ -1,7 +1,7 @@
 /** Remembers the SCRAM exchanges that have yielded a token, until they expire, so that none yields a second one. */
 import { createHash } from 'node:crypto';
 
-export class UsedExchanges {
+export class ScramReplayCache {
   /** Expiry times by digest, in order of use. Only authenticated clients add entries. */
   readonly #expiries = new Map<string, number>();
 

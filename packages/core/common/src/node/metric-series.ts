@@ -81,7 +81,7 @@ abstract class Counted {
   protected abstract lines(): Iterable<Line>;
 }
 
-export class CountedSum extends Counted implements Counter {
+export class CounterSeries extends Counted implements Counter {
   readonly type = 'counter';
   readonly #series: Series<{ readonly labels: Labels; sum: number }>;
 
@@ -100,7 +100,7 @@ export class CountedSum extends Counted implements Counter {
   }
 }
 
-export class CountedBuckets extends Counted implements Histogram {
+export class HistogramSeries extends Counted implements Histogram {
   readonly type = 'histogram';
   readonly #bounds: readonly number[];
   /** `counts` is per bucket, not cumulative. Its last element counts values above the highest bound. */

@@ -4,7 +4,7 @@ import { silentLogger } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { Kafka, logLevel } from 'kafkajs';
 import type { RunningServer } from '../types.js';
-import { isKafkaRequest } from './kafka-clients.js';
+import { isKafkaRequest } from './reject-kafka-clients.js';
 import { serve } from './server.js';
 
 describe('a Kafka client on a gRPC port', () => {

@@ -2,7 +2,7 @@
 import { COMPRESSION_TYPES } from '../compression/index.js';
 import type { CompressionType } from '../compression/index.js';
 import { BatchBuilder, decodeRecords, markCompressed, markWaiting, setMaxTimestamp, validateBatch } from './index.js';
-import { DELIVER_AT_HEADER } from './waiting.js';
+import { DELIVER_AT_HEADER } from './delayed-records.js';
 
 const HOUR = 3_600_000;
 const NOW = 1_800_000_000_000;
