@@ -24,7 +24,7 @@ module.exports = {
   testEnvironment: `${SUPPORT}/environment.cjs`,
   setupFiles: [`${SUPPORT}/quiet.cjs`],
   modulePathIgnorePatterns: ['<rootDir>/.*/dist/', '<rootDir>/.cache/'],
-  // Only ends a test that hangs: a slow machine is no reason to fail.
+  // This only ends a test that hangs. A slow machine must not cause a failure.
   testTimeout: 60_000,
   // Many tests wait for the disk or for a timer.
   maxWorkers: Math.ceil(1.5 * os.availableParallelism()),

@@ -7,13 +7,13 @@ import { fetchJson, change } from './gateway.js';
 export async function overviewPage(_, { signal, reload }) {
   const [all, { range, parts }] = await Promise.all([fetchJson('overview', {}, signal), activity(signal)]);
   const { offline, underReplicated, brokers, quorum, notPreferred } = all;
-  const silent = brokers.filter((broker) => broker.fenced).map(({ id }) => id);
-  const seesAll = 'value' in quorum || quorum.error !== 'CLUSTER_AUTHORIZATION_FAILED';
+  const fencedIds = brokers.filter((broker) => broker.fenced).map(({ id }) => id);
+  const canDescribeCluster = 'value' in quorum || quorum.error !== 'CLUSTER_AUTHORIZATION_FAILED';
   const leaderless = 'value' in quorum && quorum.value.leaderId < 0;
   return [
     heading('Cluster', { within: element('span', { class: 'data' }, all.clusterId), actions: [range] }),
-    healthBanner({ offline, underReplicated, silent, leaderless, seesAll, brokers: brokers.length }, all),
-    all.topics === 0 && brokers.length > 0 && seesAll && gettingStarted(),
+    healthBanner({ offline, underReplicated, fencedIds, leaderless, canDescribeCluster, brokers: brokers.length }, all),
+    all.topics === 0 && brokers.length > 0 && canDescribeCluster && gettingStarted(),
     parts,
     element('h2', {}, 'Brokers'),
     table(
@@ -134,7 +134,7 @@ function healthBanner(state, { topics, ownPartitions }) {
   return health;
 }
 
-function assessHealth({ offline, underReplicated, silent, leaderless, seesAll, brokers }) {
+function assessHealth({ offline, underReplicated, fencedIds, leaderless, canDescribeCluster, brokers }) {
   if (brokers === 0) return notice('bad', 'No broker has registered. Records cannot be produced or consumed.');
   if (leaderless)
     return notice('bad', 'The controller quorum has no leader. Topics and partition leaders cannot change.');
@@ -144,16 +144,16 @@ function assessHealth({ offline, underReplicated, silent, leaderless, seesAll, b
       `${count(offline)} ${offline === 1 ? 'partition is' : 'partitions are'} offline. Start the brokers that host the replicas, or check their disks.`,
     );
   const partitionPhrase = `${pluralize(underReplicated, 'partition')} ${underReplicated === 1 ? 'is' : 'are'}`;
-  if (silent.length > 0) {
-    const brokerPhrase = silent.length === 1 ? `Broker ${silent[0]} is` : `Brokers ${silent.join(', ')} are`;
+  if (fencedIds.length > 0) {
+    const brokerPhrase = fencedIds.length === 1 ? `Broker ${fencedIds[0]} is` : `Brokers ${fencedIds.join(', ')} are`;
     const suffix = underReplicated > 0 ? `, and ${partitionPhrase} under-replicated` : '';
     return notice(
       'warn',
-      `${brokerPhrase} not responding${suffix}. Restart ${silent.length === 1 ? 'it' : 'them'} or check the logs.`,
+      `${brokerPhrase} not responding${suffix}. Restart ${fencedIds.length === 1 ? 'it' : 'them'} or check the logs.`,
     );
   }
   if (underReplicated > 0) return notice('warn', `${partitionPhrase} under-replicated.`);
-  if (!seesAll)
+  if (!canDescribeCluster)
     return notice('good', 'Healthy: no problems in the part of the cluster that you are authorized to see.');
   return notice('good', 'Healthy: every partition has a leader, and all replicas are in sync.');
 }

@@ -77,15 +77,15 @@ export async function groupPage([groupId], { signal, reload }) {
     container.replaceChildren(...groupParts(group, reload));
   };
   await refresh();
-  const again = async () => {
+  const refreshGroup = async () => {
     if (signal.aborted) return;
     // Do not replace content that is selected or focused.
     const isBusy = document.hidden || document.querySelector('dialog[open]') || !getSelection().isCollapsed;
     if (!isBusy)
       await refresh().catch((error) => signal.aborted || container.replaceChildren(notice('bad', error.message)));
-    setTimeout(again, REFRESH_MS);
+    setTimeout(refreshGroup, REFRESH_MS);
   };
-  setTimeout(again, REFRESH_MS);
+  setTimeout(refreshGroup, REFRESH_MS);
   const deleteGroup = async () => {
     const changed = await confirmByName({
       ...{ title: 'Delete group', name: groupId, action: 'Delete group' },
@@ -189,11 +189,11 @@ async function resetDialog(group) {
     ],
     action: 'Preview',
     send: async ({ topic, partition, to, time, number }) => {
-      const asked = {
+      const resetRequest = {
         ...{ group, partition: optionalNumber(partition), target: targetOf(to, time, number) },
         ...(topic !== '' && { topic }),
       };
-      return { asked, ...(await change('reset-offsets', { ...asked, execute: false })) };
+      return { resetRequest, ...(await change('reset-offsets', { ...resetRequest, execute: false })) };
     },
   });
   if (input === undefined) return false;
@@ -212,7 +212,7 @@ async function resetDialog(group) {
     isDangerous: true,
     send: ({ typed }) => {
       if (typed !== group) throw new Error('The name does not match.');
-      return change('reset-offsets', { ...input.asked, execute: true });
+      return change('reset-offsets', { ...input.resetRequest, execute: true });
     },
   });
   return done !== undefined;

@@ -30,7 +30,7 @@ export async function messagesPage([topic], { signal, query }) {
     order: () => searchParameters.order,
     onColumns(chosen) {
       columns = chosen;
-      remember();
+      saveSearchInUrl();
     },
     onField(name) {
       const { where } = form.elements;
@@ -45,7 +45,7 @@ export async function messagesPage([topic], { signal, query }) {
   let searchParameters = {};
 
   /** Store the search in the URL, so that it can be shared. */
-  function remember() {
+  function saveSearchInUrl() {
     const urlParameters = new URLSearchParams(
       Object.entries(searchParameters).filter(([name, value]) => value !== (DEFAULTS[name] ?? '')),
     );
@@ -63,7 +63,7 @@ export async function messagesPage([topic], { signal, query }) {
       return;
     }
     searchParameters = Object.fromEntries(new FormData(form));
-    remember();
+    saveSearchInUrl();
     records.clear();
     void read(undefined);
   });

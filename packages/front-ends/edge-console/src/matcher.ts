@@ -96,9 +96,9 @@ function fieldsIn(record: v1.ConsumedRecord, decode: Decode): Fields {
   return (field) => {
     const values = valuesAt(jsonOf(record.value), field);
     if (values.length > 0) return values;
-    const [, place = '', path = ''] = /^(key|headers?)(?:\.(.*))?$/is.exec(field) ?? [];
-    if (place === '') return [];
-    if (place.toLowerCase() === 'key') {
+    const [, scope = '', path = ''] = /^(key|headers?)(?:\.(.*))?$/is.exec(field) ?? [];
+    if (scope === '') return [];
+    if (scope.toLowerCase() === 'key') {
       return path === '' && record.key !== undefined ? [record.key.toString()] : valuesAt(jsonOf(record.key), path);
     }
     const named = record.headers.filter((header) => header.key.toLowerCase() === path.toLowerCase());

@@ -41,7 +41,7 @@ const TIMEOUT_MS = 5_000;
 
 export function merged(responses: readonly v1.BrokerHistory[], combine: (a: number, b: number) => number): History {
   const intervalMs = responses[0]?.intervalMs ?? 1;
-  const sameInterval = responses.filter((answer) => answer.intervalMs === intervalMs);
+  const sameInterval = responses.filter((response) => response.intervalMs === intervalMs);
   const startMs = Math.min(...sameInterval.map((item) => item.startMs));
   const series = new Map<string, Map<string, (number | null)[]>>();
   for (const response of sameInterval) {

@@ -20,10 +20,10 @@ export function change<T>(schema: z.ZodType<T>, run: (view: CallerView, body: T)
     const read = schema.safeParse(body);
     if (read.success) return run(view, read.data);
     const [issue] = read.error.issues;
-    const place = issue?.path.join('.') ?? '';
+    const fieldPath = issue?.path.join('.') ?? '';
     throw new BarnabasError(
       'INVALID_REQUEST',
-      `${place === '' ? 'Request body' : place}: ${issue?.message ?? 'invalid value'}`,
+      `${fieldPath === '' ? 'Request body' : fieldPath}: ${issue?.message ?? 'invalid value'}`,
     );
   };
 }

@@ -18,7 +18,7 @@ function cursor(
 const merged = (order: Order, cursors: readonly Cursor[], count = 10) => {
   const merge = new Merge(cursors, order);
   const taken = merge.take(count).map(({ partition, timestamp }) => `${partition}@${timestamp}`);
-  return { taken, unread: merge.unread.map(({ partition }) => partition), places: merge.places };
+  return { taken, unread: merge.unread.map(({ partition }) => partition), nextOffsets: merge.nextOffsets };
 };
 
 test('merges partitions newest-first, and alternates between partitions on equal timestamps', () => {
@@ -32,14 +32,14 @@ test('holds back a record until no other partition can have one that sorts befor
   expect(merged('newest', behind)).toEqual({
     taken: ['0@9'],
     unread: [1],
-    places: [
+    nextOffsets: [
       [0, 100],
       [1, 40],
     ],
   });
   expect(new Merge(behind, 'newest').take(10, false).length).toBe(2);
   const done = [cursor(0, [9, 7]), cursor(1, [], 0, 8)];
-  expect(merged('newest', done)).toEqual({ taken: ['0@9', '0@7'], unread: [], places: [] });
+  expect(merged('newest', done)).toEqual({ taken: ['0@9', '0@7'], unread: [], nextOffsets: [] });
 });
 
 test('merges partitions oldest-first', () => {

@@ -64,7 +64,7 @@ export class Merge {
   }
 
   /** The offset at which each partition resumes after the emitted records. Finished partitions are omitted. */
-  get places(): readonly (readonly [partition: number, offset: number])[] {
+  get nextOffsets(): readonly (readonly [partition: number, offset: number])[] {
     const isNewest = this.order === 'newest';
     return this.cursors
       .filter(({ from, to, found }) => from < to || found.length > 0)

@@ -115,7 +115,7 @@ export async function search(
     }
     if (isDone && records.length === 0) break;
   }
-  const next = Object.fromEntries(merge.places);
+  const next = Object.fromEntries(merge.nextOffsets);
   emit({ progress: { read: Object.keys(next).length === 0 ? total : Math.min(read, total), total } });
   const newer = isNewest
     ? ends
@@ -278,10 +278,10 @@ const READ_MS = 60_000;
 /** Reads one record, truncated according to `limits`. */
 export async function readOne(
   view: CallerView,
-  place: Omit<OffsetRange, 'from' | 'to'> & { readonly offset: number },
+  location: Omit<OffsetRange, 'from' | 'to'> & { readonly offset: number },
   extent: TruncationLimits,
 ) {
-  const { topic, partition, offset } = place;
+  const { topic, partition, offset } = location;
   const found: v1.ConsumedRecord[] = [];
   const accept = (record: v1.ConsumedRecord): boolean => {
     if (record.offset === offset) found.push(record);

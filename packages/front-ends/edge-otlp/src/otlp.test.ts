@@ -69,7 +69,7 @@ beforeEach(() => {
     log,
     ...otlpServices({ settings: SETTINGS, clock: systemClock, localServer: () => localServer, onFault }),
   ];
-  localServer = new LocalServer({ secure: (own) => own }, services, {
+  localServer = new LocalServer({ secure: (unchanged) => unchanged }, services, {
     clock: systemClock,
     timers: systemTimers,
     random: systemRandom,

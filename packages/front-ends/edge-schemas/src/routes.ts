@@ -132,23 +132,27 @@ async function versionNumbers(request: RouteRequest): Promise<unknown> {
   return chosen.map(({ version, deleted }) => (deleted && flag(given, 'deletedAsNegative') ? -version : version));
 }
 
-async function register(asked: RouteRequest): Promise<unknown> {
-  const { schemas, given, body } = asked;
+async function register(routeRequest: RouteRequest): Promise<unknown> {
+  const { schemas, given, body } = routeRequest;
   const fields = await body();
   if (flag(given, 'force')) throw unsupported('force=true', 'Set the compatibility of the subject to NONE instead.');
   const format = formatOf(given);
-  const request = { subject: subjectOf(asked), schema: schemaOf(fields), ...numbersOf(fields) };
+  const request = { subject: subjectOf(routeRequest), schema: schemaOf(fields), ...numbersOf(fields) };
   const registered = await schemas.registerSchema(request, options);
   // Serializers run the returned rules, which may be inherited. If there are none, they keep the schema that they sent.
   const { metadata, ruleSet } = registered.schema ?? {};
-  if (metadata !== undefined || ruleSet !== undefined) return entity(await formatted(asked, registered, format));
+  if (metadata !== undefined || ruleSet !== undefined) return entity(await formatted(routeRequest, registered, format));
   return { id: registered.version?.id, version: registered.version?.version };
 }
 
-async function lookup(asked: RouteRequest): Promise<unknown> {
-  const { schemas, given, body } = asked;
-  const request = { subject: subjectOf(asked), schema: schemaOf(await body()), includeDeleted: flag(given, 'deleted') };
-  return entity(await formatted(asked, await schemas.lookupSchema(request, options), formatOf(given)));
+async function lookup(routeRequest: RouteRequest): Promise<unknown> {
+  const { schemas, given, body } = routeRequest;
+  const request = {
+    subject: subjectOf(routeRequest),
+    schema: schemaOf(await body()),
+    includeDeleted: flag(given, 'deleted'),
+  };
+  return entity(await formatted(routeRequest, await schemas.lookupSchema(request, options), formatOf(given)));
 }
 
 async function formatted(
@@ -182,10 +186,10 @@ function remove(request: RouteRequest): Promise<v1.DeleteSchemasResponse> {
   return schemas.deleteSchemas({ subject: subjectOf(request), version, permanent: flag(given, 'permanent') }, options);
 }
 
-function versionOf(asked: RouteRequest): Promise<v1.GetSchemaVersionResponse> {
-  const { schemas, names, given, query } = asked;
+function versionOf(routeRequest: RouteRequest): Promise<v1.GetSchemaVersionResponse> {
+  const { schemas, names, given, query } = routeRequest;
   if (query.has('findTags')) throw unsupportedTags();
-  const request = { subject: subjectOf(asked), version: versionNumber(names[1] ?? ''), ...formatOf(given) };
+  const request = { subject: subjectOf(routeRequest), version: versionNumber(names[1] ?? ''), ...formatOf(given) };
   return schemas.getSchemaVersion({ ...request, includeDeleted: flag(given, 'deleted') }, options);
 }
 
@@ -228,9 +232,9 @@ async function allSchemas({ schemas, given, query }: RouteRequest): Promise<unkn
   const { versions } = await schemas.listSubjects(request, options);
   const isLatestOnly = flag(given, 'latestOnly');
   const chosen = versions.filter(({ subject }, index) => !isLatestOnly || versions[index + 1]?.subject !== subject);
-  const load = (some: readonly v1.SchemaVersion[]) =>
+  const load = (versions: readonly v1.SchemaVersion[]) =>
     Promise.all(
-      some.map(({ subject, version }) =>
+      versions.map(({ subject, version }) =>
         schemas.getSchemaVersion({ subject, version, includeDeleted: true, serialized: false }, options),
       ),
     );
@@ -243,10 +247,10 @@ async function allSchemas({ schemas, given, query }: RouteRequest): Promise<unkn
   return page(given, (await load(chosen)).filter(hasRule)).map(entity);
 }
 
-async function check(asked: RouteRequest): Promise<unknown> {
-  const { schemas, names, given, body } = asked;
+async function check(routeRequest: RouteRequest): Promise<unknown> {
+  const { schemas, names, given, body } = routeRequest;
   const version = names[1] === undefined ? undefined : versionNumber(names[1]);
-  const request = { subject: subjectOf(asked), schema: schemaOf(await body()), version };
+  const request = { subject: subjectOf(routeRequest), schema: schemaOf(await body()), version };
   const isVerbose = flag(given, 'verbose');
   try {
     const { compatible, problems } = await schemas.checkCompatibility(request, options);
@@ -271,13 +275,13 @@ async function getConfig(request: RouteRequest): Promise<unknown> {
   const found = await request.schemas.getSchemaConfig({ subject }, options);
   if (flag(request.given, 'defaultToGlobal'))
     return { ...objectOf(found.options), compatibilityLevel: found.compatibility };
-  const own = ownConfig(subject, found);
-  if (own === undefined) throw notFound(`Subject ${subject} has no subject-level configuration.`, 40408);
-  return own;
+  const explicitValue = ownConfig(subject, found);
+  if (explicitValue === undefined) throw notFound(`Subject ${subject} has no subject-level configuration.`, 40408);
+  return explicitValue;
 }
 
-async function putConfig(asked: RouteRequest): Promise<unknown> {
-  const { compatibility: level, ...others } = await asked.body();
+async function putConfig(routeRequest: RouteRequest): Promise<unknown> {
+  const { compatibility: level, ...others } = await routeRequest.body();
   if (level !== undefined && level !== null && (typeof level !== 'string' || level === '')) {
     throw new BarnabasError('INVALID_REQUEST', '"compatibility" must be a compatibility level.', {
       registryCode: 42203,
@@ -291,8 +295,8 @@ async function putConfig(asked: RouteRequest): Promise<unknown> {
       registryCode: 42203,
     });
   }
-  const request = { subject: subjectOf(asked), force: false, compatibility, options: stringifyJson(set) };
-  await asked.schemas.alterSchemaConfig(request, options);
+  const request = { subject: subjectOf(routeRequest), force: false, compatibility, options: stringifyJson(set) };
+  await routeRequest.schemas.alterSchemaConfig(request, options);
   return { ...set, compatibility };
 }
 
@@ -300,14 +304,14 @@ async function putConfig(asked: RouteRequest): Promise<unknown> {
 async function deleteConfig(request: RouteRequest): Promise<unknown> {
   const subject = subjectOf(request);
   const found = await request.schemas.getSchemaConfig({ subject }, options);
-  const own = ownConfig(subject, found);
-  if (own === undefined) throw notFound(`Subject ${subject} has no subject-level configuration.`, 40401);
+  const explicitValue = ownConfig(subject, found);
+  if (explicitValue === undefined) throw notFound(`Subject ${subject} has no subject-level configuration.`, 40401);
   const removed = Object.fromEntries(Object.keys(objectOf(found.ownOptions)).map((name) => [name, null]));
   await request.schemas.alterSchemaConfig(
     { subject, force: false, compatibility: '', options: stringifyJson(removed) },
     options,
   );
-  return own;
+  return explicitValue;
 }
 
 async function getMode(request: RouteRequest): Promise<unknown> {

@@ -103,11 +103,11 @@ function decoded(name: string): string {
 }
 
 function fail(response: ServerResponse, error: BarnabasError): void {
-  const own = error.facts?.['registryCode'];
-  const status = typeof own === 'number' ? Number(String(own).slice(0, 3)) : statusOf(error);
+  const explicitValue = error.facts?.['registryCode'];
+  const status = typeof explicitValue === 'number' ? Number(String(explicitValue).slice(0, 3)) : statusOf(error);
   if (status === 401) response.setHeader('www-authenticate', 'Basic realm="Barnabas"');
   // The unread rest of the body would be parsed as the next request.
   if (!response.req.complete) response.setHeader('connection', 'close');
-  const body = { error_code: own ?? CODES[status] ?? 50001, message: error.message };
+  const body = { error_code: explicitValue ?? CODES[status] ?? 50001, message: error.message };
   send(response, status, CONTENT_TYPE, Buffer.from(JSON.stringify(body)));
 }

@@ -181,7 +181,7 @@ export class SqlSite {
       environment: { clock, timers, random },
     });
     const { principal, address, clientId } = user;
-    const asked = known ?? caller ?? { principal, address, clientId, listener: '', gateway: undefined };
+    const effectiveCaller = known ?? caller ?? { principal, address, clientId, listener: '', gateway: undefined };
     const log = channel.client(v1.LogServiceDefinition);
     return {
       engine,
@@ -189,14 +189,14 @@ export class SqlSite {
       client,
       caller: (signal) => ({
         principal,
-        origin: access.permits && { address, groups: asked.groups },
+        origin: access.permits && { address, groups: effectiveCaller.groups },
         client,
         log,
         signal,
         audit: (action, name, error) =>
-          access.audit?.changed(asked, { action, resourceType: 'SQL', resources: [name] }, error),
+          access.audit?.changed(effectiveCaller, { action, resourceType: 'SQL', resources: [name] }, error),
         require: (operation, topic) =>
-          access.require?.(asked, [{ operation, resourceType: 'TOPIC', resourceName: topic }], 'Execute'),
+          access.require?.(effectiveCaller, [{ operation, resourceType: 'TOPIC', resourceName: topic }], 'Execute'),
       }),
       async close() {
         await client.close(0);

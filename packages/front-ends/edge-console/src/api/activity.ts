@@ -90,7 +90,7 @@ async function disksOf(view: CallerView, sinceMs: number): Promise<readonly Disk
   return brokers.flatMap(({ brokerId, intervalMs, series, error }): readonly Disk[] => {
     if (error !== undefined) return [{ brokerId, problem: error.message }];
     const valuesOf = (directory: string, metric: string): Values =>
-      (series.find((sery) => sery.name === directory && sery.metric === metric)?.values ?? []).map((value) =>
+      (series.find((entry) => entry.name === directory && entry.metric === metric)?.values ?? []).map((value) =>
         Number.isNaN(value) ? null : value,
       );
     return [...new Set(series.map(({ name }) => name))].map((directory) => {

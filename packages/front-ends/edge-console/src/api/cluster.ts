@@ -116,7 +116,7 @@ async function mirrors(admin: Admin) {
       source: configs['bootstrap.servers'],
     })),
     topics: topics.map(({ topic, state, link, sourceTopic, partitions }) => {
-      const userTopics = progress.filter((progres) => progres.topic === topic).map(({ mirror }) => mirror);
+      const userTopics = progress.filter((entry) => entry.topic === topic).map(({ mirror }) => mirror);
       const max = (numbers: readonly (number | undefined)[]) =>
         numbers.some((number) => number === undefined || number < 0) ? undefined : Math.max(0, ...numbers.map(Number));
       return {

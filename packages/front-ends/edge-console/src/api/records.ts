@@ -11,8 +11,8 @@ import type { Cell } from '../record-json.js';
 
 export const pages: Readonly<Record<string, Page>> = {
   record: (view, parameters) => {
-    const place = { topic: parameters.text('topic'), partition: parameters.integer('partition') };
-    return readOne(view, { ...place, offset: parameters.integer('offset') }, NO_TRUNCATION);
+    const location = { topic: parameters.text('topic'), partition: parameters.integer('partition') };
+    return readOne(view, { ...location, offset: parameters.integer('offset') }, NO_TRUNCATION);
   },
   'hot-keys': (view, parameters) => hotKeys(view, parameters.text('topic'), parameters.integer('partition')),
 };
@@ -29,7 +29,7 @@ async function hotKeys(view: CallerView, topic: string, partition: number) {
   const from = Math.max(start?.offset ?? 0, to - SAMPLED_RECORDS);
   const counts = new Map<string, { readonly key: Cell; records: number }>();
   let [sampled, bytes] = [0, 0];
-  const take = ({ key, value }: v1.ConsumedRecord): boolean => {
+  const accept = ({ key, value }: v1.ConsumedRecord): boolean => {
     const id = key === undefined ? '' : createHash('sha256').update(key).digest('base64');
     const counted = counts.get(id) ?? { key: showBytes(key, PREVIEW), records: 0 };
     counts.set(id, counted);
@@ -38,7 +38,7 @@ async function hotKeys(view: CallerView, topic: string, partition: number) {
     bytes += (key?.length ?? 0) + (value?.length ?? 0);
     return bytes > SAMPLED_BYTES;
   };
-  if (from < to) await readRecords(view, { topic, partition, from, to }, take, new AbortController().signal);
+  if (from < to) await readRecords(view, { topic, partition, from, to }, accept, new AbortController().signal);
   return { sampled, keys: [...counts.values()].sort((a, b) => b.records - a.records).slice(0, HOT_KEYS) };
 }
 

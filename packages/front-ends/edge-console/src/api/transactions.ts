@@ -23,6 +23,6 @@ export const changes: Readonly<Record<string, Change>> = {
   ),
   'abort-hanging': change(
     z.strictObject({ topic: z.string().min(1), partition: z.int().min(0), producerId: z.int().min(0) }),
-    ({ client }, { producerId, ...place }) => client.admin().transactions().abortHanging(place, producerId),
+    ({ client }, { producerId, ...location }) => client.admin().transactions().abortHanging(location, producerId),
   ),
 };

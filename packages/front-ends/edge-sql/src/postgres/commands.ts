@@ -112,8 +112,8 @@ const COMMANDS: readonly (readonly [RegExp, Command])[] = [
   ],
   [
     /^SET\s+(SESSION\s+CHARACTERISTICS\s+AS\s+)?TRANSACTION\b[\s\w,]*$/i,
-    ([whole = '', ofSession], context) => {
-      setModes(whole, context, ofSession === undefined ? '' : 'default_');
+    ([whole = '', sessionClause], context) => {
+      setModes(whole, context, sessionClause === undefined ? '' : 'default_');
       return done('SET');
     },
   ],

@@ -10,7 +10,7 @@ interface Format {
   readonly hasHeader: boolean;
   readonly delimiter: string;
   /** The string that represents NULL. */
-  readonly nothing: string;
+  readonly nullText: string;
   readonly quote: string;
   /** Precedes a quote, and itself, inside a quoted value. */
   readonly escape: string;
@@ -90,7 +90,7 @@ function formatOf(text: string, at: number): Format {
     isBinary,
     hasHeader: /^(true|on|1|match)$/i.test(options.get('header') ?? 'off'),
     delimiter: options.get('delimiter') ?? (isCsv ? ',' : '\t'),
-    nothing: options.get('null') ?? (isCsv ? '' : '\\N'),
+    nullText: options.get('null') ?? (isCsv ? '' : '\\N'),
     quote: options.get('quote') ?? '"',
     escape: options.get('escape') ?? options.get('quote') ?? '"',
   };
@@ -179,9 +179,9 @@ const texts = (columns: readonly Column[], values: readonly unknown[]): readonly
     return value === null || value === undefined ? null : type.text(value);
   });
 
-function lineOf(values: readonly (string | null)[], { isCsv, delimiter, nothing, quote, escape }: Format): string {
+function lineOf(values: readonly (string | null)[], { isCsv, delimiter, nullText, quote, escape }: Format): string {
   const shown = values.map((value) => {
-    if (value === null) return nothing;
+    if (value === null) return nullText;
     if (!isCsv) {
       return value
         .replace(/[\n\r\t\\]/g, (item) => ESCAPES[item] ?? item)
@@ -189,7 +189,7 @@ function lineOf(values: readonly (string | null)[], { isCsv, delimiter, nothing,
     }
     // Also quote a value that would be read as NULL or as the end-of-data marker.
     const isPlain =
-      value !== nothing && value !== '\\.' && ![delimiter, quote, '\n', '\r'].some((item) => value.includes(item));
+      value !== nullText && value !== '\\.' && ![delimiter, quote, '\n', '\r'].some((item) => value.includes(item));
     return isPlain
       ? value
       : `${quote}${value.replace(/[^]/g, (item) => (item === quote || item === escape ? escape + item : item))}${quote}`;

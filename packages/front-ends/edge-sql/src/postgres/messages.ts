@@ -113,11 +113,14 @@ export const binaryTuple = (columns: readonly Column[], values: readonly unknown
 export const copyDone = (): Buffer => message('c');
 
 /** `shift` is the number of characters in the query before the statement that failed. */
-export function errorResponse(error: PostgresError, place?: { readonly text: string; readonly shift: number }): Buffer {
+export function errorResponse(
+  error: PostgresError,
+  source?: { readonly text: string; readonly shift: number },
+): Buffer {
   const { sqlState, message: text, details } = error;
   const severity = details.isFatal === true ? 'FATAL' : 'ERROR';
   const { at, hint } = details;
-  const position = at === undefined || place === undefined ? undefined : positionOf(place.text, place.shift + at);
+  const position = at === undefined || source === undefined ? undefined : positionOf(source.text, source.shift + at);
   return message('E', ...fields({ S: severity, V: severity, C: sqlState, M: text, H: hint, P: position }));
 }
 

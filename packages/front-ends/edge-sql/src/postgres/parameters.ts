@@ -103,7 +103,7 @@ export function parameterOf(
   }
   const type = inZone({ kind: known.type, ...(known.isLocal === true && { as: 'utc' }) } as SqlType, zone);
   if (bytes === null) return { type, value: null };
-  if (known.type === 'NULL') return { type, value: utf8(bytes), read: (place) => coerceToType(utf8(bytes), place) };
+  if (known.type === 'NULL') return { type, value: utf8(bytes), read: (target) => coerceToType(utf8(bytes), target) };
   const value = isBinary ? parseBinary(known, bytes) : parseText(known, type, utf8(bytes));
   if (value !== undefined) return { type, value };
   const reason = isBinary ? `${bytes.length} bytes` : JSON.stringify(utf8(bytes).slice(0, 100));

@@ -258,12 +258,12 @@ test('closes a connection when its authentication expires or is revoked', async 
     const evaluate = () => Promise.resolve({ message: Buffer.from('x'), isDone: ++steps === 2, identity });
     return { evaluate };
   };
-  const refuse = (): never => {
+  const reject = (): never => {
     throw new Error('the client has not logged in');
   };
   const strict = new PostgresListener({
     listener: { host: '127.0.0.1', port: 0 },
-    access: { mechanisms: [{ name: 'SCRAM-SHA-256', begin }], principalOf: refuse, isOpen: false, maxReauthMs: 60_000 },
+    access: { mechanisms: [{ name: 'SCRAM-SHA-256', begin }], principalOf: reject, isOpen: false, maxReauthMs: 60_000 },
     environment: { ...environment, clock: time, timers: time },
     sql: { open: () => Promise.reject(new Error('no topic is read here')) },
   });

@@ -141,11 +141,11 @@ export class Session {
     }
     const step = this.#steps[type];
     if (step === undefined) throw malformed(`unknown message type ${JSON.stringify(type)}`);
-    let place: Prepared | undefined;
+    let source: Prepared | undefined;
     try {
-      await step(new Fields(body), (prepared) => (place = prepared));
+      await step(new Fields(body), (prepared) => (source = prepared));
     } catch (error) {
-      this.#fail(error, place?.query, place?.statement);
+      this.#fail(error, source?.query, source?.statement);
       this.#isSkipping = true;
     }
   }
@@ -160,7 +160,7 @@ export class Session {
 
   #sendSettings(): void {
     const { out, settings } = this.parts;
-    for (const text of settings.takeNotices()) if (settings.shows(false)) out.write(send.notice(text));
+    for (const text of settings.takeNotices()) if (settings.shouldSendNotice(false)) out.write(send.notice(text));
     for (const [name, value] of settings.takeChanges()) out.write(send.parameterStatus(name, value));
   }
 
@@ -194,8 +194,8 @@ export class Session {
     const known = toPostgresError(error, statement?.text);
     if (known.details.isFatal === true) throw known;
     if (this.state === 'T') this.#context.state = 'E';
-    const place = statement === undefined ? undefined : { text: query, shift: statement.start };
-    this.parts.out.write(send.errorResponse(known, place));
+    const source = statement === undefined ? undefined : { text: query, shift: statement.start };
+    this.parts.out.write(send.errorResponse(known, source));
   }
 
   async #query(query: string): Promise<void> {
@@ -286,7 +286,9 @@ export class Session {
     const columns = isStarted
       ? (await this.#whileRunning((signal) => this.#started(portal, signal))).columns
       : undefined;
-    out.write(columns === undefined ? send.noData() : send.rowDescription(columns, spread(portal.formats, columns)));
+    out.write(
+      columns === undefined ? send.noData() : send.rowDescription(columns, formatPerColumn(portal.formats, columns)),
+    );
   }
 
   async #execute(fields: Fields, about: (prepared: Prepared) => void): Promise<void> {
@@ -358,7 +360,7 @@ export class Session {
   async #send(run: Run, formats: readonly number[], limit: number): Promise<boolean> {
     const { out } = this.parts;
     const { columns = [] } = run;
-    const all = spread(formats, columns);
+    const all = formatPerColumn(formats, columns);
     const { copy } = run;
     if (copy !== undefined) out.write(...copy.begin);
     for (let count = 0; limit === 0 || copy !== undefined || count < limit; ) {
@@ -371,7 +373,8 @@ export class Session {
       }
       if (step.kind === 'notice') {
         const { isWarning = false } = step;
-        if (this.parts.settings.shows(isWarning)) out.write(send.notice(step.text, isWarning ? 'WARNING' : 'NOTICE'));
+        if (this.parts.settings.shouldSendNotice(isWarning))
+          out.write(send.notice(step.text, isWarning ? 'WARNING' : 'NOTICE'));
         continue;
       }
       count += 1;
@@ -510,5 +513,5 @@ export class Session {
 }
 
 /** A single format applies to all columns, and an empty list means text. */
-const spread = (formats: readonly number[], columns: readonly Column[]): readonly number[] =>
+const formatPerColumn = (formats: readonly number[], columns: readonly Column[]): readonly number[] =>
   formats.length === 1 ? columns.map(() => formats[0] ?? 0) : formats;

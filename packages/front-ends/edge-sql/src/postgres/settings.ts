@@ -153,7 +153,7 @@ export class Settings {
   }
 
   /** Whether client_min_messages lets the client see a notice or a warning. */
-  shows(isWarning: boolean): boolean {
+  shouldSendNotice(isWarning: boolean): boolean {
     return !(isWarning ? /^error$/i : /^(warning|error)$/i).test(this.get('client_min_messages'));
   }
 

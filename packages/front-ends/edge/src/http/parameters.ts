@@ -6,11 +6,11 @@ import { BarnabasError } from '@barnabas/protocol';
 const MAX_TEXT = 15_000;
 
 export class Parameters {
-  constructor(private readonly given: URLSearchParams) {}
+  constructor(private readonly searchParams: URLSearchParams) {}
 
   /** An empty string counts as absent, because a form sends one for a field that was left blank. */
   optional(name: string): string | undefined {
-    const values = this.given.getAll(name);
+    const values = this.searchParams.getAll(name);
     if (values.length > 1) throw invalidRequest(`${name} is specified more than once`);
     const [value = ''] = values;
     if (value.length > MAX_TEXT) throw invalidRequest(`${name} exceeds the limit of ${MAX_TEXT} characters`);

@@ -9,7 +9,7 @@ import type { World } from './world.js';
 const MAX_SKEW_MS = 30 * 60_000;
 
 export class Nemesis {
-  #startingAgain = false;
+  #isRestarting = false;
   #fenced = false;
 
   constructor(private readonly world: World) {
@@ -149,11 +149,11 @@ export class Nemesis {
   }
 
   #restart(): void {
-    if (this.#startingAgain) return;
-    this.#startingAgain = true;
+    if (this.#isRestarting) return;
+    this.#isRestarting = true;
     this.world.counters.count('restarts for an offline partition');
     this.world.scheduler.after(this.world.rng.between(1, 100), 'the operator restarts the broker', () => {
-      this.#startingAgain = false;
+      this.#isRestarting = false;
       this.world.killBroker();
     });
   }

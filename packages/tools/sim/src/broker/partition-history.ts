@@ -63,7 +63,7 @@ export class PartitionHistory {
         now: name,
       });
     }
-    if (isIdempotent) this.#toldOnce(offset, name);
+    if (isIdempotent) this.#checkNotDuplicate(offset, name);
     this.#tags.set(offset, tag);
     this.#reportedEndOffset = Math.max(this.#reportedEndOffset, offset + 1);
   }
@@ -93,7 +93,7 @@ export class PartitionHistory {
     this.#reportedEndOffset = offset;
   }
 
-  #toldOnce(offset: number, name: string): void {
+  #checkNotDuplicate(offset: number, name: string): void {
     const existing = this.#offsets.get(name) ?? offset;
     if (existing !== offset) {
       throw new Violation('no-duplicates', 'an idempotent producer’s record appears at two offsets', {

@@ -27,7 +27,7 @@ export const FAULTS = [
 export type Fault = (typeof FAULTS)[number];
 
 /** A condition that a run needs in order to trigger an injected bug. */
-export type Need = Fault | 'relaxedTopic' | 'deletableTopic';
+export type RunRequirement = Fault | 'relaxedTopic' | 'deletableTopic';
 
 export interface BrokerPlan {
   readonly topics: readonly TopicPlan[];
@@ -42,7 +42,7 @@ export interface BrokerPlan {
   readonly config: BrokerConfig;
 }
 
-export function planRun(rng: Rng, needs: readonly Need[]): BrokerPlan {
+export function planRun(rng: Rng, needs: readonly RunRequirement[]): BrokerPlan {
   return {
     topics: planTopics(rng, {
       isRelaxed: needs.includes('relaxedTopic'),

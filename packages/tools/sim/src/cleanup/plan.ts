@@ -2,7 +2,7 @@
  * The parameters that a seed determines for the cleanup scenario: a small cluster whose topics expire within seconds.
  */
 import { planCluster } from '../cluster/plan.js';
-import type { ClusterFault, ClusterPlan, Need } from '../cluster/plan.js';
+import type { ClusterFault, ClusterPlan, RunRequirement } from '../cluster/plan.js';
 import type { TopicPlan } from '../cluster/topics.js';
 import type { Rng } from '../kernel/rng.js';
 
@@ -41,7 +41,7 @@ const FAULTS: ReadonlySet<ClusterFault> = new Set([
   'election',
 ] as const);
 
-export function planCleanup(rng: Rng, needs: readonly Need[]): ClusterPlan {
+export function planCleanup(rng: Rng, needs: readonly RunRequirement[]): ClusterPlan {
   const base = planCluster(rng, needs);
   const voters = base.controllerConfig['controller.quorum.voters']?.slice(0, 1) ?? [];
   const shortMs = (): string => String(rng.between(0, MAX_RETENTION_MS));

@@ -35,8 +35,8 @@ export class CleanupWorld extends Cluster {
         applyRecord(state, topic, { ...record, offset: baseOffset + index });
       }
     };
-    this.#brokerLeavesLater();
-    this.#remoteStoreFailsLater();
+    this.#scheduleLongOutage();
+    this.#scheduleRemoteStorageOutage();
   }
 
   get isReady(): boolean {
@@ -62,7 +62,7 @@ export class CleanupWorld extends Cluster {
     });
   }
 
-  #brokerLeavesLater(): void {
+  #scheduleLongOutage(): void {
     const { rng, brokers, nodes, trace, counters } = this;
     this.scheduleFault(rng.between(3000, 8000), 'a broker leaves', () => {
       const broker = rng.pick(brokers);
@@ -70,17 +70,17 @@ export class CleanupWorld extends Cluster {
       trace.note(`  ${broker.name} is away for ${ms} ms`);
       counters.count('brokers away beyond retention');
       new Outages(this).separate([broker], nodes, ms);
-      this.scheduleFault(ms, 'a broker is back', () => this.#brokerLeavesLater());
+      this.scheduleFault(ms, 'a broker is back', () => this.#scheduleLongOutage());
     });
   }
 
-  #remoteStoreFailsLater(): void {
+  #scheduleRemoteStorageOutage(): void {
     this.scheduleFault(this.rng.between(2000, 30_000), 'the remote store fails', () => {
       this.counters.count('outages of the remote store');
       this.#objects.failure = 'the simulated remote store is unavailable';
       this.scheduler.after(this.rng.between(500, 6000), 'the remote store is back', () => {
         this.#objects.failure = undefined;
-        this.#remoteStoreFailsLater();
+        this.#scheduleRemoteStorageOutage();
       });
     });
   }

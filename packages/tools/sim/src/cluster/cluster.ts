@@ -12,7 +12,7 @@ import { Network } from './network/network.js';
 import { BrokerNode } from './nodes/broker-node.js';
 import { ControllerNode } from './nodes/controller-node.js';
 import type { RoleNode } from './nodes/role-node.js';
-import type { ClusterPlan, Need } from './plan.js';
+import type { ClusterPlan, RunRequirement } from './plan.js';
 import type { ClusterBug } from './injected-bugs/injected-bug.js';
 import type { ClusterEnvironment } from './environment.js';
 import type { PartitionTruth } from './truth/partition-truth.js';
@@ -43,7 +43,7 @@ export class Cluster extends Simulation implements ClusterEnvironment {
   constructor(
     seed: number,
     readonly bug: ClusterBug,
-    planOf: (rng: Rng, needs: readonly Need[]) => ClusterPlan,
+    planOf: (rng: Rng, needs: readonly RunRequirement[]) => ClusterPlan,
     observer: ClusterObserver = {},
   ) {
     super(seed);
@@ -59,7 +59,7 @@ export class Cluster extends Simulation implements ClusterEnvironment {
     this.truth = new GroundTruth({
       onLoss: () => this.counters.count('permitted losses'),
       onCommitted: (partition, batch) => observer.committed?.(partition, batch),
-      isExcused: (...replica) => this.#relaxed.isExcused(...replica),
+      isLossPermitted: (...replica) => this.#relaxed.isLossPermitted(...replica),
       leaderOf: (brokerId, ...at) => this.brokers[brokerId - 1]?.node?.driver.findById(...at)?.leader,
       fail: (violation) => this.fail(violation),
     });
@@ -112,7 +112,7 @@ export class Cluster extends Simulation implements ClusterEnvironment {
     return this.brokers.find((broker) => broker.name === name)?.node;
   }
 
-  wentDown(name: string, hasLostPower: boolean): void {
+  onNodeDown(name: string, hasLostPower: boolean): void {
     const broker = this.brokers.find((broker) => broker.name === name);
     if (broker === undefined || !hasLostPower) return;
     this.truth.lostPower(broker.id);

@@ -15,7 +15,7 @@ import { ReplicaLog } from './truth/replica-log.js';
 
 const RETRY_MS = 300;
 
-export class Restores {
+export class DiskRestores {
   /** Nodes waiting to be restored. */
   readonly #pending = new Set<string>();
 

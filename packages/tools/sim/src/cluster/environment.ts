@@ -13,5 +13,5 @@ export interface ClusterEnvironment extends BugContext {
   /** The current partitions of the run's topics. */
   partitions(): readonly { readonly topic: string; readonly partition: number }[];
   /** A process has ended. */
-  wentDown(name: string, hasLostPower: boolean): void;
+  onNodeDown(name: string, hasLostPower: boolean): void;
 }

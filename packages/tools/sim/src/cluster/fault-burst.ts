@@ -67,7 +67,7 @@ class FaultBurst {
     inject();
   }
 
-  #faults(target: Target): readonly (readonly [what: string, strike: () => void])[] {
+  #faults(target: Target): readonly (readonly [what: string, inject: () => void])[] {
     const { outages, admin, cluster, at } = this;
     const { leader, follower } = target;
     const { brokers, controllers, network, rng } = cluster;

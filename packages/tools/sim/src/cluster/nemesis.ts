@@ -8,7 +8,7 @@ import type { RoleNode } from './nodes/role-node.js';
 import { Outages } from './outages.js';
 import type { ClusterFault } from './plan.js';
 import { startBurst } from './fault-burst.js';
-import { Restores } from './disk-restores.js';
+import { DiskRestores } from './disk-restores.js';
 import { corruptReplica } from './corrupt-replica.js';
 import { unsteadyFollower } from './unsteady-follower.js';
 
@@ -18,7 +18,7 @@ export class ClusterNemesis {
   /** In most runs, faults start only after the topics have been created. */
   readonly #startsEarly: boolean;
   readonly #outages: Outages;
-  readonly #restores: Restores;
+  readonly #restores: DiskRestores;
 
   constructor(
     private readonly cluster: Cluster,
@@ -26,7 +26,7 @@ export class ClusterNemesis {
   ) {
     this.#startsEarly = cluster.rng.chance(0.15);
     this.#outages = new Outages(cluster);
-    this.#restores = new Restores(cluster);
+    this.#restores = new DiskRestores(cluster);
     this.#scheduleNextAction();
   }
 

@@ -21,15 +21,15 @@ export class Outages {
     );
   }
 
-  /** Blocks messages from `speaker` to `listeners`. */
-  blockOutbound(speaker: RoleNode, listeners: readonly RoleNode[], ms: number): void {
-    this.#cut(directionsFrom(speaker, listeners), ms);
+  /** Blocks messages from `sender` to `listeners`. */
+  blockOutbound(sender: RoleNode, listeners: readonly RoleNode[], ms: number): void {
+    this.#cut(directionsFrom(sender, listeners), ms);
   }
 
-  /** Blocks messages from `speakers` to `listener`. */
-  blockInbound(listener: RoleNode, speakers: readonly RoleNode[], ms: number): void {
+  /** Blocks messages from `senders` to `listener`. */
+  blockInbound(listener: RoleNode, senders: readonly RoleNode[], ms: number): void {
     this.#cut(
-      directionsFrom(listener, speakers).map(([from, to]): Direction => [to, from]),
+      directionsFrom(listener, senders).map(([from, to]): Direction => [to, from]),
       ms,
     );
   }

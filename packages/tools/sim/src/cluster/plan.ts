@@ -7,7 +7,7 @@ import type { DiskLatency } from '../disk/simulated-disk.js';
 import type { Rng } from '../kernel/rng.js';
 import type { NetworkPlan } from './network/network.js';
 import { planTopics } from './topics.js';
-import type { TopicNeed, TopicPlan } from './topics.js';
+import type { TopicRequirement, TopicPlan } from './topics.js';
 
 export const CLUSTER_FAULTS = [
   'kill',
@@ -45,7 +45,7 @@ export const CLUSTER_FAULTS = [
 export type ClusterFault = (typeof CLUSTER_FAULTS)[number];
 
 /** With `acksOne`, producers accept the leader's acknowledgement alone, and resend nothing to its successor. */
-export type Need = ClusterFault | TopicNeed | 'acksOne';
+export type RunRequirement = ClusterFault | TopicRequirement | 'acksOne';
 
 export interface ClusterPlan {
   readonly controllers: number;
@@ -67,10 +67,10 @@ export interface ClusterPlan {
   readonly brokerConfig: BrokerConfig;
 }
 
-const isTopicNeed = (need: Need): need is TopicNeed =>
+const isTopicRequirement = (need: RunRequirement): need is TopicRequirement =>
   need !== 'acksOne' && !(CLUSTER_FAULTS as readonly string[]).includes(need);
 
-export function planCluster(rng: Rng, needs: readonly Need[]): ClusterPlan {
+export function planCluster(rng: Rng, needs: readonly RunRequirement[]): ClusterPlan {
   const brokers = rng.pick([3, 3, 4, 5]);
   const controllers = 3;
   const maxLatencyMs = rng.pick([2, 5, 15]);
@@ -80,7 +80,7 @@ export function planCluster(rng: Rng, needs: readonly Need[]): ClusterPlan {
     producers: rng.between(1, 3),
     consumers: rng.between(1, 2),
     isAcksOne: needs.includes('acksOne'),
-    topics: planTopics(rng, needs.filter(isTopicNeed)),
+    topics: planTopics(rng, needs.filter(isTopicRequirement)),
     faults: faultsOf(rng, needs),
     faultEveryMs: rng.between(200, 1500),
     latency: { maxReadMs: rng.between(0, 1), maxWriteMs: rng.between(0, 2), maxSyncMs: rng.between(0, 10) },
@@ -98,7 +98,7 @@ export function planCluster(rng: Rng, needs: readonly Need[]): ClusterPlan {
 }
 
 /** Picks some faults, or only a few so that each is exercised more deeply. */
-function faultsOf(rng: Rng, needs: readonly Need[]): readonly ClusterFault[] {
+function faultsOf(rng: Rng, needs: readonly RunRequirement[]): readonly ClusterFault[] {
   const needed = CLUSTER_FAULTS.filter((fault) => needs.includes(fault));
   if (needed.length > 0 && rng.chance(0.8)) return needed;
   if (rng.chance(0.25)) return [rng.pick(['unsteadyFollower', 'burst'] as const), rng.pick(CLUSTER_FAULTS)];

@@ -132,8 +132,9 @@ export class ClusterRun implements ScenarioRun {
     for (;;) {
       const failure = await events.of('every log can be read', audit(sim), () => false);
       if (failure === undefined) return;
-      const isRot = failure instanceof BarnabasError && failure.facts?.['corrupt'] === true && sim.truth.isAnyCorrupt();
-      if (!isRot) throw failure;
+      const isCorruption =
+        failure instanceof BarnabasError && failure.facts?.['corrupt'] === true && sim.truth.isAnyCorrupt();
+      if (!isCorruption) throw failure;
       sim.counters.count('corruption found by the audit');
       await events.until(
         'corrupted replicas are rebuilt',

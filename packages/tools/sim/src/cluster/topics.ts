@@ -15,13 +15,13 @@ export interface TopicPlan {
 }
 
 /** A topic property that a run needs in order to trigger an injected bug. */
-export type TopicNeed = 'relaxed' | 'deletable' | 'minIsr2' | 'minIsr1' | 'manyPartitions';
+export type TopicRequirement = 'relaxed' | 'deletable' | 'minIsr2' | 'minIsr1' | 'manyPartitions';
 
 type WeakenedGuarantees = Pick<TopicPlan, 'isRelaxed' | 'isUnclean' | 'isDeletable'>;
 
 const FULL_GUARANTEES: WeakenedGuarantees = { isRelaxed: false, isUnclean: false, isDeletable: false };
 
-export function planTopics(rng: Rng, needs: readonly TopicNeed[]): readonly TopicPlan[] {
+export function planTopics(rng: Rng, needs: readonly TopicRequirement[]): readonly TopicPlan[] {
   const replicationFactor = 3;
   const minIsr = needs.includes('minIsr1') ? 1 : needs.includes('minIsr2') ? 2 : rng.pick([1, 2]);
   const strict = topic(rng, 'strict', replicationFactor, minIsr, FULL_GUARANTEES, needs.includes('manyPartitions'));

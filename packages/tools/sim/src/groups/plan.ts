@@ -1,7 +1,7 @@
 /** The group parameters that a seed determines before a run starts: the cluster, the members, and their behaviour. */
 import type { Rng } from '../kernel/rng.js';
 import { planCluster } from '../cluster/plan.js';
-import type { ClusterPlan, Need } from '../cluster/plan.js';
+import type { ClusterPlan, RunRequirement } from '../cluster/plan.js';
 import type { TopicPlan } from '../cluster/topics.js';
 
 /** Actions that members take, or faults that are applied to them. */
@@ -52,7 +52,7 @@ export interface GroupsPlan {
 const MAX_TOPIC_PARTITIONS = 4;
 
 /** A small cluster, with enough time between faults for groups to make progress. */
-export function planClusterOfGroups(rng: Rng, needs: readonly Need[]): ClusterPlan {
+export function planClusterOfGroups(rng: Rng, needs: readonly RunRequirement[]): ClusterPlan {
   const base = planCluster(rng, needs);
   const sessionMs = rng.pick([1500, 3000, 6000]);
   // A quorum uses most of a run's events, and the cluster scenario already covers it.
@@ -106,7 +106,7 @@ function planGroup(rng: Rng, groupId: string, actions: readonly MemberAction[]):
   return { groupId, members, hasMisbehavingMember: actions.includes('misreport') };
 }
 
-function planTopics(rng: Rng, needs: readonly Need[]): readonly TopicPlan[] {
+function planTopics(rng: Rng, needs: readonly RunRequirement[]): readonly TopicPlan[] {
   const isDeletable = needs.includes('deletable') || rng.chance(0.2);
   const strict = topic(rng, 'strict', false);
   return isDeletable || rng.chance(0.6) ? [strict, topic(rng, 'other', isDeletable)] : [strict];

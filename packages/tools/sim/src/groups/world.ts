@@ -10,7 +10,7 @@ import { ResponseChecks } from './truth/response-checks.js';
 import { GroupHistory } from './truth/group-history.js';
 import { Ledger } from './truth/ledger.js';
 import { RecordChecks } from './truth/record-checks.js';
-import { Rewinds } from './truth/rewinds.js';
+import { RequestedRewinds } from './truth/rewinds.js';
 
 /** The identity of a simulated member. */
 export interface MemberIdentity {
@@ -37,7 +37,7 @@ export class GroupsWorld extends Cluster {
     const observer: { -readonly [K in keyof ClusterObserver]: ClusterObserver[K] } = {};
     super(seed, bug, planClusterOfGroups, observer);
     this.groups = planGroups(this.rng, bug.actions ?? []);
-    const rewinds = new Rewinds();
+    const rewinds = new RequestedRewinds();
     const checks = new RecordChecks(rewinds);
     const history = new GroupHistory((record, before, after) => checks.check(record, before, after));
     const count = (what: string) => this.counters.count(what);

@@ -1,6 +1,6 @@
 /** A cluster for self-healing: six brokers, a short delay, and faults that leave quiet times in between. */
 import { planCluster } from '../cluster/plan.js';
-import type { ClusterPlan, Need } from '../cluster/plan.js';
+import type { ClusterPlan, RunRequirement } from '../cluster/plan.js';
 import type { Rng } from '../kernel/rng.js';
 
 export const DELAY_MS = 3_000;
@@ -8,7 +8,7 @@ export const MAX_MOVES = 2;
 export const BYTES_PER_SECOND = 200_000;
 export const TOPIC = 'strict';
 
-export function planHealing(rng: Rng, needs: readonly Need[]): ClusterPlan {
+export function planHealing(rng: Rng, needs: readonly RunRequirement[]): ClusterPlan {
   const plan = planCluster(rng, needs);
   return {
     ...plan,

@@ -39,7 +39,7 @@ class HealingRun implements ScenarioRun {
 
   check(): void {
     this.#run.check();
-    if (this.sim.isWindingDown) this.#bringBackIfNeeded();
+    if (this.sim.isWindingDown) this.#restoreLostBrokerIfNeeded();
   }
 
   async act(events: Events): Promise<void> {
@@ -54,7 +54,7 @@ class HealingRun implements ScenarioRun {
   }
 
   /** The lost broker returns only if a partition was placed on it by hand, or has its last complete replica there. */
-  #bringBackIfNeeded(): void {
+  #restoreLostBrokerIfNeeded(): void {
     const { lost } = this.#brokerEvents;
     const isNeeded = this.#partitions().some(
       ({ replicas, leader, isr, eligibleLeaderReplicas, isManual }) =>

@@ -20,7 +20,7 @@ export interface ScenarioRun {
 export class Events {
   constructor(
     private readonly scenarioRun: ScenarioRun,
-    private readonly strays: UnhandledRejections,
+    private readonly unhandled: UnhandledRejections,
   ) {}
 
   /** Runs events until `count` have occurred in total. */
@@ -63,22 +63,22 @@ export class Events {
     const { sim } = this.scenarioRun;
     await sim.scheduler.next();
     sim.runCheck(() => this.scenarioRun.check());
-    const failure = sim.failure ?? this.strays.first;
+    const failure = sim.failure ?? this.unhandled.first;
     if (failure !== undefined) throw failure;
   }
 }
 
 export async function run(scenario: string, options: RunOptions, make: () => ScenarioRun): Promise<RunReport> {
-  const strays = new UnhandledRejections();
+  const unhandled = new UnhandledRejections();
   const scenarioRun = make();
   const { scheduler, trace, counters } = scenarioRun.sim;
   let failure: RunFailure | undefined;
   try {
-    await scenarioRun.act(new Events(scenarioRun, strays));
+    await scenarioRun.act(new Events(scenarioRun, unhandled));
   } catch (error) {
     failure = failureOf(error, trace.last());
   } finally {
-    strays.stop();
+    unhandled.stop();
   }
   return {
     scenario,

@@ -124,7 +124,7 @@ const earlyDeliveries: QueueBug = {
   },
 };
 
-const rashDeliveries: QueueBug = {
+const deliverBeforePredecessorCommits: QueueBug = {
   name: 'rash-deliveries',
   description: 'a record is delivered before the completion of its predecessor with the same key is committed',
   caughtBy: ['order'],
@@ -141,5 +141,5 @@ const rashDeliveries: QueueBug = {
 
 export const QUEUE_BUGS: readonly QueueBug[] = [
   ...[forgetAccepts, acceptNeighbours, dropRejected, ignoreKeys],
-  ...[shortLocks, uncountedTimeouts, earlyDeliveries, rashDeliveries],
+  ...[shortLocks, uncountedTimeouts, earlyDeliveries, deliverBeforePredecessorCommits],
 ];

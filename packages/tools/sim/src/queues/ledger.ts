@@ -112,7 +112,7 @@ export class QueueLedger {
       requested.has('REJECT') ||
       deliveries >= options.deliveryCountLimit ||
       timeIn(record, 'barnabas.expires.at.ms') > 0;
-    const deadLetters = this.committed.deadLetters.filter((deadLetter) => isOf(deadLetter, groupId, place));
+    const deadLetters = this.committed.deadLetters.filter((deadLetter) => isDeadLetterOf(deadLetter, groupId, place));
     if (deadLetters.length > 0) {
       if (!mayBeDead) throw new Violation('dead-letters', 'a record was dead-lettered without a reason', facts);
       if (acceptedAt < Infinity)
@@ -180,7 +180,7 @@ function isDelayed(record: v1.ConsumedRecord): boolean {
   return timeIn(record, 'barnabas.deliver.at.ms') > 0;
 }
 
-function isOf(
+function isDeadLetterOf(
   deadLetter: v1.ConsumedRecord,
   groupId: string,
   { partition, offset }: Omit<DeliveredRecord, 'deliveryCount'>,

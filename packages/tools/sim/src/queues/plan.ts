@@ -1,7 +1,7 @@
 /** The queue parameters that a seed determines before a run starts: the cluster, the share groups, and the workers. */
 import type { QueueOptions } from '@barnabas/client';
 import { planCluster } from '../cluster/plan.js';
-import type { ClusterPlan, Need } from '../cluster/plan.js';
+import type { ClusterPlan, RunRequirement } from '../cluster/plan.js';
 import type { Rng } from '../kernel/rng.js';
 
 export const QUEUE = 'jobs';
@@ -36,7 +36,7 @@ export interface QueuesPlan {
 const EXCLUDED_FAULTS = ['deletedRecords', 'corruption', 'olderDisk', 'deletedTopic', 'clockStep'];
 
 /** A small cluster, with enough time between faults for workers to make progress. */
-export function planClusterOfQueues(rng: Rng, needs: readonly Need[]): ClusterPlan {
+export function planClusterOfQueues(rng: Rng, needs: readonly RunRequirement[]): ClusterPlan {
   const base = planCluster(rng, needs);
   // A quorum uses most of a run's events, and the cluster scenario already covers it.
   const voters = { 'controller.quorum.voters': base.controllerConfig['controller.quorum.voters']?.slice(0, 1) ?? [] };

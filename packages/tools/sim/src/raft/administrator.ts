@@ -62,7 +62,7 @@ export class Administrator {
           ? this.#remove(raft, status, rng.pick(status.voters))
           : undefined;
       case 2:
-        return this.#loseADisk(status);
+        return this.#discardRandomDisk(status);
       default:
         return this.#add(raft, status);
     }
@@ -92,7 +92,7 @@ export class Administrator {
     counters.count('leadership transfers');
   }
 
-  #loseADisk({ voters }: RaftStatus): void {
+  #discardRandomDisk({ voters }: RaftStatus): void {
     const { nodes, rng, counters } = this.quorum;
     const key = (all: readonly ReplicaStatus[]): string => all.map(({ directoryId }) => directoryId).join();
     const agree = nodes.every(

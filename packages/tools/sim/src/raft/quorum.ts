@@ -86,8 +86,8 @@ export class Quorum extends Simulation {
       .map(({ id, process, applied }) => {
         if (process?.raft === undefined) return `node ${id} ${process === undefined ? 'is down' : 'starts'}`;
         const { role, term, commitIndex, lastIndex, voters } = process.raft.status;
-        const knows = voters.map((voter) => voter.id).join();
-        return `node ${id}: ${role} of term ${term}, commit ${commitIndex} of ${lastIndex}, applied ${applied}, voters ${knows}`;
+        const voterIds = voters.map((voter) => voter.id).join();
+        return `node ${id}: ${role} of term ${term}, commit ${commitIndex} of ${lastIndex}, applied ${applied}, voters ${voterIds}`;
       })
       .join('; ');
   }

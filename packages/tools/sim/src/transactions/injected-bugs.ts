@@ -75,7 +75,7 @@ const forgetSequences: ClusterBug = {
 
 /** Occasionally acknowledges a batch but appends it only after `others` further batches, selected by their producer. */
 function withholding(
-  isReleasedBehind: (own: number, other: number) => boolean,
+  isReleasedAfter: (own: number, other: number) => boolean,
   others: number,
 ): NonNullable<ClusterBug['logs']> {
   return (logs, { rng }) =>
@@ -91,7 +91,7 @@ function withholding(
             return { ...last, duplicate: true };
           }
           last = log.appendAsLeader(batches, options);
-          if (withheld !== undefined && isReleasedBehind(withheld.producerId, producerId) && --withheld.left === 0) {
+          if (withheld !== undefined && isReleasedAfter(withheld.producerId, producerId) && --withheld.left === 0) {
             const { plain } = withheld;
             withheld = undefined;
             const behind = log.appendAsLeader(plain, { leaderEpoch: options.leaderEpoch, now: options.now });
@@ -109,21 +109,21 @@ function withoutTransaction(batches: Uint8Array): Buffer {
   return builder.build(NO_PRODUCER);
 }
 
-const lateInNext: ClusterBug = {
+const writeAfterNextTransaction: ClusterBug = {
   name: 'late-in-next',
   description: 'a transaction’s batch is written after the next transaction of its producer',
   caughtBy: ['G0'],
   logs: withholding((own, other) => own === other, 1),
 };
 
-const lateBehindOthers: ClusterBug = {
+const writeAfterLaterTransactions: ClusterBug = {
   name: 'late-behind-others',
   description: 'a batch of a transaction that was already read is written after later transactions',
   caughtBy: ['G1c'],
   logs: withholding((own, other) => own !== other, 4),
 };
 
-const forgetDirect: ClusterBug = {
+const forgetDirectPartitions: ClusterBug = {
   name: 'forget-direct',
   description: 'a coordinator does not record the partitions that a producer writes to directly',
   caughtBy: ['late', 'lost', 'torn'],
@@ -135,7 +135,7 @@ const forgetDirect: ClusterBug = {
   },
 };
 
-const takeOldEpochs: ClusterBug = {
+const acceptOldEpochs: ClusterBug = {
   name: 'take-old-epochs',
   description: 'a leader accepts single-batch transactions from a fenced producer',
   caughtBy: ['late'],
@@ -189,9 +189,9 @@ export const TRANSACTION_BUGS: readonly ClusterBug[] = [
   commitAsAbort,
   tearCommits,
   forgetSequences,
-  lateInNext,
-  lateBehindOthers,
-  forgetDirect,
-  takeOldEpochs,
+  writeAfterNextTransaction,
+  writeAfterLaterTransactions,
+  forgetDirectPartitions,
+  acceptOldEpochs,
   lateMarker,
 ];

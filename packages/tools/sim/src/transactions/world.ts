@@ -1,7 +1,7 @@
 /** A small cluster for transactions, with enough time between faults for them to make progress. */
 import { Cluster } from '../cluster/cluster.js';
 import { planCluster } from '../cluster/plan.js';
-import type { ClusterPlan, Need } from '../cluster/plan.js';
+import type { ClusterPlan, RunRequirement } from '../cluster/plan.js';
 import type { ClusterBug } from '../cluster/injected-bugs/injected-bug.js';
 import type { Rng } from '../kernel/rng.js';
 
@@ -42,7 +42,7 @@ export class TransactionsWorld extends Cluster {
 /** Excluded faults. They delete records or recreate a topic, which would remove part of a transaction. */
 const DESTRUCTIVE = ['deletedRecords', 'corruption', 'olderDisk', 'deletedTopic'];
 
-function plan(rng: Rng, needs: readonly Need[]): ClusterPlan {
+function plan(rng: Rng, needs: readonly RunRequirement[]): ClusterPlan {
   const base = planCluster(rng, needs);
   const config = { 'retention.ms': '-1', 'min.insync.replicas': '2', 'file.delete.delay.ms': '100' };
   const common = { replicationFactor: 3, isRelaxed: false, isUnclean: false, isDeletable: false };

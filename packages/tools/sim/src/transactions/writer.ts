@@ -74,12 +74,12 @@ export class TransactionalWriter {
       const wasHealed = this.world.isWindingDown;
       const transaction = this.ledger.begin(this.number, started);
       try {
-        const isAtHome = rng.chance(0.7);
+        const usesOnePartition = rng.chance(0.7);
         const awaited = rng.pick([0, 0.3]);
         await producer.transaction(async (open) => {
           const count = rng.between(1, 5);
           for (let index = 0; index < count; index++) {
-            const { topic, partition } = isAtHome ? home : rng.pick(this.world.transactional());
+            const { topic, partition } = usesOnePartition ? home : rng.pick(this.world.transactional());
             const value = this.#tag(transaction, `${topic}-${partition}`);
             this.ledger.wrote(transaction, value);
             const sent = open.send({ topic, partition, value });

@@ -15,7 +15,7 @@ import type { PartitionHistory } from '../partition-history.js';
 import type { World } from '../world.js';
 
 /** A partition's last observed state. */
-interface Seen {
+interface ObservedState {
   readonly broker: BrokerProcess;
   readonly leaderEpoch: number;
   readonly highWatermark: number;
@@ -24,7 +24,7 @@ interface Seen {
 
 export class StateCheck {
   readonly #openedBy = new Map<PartitionHistory, BrokerProcess>();
-  readonly #seen = new Map<PartitionHistory, Seen>();
+  readonly #seen = new Map<PartitionHistory, ObservedState>();
 
   constructor(private readonly world: World) {}
 
@@ -100,7 +100,12 @@ export class StateCheck {
     }
   }
 
-  #checkMoves(broker: BrokerProcess, replica: ReplicaPartition, partition: PartitionHistory, before: Seen): void {
+  #checkMoves(
+    broker: BrokerProcess,
+    replica: ReplicaPartition,
+    partition: PartitionHistory,
+    before: ObservedState,
+  ): void {
     const wentBack = before.leaderEpoch === replica.leaderEpoch && replica.highWatermark < before.highWatermark;
     if (wentBack && !partition.isCorrupt && !partition.hasLost) {
       throw violation('watermark', `the high watermark was ${before.highWatermark} in this epoch`, partition, replica);

@@ -6,7 +6,7 @@ import type { ReplicaPartition } from '@barnabas/broker/parts';
 import type { LogManager, PartitionLog, TopicPartition } from '@barnabas/log';
 import type { StoreFactory } from '@barnabas/store';
 import { withOverrides } from '../../kernel/overrides.js';
-import type { Need } from '../plan.js';
+import type { RunRequirement } from '../plan.js';
 import type { BrokerEnvironment } from '../environment.js';
 
 export interface BrokerBug {
@@ -16,7 +16,7 @@ export interface BrokerBug {
   /** At least one of these checks must detect the bug. */
   readonly caughtBy: readonly string[];
   /** The conditions that a run needs in order to trigger the bug. */
-  readonly needs?: readonly Need[];
+  readonly needs?: readonly RunRequirement[];
   /** The broker's disk. */
   files?(files: StoreFactory, env: BrokerEnvironment): StoreFactory;
   /** The broker's logs. */

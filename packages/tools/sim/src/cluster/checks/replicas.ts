@@ -22,7 +22,7 @@ export interface CheckedBroker {
   readonly node: ReplicaNode;
 }
 
-interface Seen {
+interface ObservedState {
   leaderEpoch: number;
   highWatermark: number;
   isLeader: boolean;
@@ -32,7 +32,7 @@ interface Seen {
 }
 
 export class ReplicaChecks {
-  readonly #seen = new WeakMap<ReplicaPartition, Seen>();
+  readonly #seen = new WeakMap<ReplicaPartition, ObservedState>();
   /** `<topic id>-<partition>@<epoch>` to broker. */
   readonly #leaders = new Map<string, number>();
 
@@ -70,7 +70,12 @@ export class ReplicaChecks {
     this.#compare(brokerId, replica, truth, seen);
   }
 
-  #checkLeader(brokerId: number, replica: ReplicaPartition, truth: PartitionTruth, before: Seen | undefined): void {
+  #checkLeader(
+    brokerId: number,
+    replica: ReplicaPartition,
+    truth: PartitionTruth,
+    before: ObservedState | undefined,
+  ): void {
     const { topicId, partition, leaderEpoch, highWatermark } = replica;
     const key = `${topicId}-${partition}@${leaderEpoch}`;
     const other = this.#leaders.get(key) ?? brokerId;
@@ -89,7 +94,7 @@ export class ReplicaChecks {
     truth.committed(brokerId, leaderEpoch, log, highWatermark);
   }
 
-  #compare(brokerId: number, replica: ReplicaPartition, truth: PartitionTruth, seen: Seen): void {
+  #compare(brokerId: number, replica: ReplicaPartition, truth: PartitionTruth, seen: ObservedState): void {
     const { topicId, partition, highWatermark } = replica;
     if (highWatermark > truth.highestEndOffset && !truth.mayHaveLost) {
       throw violation('watermark', 'a follower’s high watermark is above everything committed', brokerId, replica, {

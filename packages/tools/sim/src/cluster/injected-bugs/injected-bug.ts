@@ -10,7 +10,7 @@ import type { MetadataImage } from '@barnabas/metadata';
 import type { ObjectStore, StoreFactory } from '@barnabas/store';
 import type { Simulation } from '../../kernel/simulation.js';
 import type { Envelope } from '../network/call.js';
-import type { ClusterPlan, Need } from '../plan.js';
+import type { ClusterPlan, RunRequirement } from '../plan.js';
 
 /** The environment available to an injected bug. */
 export interface BugContext extends Simulation {
@@ -28,7 +28,7 @@ export interface ClusterBug {
   /** At least one of these checks must detect the bug. */
   readonly caughtBy: readonly string[];
   /** The conditions that a run needs in order to trigger the bug. */
-  readonly needs?: readonly Need[];
+  readonly needs?: readonly RunRequirement[];
   /** Overrides for the controller configuration. */
   readonly controllerConfig?: Partial<ControllerConfig>;
   /** The remote storage shared by all brokers. By default there is none. */

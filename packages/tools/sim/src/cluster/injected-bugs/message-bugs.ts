@@ -28,7 +28,7 @@ export const loseAMetadataRecord: ClusterBug = {
   },
 };
 
-export const electAnybody: ClusterBug = {
+export const electIneligibleReplicas: ClusterBug = {
   name: 'elect-anybody',
   description: 'the controller elects replicas that are neither in the ISR nor eligible',
   caughtBy: ['election'],

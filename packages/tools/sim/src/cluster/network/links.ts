@@ -81,12 +81,12 @@ export class Links {
   delayMs(from: string, to: string, kind: string): number {
     const { rng, plan } = this;
     const direction = `${from}>${to}`;
-    const heldUpMs = this.#delayed.size === 0 ? 0 : this.#heldUpMs(`${direction} ${kind}`);
-    const delayMs = rng.between(0, plan.maxLatencyMs) + rng.between(0, this.#slow.get(direction) ?? 0) + heldUpMs;
+    const extraDelayMs = this.#delayed.size === 0 ? 0 : this.#extraDelayMs(`${direction} ${kind}`);
+    const delayMs = rng.between(0, plan.maxLatencyMs) + rng.between(0, this.#slow.get(direction) ?? 0) + extraDelayMs;
     return !this.#isReliable && rng.chance(plan.lateness) ? delayMs + rng.between(1, plan.maxLateMs) : delayMs;
   }
 
-  #heldUpMs(message: string): number {
+  #extraDelayMs(message: string): number {
     const delayed = this.#delayed.get(message);
     if (delayed === undefined) return 0;
     this.#delayed.delete(message);

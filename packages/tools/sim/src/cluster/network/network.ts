@@ -20,7 +20,7 @@ import type { LinkPlan } from './links.js';
 
 export interface NetworkPlan extends LinkPlan {
   /** The minimum and maximum time for a side to detect that its peer is unreachable. */
-  readonly keepaliveMs: readonly [least: number, most: number];
+  readonly keepaliveMs: readonly [min: number, max: number];
   readonly fullAtBytes: number;
 }
 

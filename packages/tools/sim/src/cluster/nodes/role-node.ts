@@ -128,7 +128,7 @@ export abstract class RoleNode {
     if (this.#process !== undefined) this.#die(this.#process, 'power');
     else {
       this.host.isOff = true;
-      this.env.wentDown(this.name, true);
+      this.env.onNodeDown(this.name, true);
     }
     this.disk.losePower(holes);
   }
@@ -164,10 +164,10 @@ export abstract class RoleNode {
     if (this.#process !== process || process.isStopping) return;
     const text = error instanceof Error ? error.message : String(error);
     this.env.trace.note(`  ${this.name} ended: ${text}`);
-    const isExcused =
+    const isExpected =
       EXPECTED_EXIT_ERRORS.some((fragment) => text.includes(fragment)) && !mustKeepRunning(this.kind, process, text);
     const isRetriable = error instanceof BarnabasError && error.retriable && error.action !== 'retry-briefly';
-    if (!isExcused && !isRetriable) this.env.fail(error);
+    if (!isExpected && !isRetriable) this.env.fail(error);
     this.env.counters.count(`${this.kind}s that exited`);
     this.kill();
   }
@@ -177,6 +177,6 @@ export abstract class RoleNode {
     this.env.network.died(this.host, process.scope, death);
     this.#process = undefined;
     this.forget();
-    this.env.wentDown(this.name, death === 'power');
+    this.env.onNodeDown(this.name, death === 'power');
   }
 }

@@ -11,7 +11,7 @@ export interface TruthOptions {
   readonly onLoss: () => void;
   readonly onCommitted: (partition: PartitionTruth, batch: ShadowBatch) => void;
   /** Whether the broker may lead without the records that it lost in a power failure. */
-  readonly isExcused: (brokerId: number, topicId: string, partition: number) => boolean;
+  readonly isLossPermitted: (brokerId: number, topicId: string, partition: number) => boolean;
   /** The leader that the broker follows for this partition. */
   readonly leaderOf: (brokerId: number, topicId: string, partition: number) => number | undefined;
   /** Reports a violation found during a call by the code under test, which must not see the error. */
@@ -36,7 +36,7 @@ export class GroundTruth {
       onLoss: this.parts.onLoss,
       onCommitted: this.parts.onCommitted,
       deletable: () => this.deletable(`${topic}-${partition}`),
-      isExcused: (brokerId) => this.parts.isExcused(brokerId, topicId, partition),
+      isLossPermitted: (brokerId) => this.parts.isLossPermitted(brokerId, topicId, partition),
     });
     this.#partitions.set(key, truth);
     this.#byName.set(truth.name, [...(this.#byName.get(truth.name) ?? []), truth]);
@@ -145,7 +145,7 @@ export class GroundTruth {
       appendAsLeader: (batches, options) => {
         const before = Buffer.from(batches);
         const result = log.appendAsLeader(batches, options);
-        if (!result.duplicate) replica.ledBatches(before, result.baseOffset, options.leaderEpoch);
+        if (!result.duplicate) replica.appendedAsLeader(before, result.baseOffset, options.leaderEpoch);
         return result;
       },
       appendAsFollower: (batches, options) => {
@@ -153,7 +153,7 @@ export class GroundTruth {
         const result = log.appendAsFollower(batches, options);
         const leader = this.parts.leaderOf(brokerId, topicId, partition);
         const source = leader === undefined ? undefined : this.replica(leader, topicId, partition);
-        replica.followedBatches(before, source, (batch) => {
+        replica.appendedAsFollower(before, source, (batch) => {
           if (source?.hasEverHeld(batch) !== false) return;
           const facts = { brokerId, leader, topicId, partition, batch: batch.fingerprint };
           this.parts.fail(new Violation('replicated', 'a follower appended a batch that its leader never had', facts));

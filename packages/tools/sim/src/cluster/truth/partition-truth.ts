@@ -15,7 +15,7 @@ export interface TruthOptions {
   readonly onLoss: () => void;
   readonly onCommitted: (partition: PartitionTruth, batch: ShadowBatch) => void;
   /** Whether the broker may lead without the records that it lost in a power failure. */
-  readonly isExcused: (brokerId: number) => boolean;
+  readonly isLossPermitted: (brokerId: number) => boolean;
 }
 
 interface Leader {
@@ -137,7 +137,8 @@ export class PartitionTruth {
     const divergence = this.#findDivergence(log, from, to);
     if (divergence === undefined) return;
     const lacking = this.#batches.slice(divergence.index);
-    const isPermittedLoss = this.parts.isExcused(id) && lacking.every((batch) => log.wasLostInPowerFailure(batch));
+    const isPermittedLoss =
+      this.parts.isLossPermitted(id) && lacking.every((batch) => log.wasLostInPowerFailure(batch));
     if (!isPermittedLoss && !this.mayHaveLost) throw this.#lacking('leader-completeness', id, log, divergence);
     this.#forgetFrom(divergence.index);
     for (const batch of lacking) this.#lost.set(batch.fingerprint, batch);

@@ -32,7 +32,7 @@ export class ReplicaLog {
   /** While the log is being emptied: the offset at which it starts again. */
   beginning: number | undefined;
   /** Fingerprints of all batches ever held. */
-  readonly #everHeld = new Set<string>();
+  readonly #allFingerprints = new Set<string>();
   /** Fingerprints of the batches lost in a power failure and not rewritten since. */
   readonly #lostInPowerFailure = new Set<string>();
 
@@ -69,7 +69,7 @@ export class ReplicaLog {
   }
 
   /** Records batches whose offsets this replica assigned as leader. */
-  ledBatches(batches: Buffer, baseOffset: number, leaderEpoch: number): void {
+  appendedAsLeader(batches: Buffer, baseOffset: number, leaderEpoch: number): void {
     let next = baseOffset;
     for (const { header, bytes } of splitBatches(batches)) {
       this.#add(this.#shadowOf(header, bytes, next, leaderEpoch));
@@ -78,7 +78,7 @@ export class ReplicaLog {
   }
 
   /** `source` is the log that the batches came from, if known. */
-  followedBatches(batches: Buffer, source: ReplicaLog | undefined, checkBatch: (batch: ShadowBatch) => void): void {
+  appendedAsFollower(batches: Buffer, source: ReplicaLog | undefined, checkBatch: (batch: ShadowBatch) => void): void {
     for (const { header, bytes } of splitBatches(batches)) {
       const batch = this.#shadowOf(header, bytes, header.baseOffset, header.partitionLeaderEpoch);
       // Compaction can replace several batches with one empty batch, which represents them all.
@@ -99,7 +99,7 @@ export class ReplicaLog {
 
   /** Whether the log has ever held the batch. */
   hasEverHeld({ fingerprint }: ShadowBatch): boolean {
-    return this.#everHeld.has(fingerprint);
+    return this.#allFingerprints.has(fingerprint);
   }
 
   /** Records a power loss, which accounts for anything missing when the log is next opened. */
@@ -165,7 +165,7 @@ export class ReplicaLog {
   #add(batch: ShadowBatch): void {
     if (this.#batches.length === 0) this.#startOffset = batch.baseOffset;
     this.#batches.push(batch);
-    this.#everHeld.add(batch.fingerprint);
+    this.#allFingerprints.add(batch.fingerprint);
     this.#lostInPowerFailure.delete(batch.fingerprint);
   }
 }

@@ -22,7 +22,7 @@ export class RelaxedTopics {
 
   constructor(private readonly isRelaxed: (topic: string) => boolean) {}
 
-  isExcused(brokerId: number, topicId: string, partition: number): boolean {
+  isLossPermitted(brokerId: number, topicId: string, partition: number): boolean {
     return this.#lastReplicas.has(keyOf(brokerId, topicId, partition));
   }
 
@@ -35,7 +35,7 @@ export class RelaxedTopics {
    * does not know of the loss yet, or has no other broker.
    */
   mayBeMissingRecords(brokerId: number, topicId: string, partition: number): boolean {
-    return this.#unregistered.has(brokerId) || this.isExcused(brokerId, topicId, partition);
+    return this.#unregistered.has(brokerId) || this.isLossPermitted(brokerId, topicId, partition);
   }
 
   /** Called after a metadata change, to find brokers that have registered again. */
@@ -56,9 +56,9 @@ export class RelaxedTopics {
   }
 
   #updateLastReplica(brokerId: number, topic: TopicImage, partition: PartitionImage, number: number): void {
-    const countedOn = [...partition.isr, ...partition.eligibleLeaderReplicas];
+    const electable = [...partition.isr, ...partition.eligibleLeaderReplicas];
     const key = keyOf(brokerId, topic.id, number);
-    if (countedOn.every((id) => id === brokerId)) this.#lastReplicas.add(key);
+    if (electable.every((id) => id === brokerId)) this.#lastReplicas.add(key);
     else this.#lastReplicas.delete(key);
   }
 }

@@ -43,7 +43,7 @@ export const unbalancedTargets: GroupBug = {
     }),
 };
 
-export const targetsThatMove: GroupBug = {
+export const nonStickyTargets: GroupBug = {
   name: 'targets-that-move',
   description: 'each new target assignment rotates the partitions among the members',
   caughtBy: ['sticky'],

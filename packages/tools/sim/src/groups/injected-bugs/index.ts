@@ -1,13 +1,13 @@
 /** All injected bugs of the groups scenario. */
-import * as ofAssignors from './assignor-bugs.js';
-import { answerAfterLosingTheLead, answerBeforeCommitted, loadPartOfTheLog } from './log-bugs.js';
-import * as ofMembers from './member-bugs.js';
+import * as assignorBugs from './assignor-bugs.js';
+import { respondAfterLosingLeadership, respondBeforeCommitted, loadPartOfTheLog } from './log-bugs.js';
+import * as memberBugs from './member-bugs.js';
 import type { GroupBug } from './injected-bug.js';
-import * as ofShards from './shard-bugs.js';
+import * as shardBugs from './shard-bugs.js';
 
 export const GROUP_BUGS: readonly GroupBug[] = [
-  ...[answerBeforeCommitted, loadPartOfTheLog, answerAfterLosingTheLead],
-  ...Object.values(ofShards),
-  ...Object.values(ofAssignors),
-  ...Object.values(ofMembers),
+  ...[respondBeforeCommitted, loadPartOfTheLog, respondAfterLosingLeadership],
+  ...Object.values(shardBugs),
+  ...Object.values(assignorBugs),
+  ...Object.values(memberBugs),
 ];

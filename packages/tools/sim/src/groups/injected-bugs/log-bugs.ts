@@ -10,7 +10,7 @@ function wrapLogs(options: GroupCoordinatorOptions, wrap: (log: GroupLog) => Gro
   return { ...options, openLog: async (partition) => wrap(await options.openLog(partition)) };
 }
 
-export const answerBeforeCommitted: GroupBug = {
+export const respondBeforeCommitted: GroupBug = {
   name: 'answer-before-committed',
   description: 'a coordinator responds after appending, without waiting for the high watermark',
   caughtBy: WRONG_RESPONSE_CHECKS,
@@ -45,7 +45,7 @@ export const loadPartOfTheLog: GroupBug = {
     }),
 };
 
-export const answerAfterLosingTheLead: GroupBug = {
+export const respondAfterLosingLeadership: GroupBug = {
   name: 'answer-after-losing-the-lead',
   description: 'a coordinator that loses leadership acknowledges pending writes as committed',
   caughtBy: WRONG_RESPONSE_CHECKS,

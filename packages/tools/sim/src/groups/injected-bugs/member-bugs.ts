@@ -3,7 +3,7 @@ import { errorFromProto } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { GroupBug } from './injected-bug.js';
 
-export const goOnAfterFencing: GroupBug = {
+export const ignoreFencing: GroupBug = {
   name: 'go-on-after-fencing',
   description: 'a member ignores that it has been fenced',
   caughtBy: ['fenced'],

@@ -110,7 +110,7 @@ export const staticWithoutFencing: GroupBug = {
     }),
 };
 
-export const lookAtNoMetadata: GroupBug = {
+export const ignoreNewPartitions: GroupBug = {
   name: 'look-at-no-metadata',
   description: 'a coordinator ignores newly added partitions',
   caughtBy: ['progress'],
@@ -120,7 +120,7 @@ export const lookAtNoMetadata: GroupBug = {
   },
 };
 
-export const neverRemove: GroupBug = {
+export const neverExpireMembers: GroupBug = {
   name: 'never-remove',
   description: 'members are never removed after a session timeout',
   caughtBy: ['progress'],

@@ -11,13 +11,13 @@ import { resolveTopicId } from './resolve-topic-id.js';
 
 export class ConsumerMember implements GroupMember, Worker {
   readonly #consumer: Consumer;
-  readonly #commitsItself: boolean;
+  readonly #usesAutoCommit: boolean;
   #busyMs = 0;
   #isOver = false;
 
   constructor(private readonly parts: MemberOptions) {
     const { groupId, plan, process, world } = parts;
-    this.#commitsItself = world.rng.chance(0.5);
+    this.#usesAutoCommit = world.rng.chance(0.5);
     this.#consumer = process.client.consumer({
       groupId,
       groupInstanceId: plan.instanceId,
@@ -26,13 +26,13 @@ export class ConsumerMember implements GroupMember, Worker {
       maxPollIntervalMs: plan.maxPollMs,
       fetchMaxBytes: 100_000,
       fetchMaxWaitMs: 500,
-      enableAutoCommit: this.#commitsItself,
+      enableAutoCommit: this.#usesAutoCommit,
       autoCommitIntervalMs: plan.commitEveryMs,
       defaultApiTimeoutMs: 5000,
     });
     this.subscribe(parts.topicSubscription);
     this.#run().catch((error: unknown) => world.fail(error));
-    if (!this.#commitsItself) this.#commitLater();
+    if (!this.#usesAutoCommit) this.#commitLater();
   }
 
   get name(): string {

@@ -74,7 +74,7 @@ export class FetchSessionMember implements GroupMember, MemberIdentity, Worker {
     this.#membership = new Membership(router, world.bug.membership?.(options) ?? options, {
       onJoined: ({ memberId, memberEpoch }) => {
         world.trace.note(`  ${this.name} is member ${memberId} at epoch ${memberEpoch}`);
-        if (resume === undefined || memberId !== resume.memberId) world.runCheck(() => world.ledger.begun(this));
+        if (resume === undefined || memberId !== resume.memberId) world.runCheck(() => world.ledger.joinedGroup(this));
       },
       onAssigned: (partitions, committed) => this.#assigned(partitions, committed),
       onRevoked: (partitions, graceMs) => this.#revoked(partitions, graceMs),

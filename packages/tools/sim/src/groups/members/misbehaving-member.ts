@@ -50,10 +50,10 @@ export class MisbehavingMember {
 
   async #heartbeat(): Promise<void> {
     const { rng, world } = { rng: this.world.rng, world: this.world };
-    const isLie = this.#epoch > 0 && rng.chance(0.4);
-    const epoch = isLie && rng.chance(0.4) ? rng.between(0, this.#epoch + 1) : this.#epoch;
-    const owned = isLie ? this.#owned.filter(() => rng.chance(0.3)) : this.#owned;
-    const appliedVersion = isLie && rng.chance(0.3) ? rng.between(0, this.#version + 1) : this.#version;
+    const isMisreport = this.#epoch > 0 && rng.chance(0.4);
+    const epoch = isMisreport && rng.chance(0.4) ? rng.between(0, this.#epoch + 1) : this.#epoch;
+    const owned = isMisreport ? this.#owned.filter(() => rng.chance(0.3)) : this.#owned;
+    const appliedVersion = isMisreport && rng.chance(0.3) ? rng.between(0, this.#version + 1) : this.#version;
     const isJoining = epoch === 0;
     const request = v1.ConsumerGroupHeartbeatRequest.create({
       groupId: this.groupId,
@@ -64,7 +64,7 @@ export class MisbehavingMember {
       ...(isJoining ? { subscription: { topics: ['strict'], pattern: '' }, rebalanceTimeoutMs: 2000 } : {}),
       ...(isJoining ? {} : { owned: { appliedVersion, partitions: owned } }),
     });
-    world.counters.count(isLie ? 'false heartbeats' : 'truthful heartbeats of misbehaving members');
+    world.counters.count(isMisreport ? 'false heartbeats' : 'truthful heartbeats of misbehaving members');
     const response = await this.#calls.call((client, options) => client.consumerGroupHeartbeat(request, options), {
       timeoutMs: REQUEST_TIMEOUT_MS,
     });

@@ -190,7 +190,7 @@ export class SubscribeStreamMember implements GroupMember, Worker {
     this.#epoch = memberEpoch;
     this.incarnation = incarnation;
     this.#attempts = 0;
-    if (!isResumed) world.runCheck(() => world.ledger.begun(this));
+    if (!isResumed) world.runCheck(() => world.ledger.joinedGroup(this));
   }
 
   #assigned({ memberEpoch, positions }: v1.SubscribeAssigned): void {

@@ -58,7 +58,7 @@ export class Ledger {
   constructor(private readonly parts: LedgerOptions) {}
 
   /** Records that a member has joined, or has rejoined after losing all partitions. */
-  begun(worker: Worker): void {
+  joinedGroup(worker: Worker): void {
     const left = [...this.#of(worker).keys()].filter((name) => worker.isProcessing(name));
     if (left.length === 0) return;
     throw new Violation('rejoin', 'a member rejoined but still processes its previous partitions', {

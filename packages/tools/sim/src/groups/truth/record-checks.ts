@@ -11,7 +11,7 @@
 import { checkGroup, partitionKey, targetOf } from '@barnabas/broker/parts';
 import type { GroupImage, GroupRecord, MemberImage } from '@barnabas/broker/parts';
 import { Violation } from '../../kernel/violation.js';
-import type { Rewinds } from './rewinds.js';
+import type { RequestedRewinds } from './rewinds.js';
 
 /** The current target assignment: the members and each one's partitions. */
 type Targets = ReadonlyMap<string, ReadonlySet<string>>;
@@ -19,7 +19,7 @@ type Targets = ReadonlyMap<string, ReadonlySet<string>>;
 export class RecordChecks {
   readonly #targets = new Map<string, Targets>();
 
-  constructor(private readonly rewinds: Rewinds) {}
+  constructor(private readonly rewinds: RequestedRewinds) {}
 
   check(record: GroupRecord, before: GroupImage, after: GroupImage): void {
     if (record.type === 'offsetCommit') {

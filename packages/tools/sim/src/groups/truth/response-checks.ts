@@ -16,7 +16,7 @@ import type { v1 } from '@barnabas/protocol';
 import { Violation } from '../../kernel/violation.js';
 import type { Envelope } from '../../cluster/network/call.js';
 import type { GroupHistory } from './group-history.js';
-import type { Rewinds } from './rewinds.js';
+import type { RequestedRewinds } from './rewinds.js';
 
 interface PendingRequest {
   readonly message: unknown;
@@ -32,7 +32,7 @@ const MAX_IGNORED_FENCINGS = 8;
 
 export interface ResponseCheckOptions {
   readonly history: GroupHistory;
-  readonly rewinds: Rewinds;
+  readonly rewinds: RequestedRewinds;
   readonly topicId: (name: string) => string | undefined;
   /** Whether a member incarnation is still running after it was notified that it is fenced. */
   readonly isStillRunning: (groupId: string, memberId: string, incarnation: number) => boolean;

@@ -4,7 +4,7 @@ export interface Commit {
   readonly offset: number;
 }
 
-export class Rewinds {
+export class RequestedRewinds {
   readonly #requested = new Set<string>();
   readonly #reset = new Set<string>();
 

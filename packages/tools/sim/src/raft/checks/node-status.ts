@@ -8,10 +8,10 @@
 import type { RaftStatus } from '@barnabas/raft';
 import { Violation } from '../../kernel/violation.js';
 
-type Shown = Pick<RaftStatus, 'nodeId' | 'term' | 'commitIndex' | 'appliedIndex' | 'lastIndex'>;
+type ReportedStatus = Pick<RaftStatus, 'nodeId' | 'term' | 'commitIndex' | 'appliedIndex' | 'lastIndex'>;
 
 export class NodeStatusChecks {
-  readonly #before = new WeakMap<object, Shown>();
+  readonly #before = new WeakMap<object, ReportedStatus>();
 
   /** `process` is an object that identifies the node's current process. */
   observe(process: object, status: RaftStatus): void {

@@ -12,7 +12,7 @@ export const acknowledgeBeforeFsync: QuorumBug = {
   store: (store, { counters }) => unsynced(store, () => counters.of('leaderships') > 0),
 };
 
-export const loseAGroup: QuorumBug = {
+export const loseAWriteCompletion: QuorumBug = {
   name: 'lose-a-group',
   description: 'the completion of a write is occasionally lost',
   caughtBy: ['progress'],

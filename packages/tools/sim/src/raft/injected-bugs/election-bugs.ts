@@ -25,7 +25,7 @@ class TermlessPreVote extends Rules {
   }
 }
 
-export const countRefusedVotes: QuorumBug = {
+export const countRejectedVotes: QuorumBug = {
   name: 'count-refused-votes',
   description: 'a candidate counts rejected votes',
   caughtBy: ['one-leader', 'leader-completeness', 'state-machine', 'fault'],
@@ -33,18 +33,18 @@ export const countRefusedVotes: QuorumBug = {
   onReceive: (message) => (message.type === 'voteResponse' ? { ...message, granted: true } : message),
 };
 
-export const electTheIgnorant: QuorumBug = {
+export const voteForStaleLog: QuorumBug = {
   name: 'elect-the-ignorant',
   description: 'a vote is granted to a candidate with an outdated log',
   caughtBy: ['leader-completeness', 'state-machine', 'fault'],
   needs: ['isolation', 'powerLoss'],
   onReceive: (message) => {
-    const asks = message.type === 'vote' || message.type === 'preVote';
-    return asks ? { ...message, lastIndex: 1e9, lastTerm: message.term } : message;
+    const isVoteRequest = message.type === 'vote' || message.type === 'preVote';
+    return isVoteRequest ? { ...message, lastIndex: 1e9, lastTerm: message.term } : message;
   },
 };
 
-export const answerInThePast: QuorumBug = {
+export const respondWithStaleTerm: QuorumBug = {
   name: 'answer-in-the-past',
   description: 'a node occasionally responds with an earlier term',
   caughtBy: ['terms'],

@@ -88,14 +88,14 @@ function withAlteredCommands(message: PeerMessage, { rng }: Simulation): PeerMes
   return { ...message, entries };
 }
 
-export const sendSomethingElse: QuorumBug = {
+export const sendAlteredCommand: QuorumBug = {
   name: 'send-something-else',
   description: 'a leader occasionally sends a different command than it stored',
   caughtBy: ['log-matching'],
   onSend: withAlteredCommands,
 };
 
-export const storeSomethingElse: QuorumBug = {
+export const storeAlteredCommand: QuorumBug = {
   name: 'store-something-else',
   description: 'a follower occasionally stores a different command than it received',
   caughtBy: ['state-machine'],

@@ -2,7 +2,7 @@
 import { withOverrides } from '../../kernel/overrides.js';
 import type { QuorumBug } from './injected-bug.js';
 
-export const readWithoutProof: QuorumBug = {
+export const readWithoutLeaderCheck: QuorumBug = {
   name: 'read-without-proof',
   description: 'a node serves reads without confirming its leadership',
   caughtBy: ['read-barrier', 'linearizable'],

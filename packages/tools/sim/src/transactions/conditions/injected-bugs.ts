@@ -32,7 +32,7 @@ const ignoreKeys: ClusterBug = {
   logs: withAlteredCondition(({ endOffset }) => ({ endOffset, keys: [] })),
 };
 
-const judgeRetries: ClusterBug = {
+const rejectConditionalRetries: ClusterBug = {
   name: 'judge-retries',
   description: 'a retried conditional append is rejected because it conflicts with itself',
   caughtBy: ['conflict'],
@@ -64,4 +64,4 @@ const forgetEntries: ClusterBug = {
     ),
 };
 
-export const CONDITION_BUGS: readonly ClusterBug[] = [ignoreEnds, ignoreKeys, judgeRetries, forgetEntries];
+export const CONDITION_BUGS: readonly ClusterBug[] = [ignoreEnds, ignoreKeys, rejectConditionalRetries, forgetEntries];
