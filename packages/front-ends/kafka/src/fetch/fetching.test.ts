@@ -21,13 +21,20 @@ function fetch(
 ) {
   const time = new VirtualTime();
   const leaders: ((message: v1.FetchResponse) => void)[] = [];
-  const stream = {
-    handle: ({ onMessage }: { onMessage: (typeof leaders)[number] }) => leaders.push(onMessage),
-    write: () => true,
-    cancel: () => undefined,
+  const openStream = () => {
+    let push: (typeof leaders)[number] = () => undefined;
+    return {
+      handle: ({ onMessage }: { onMessage: typeof push }) => (push = onMessage),
+      write: ({ request }: v1.FetchRequest) => {
+        if (request?.$case !== 'subscribe') return;
+        const { subscriptionId } = request.subscribe;
+        leaders.push((message) => push({ ...message, subscriptionId }));
+      },
+      cancel: () => undefined,
+    };
   };
   const fetching = new Fetching({
-    channel: { client: () => ({ fetch: () => stream }) } as unknown as Channel,
+    channel: { client: () => ({ fetch: openStream }) } as unknown as Channel,
     cluster: new SeenCluster(
       { host: 'here', port: 1 },
       { topicName: () => 't', leaderOf: () => undefined, partitionsOf: () => count },

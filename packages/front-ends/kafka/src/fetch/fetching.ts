@@ -12,6 +12,7 @@ import type { Channel } from '@barnabas/rpc';
 import { numbered } from '../listener/apis.js';
 import { FetchSessions } from './fetch-sessions.js';
 import type { AskedPartition, FetchTurn } from './fetch-sessions.js';
+import { FetchStreams } from './fetch-streams.js';
 import { LeaderHints } from '../cluster/leader-hints.js';
 import type { Given } from '../messages/codec.js';
 import type { KEYS } from '../messages/table.js';
@@ -79,6 +80,8 @@ export class Fetching {
   /** Partitions whose reader may not be at the client's position: they were served, or have failed. */
   readonly #unconfirmed = new Set<Slot>();
   readonly #sessions: FetchSessions;
+  readonly #forwardedStreams: FetchStreams;
+  readonly #directStreams: FetchStreams | undefined;
   #readers = 0;
   #isCommitted = false;
   #sweptAtMs: number;
@@ -86,7 +89,9 @@ export class Fetching {
   #onChange: (() => void) | undefined;
 
   constructor(private readonly ports: FetchingPorts) {
-    const { open, clock } = ports;
+    const { open, clock, channel, ownChannel } = ports;
+    this.#forwardedStreams = new FetchStreams(channel);
+    this.#directStreams = ownChannel && new FetchStreams(ownChannel);
     this.#sessions = new FetchSessions(() => (open.sessions = (open.sessions % MAX_SESSION_ID) + 1));
     this.#sweptAtMs = clock.monotonic();
   }
@@ -137,7 +142,7 @@ export class Fetching {
     this.#sweep(now);
     const opened: PartitionReader[] = [];
     for (const slot of this.#unconfirmed) {
-      if (!slot.isWanted || slot.reader?.goesOn(slot.asked, isCommitted) === true) continue;
+      if (!slot.isWanted || slot.reader?.isAt(slot.asked, isCommitted) === true) continue;
       this.#open(slot, request.rackId);
       if (slot.reader !== undefined) opened.push(slot.reader);
     }
@@ -154,10 +159,14 @@ export class Fetching {
     if (slot.reader === undefined) this.#slots.delete(slot.asked.key);
   }
 
+  /** Closes idle readers, and returns those that have caught up to the shared stream. */
   #sweep(now: number): void {
     if (now - this.#sweptAtMs < IDLE_MS / 4) return;
     this.#sweptAtMs = now;
+    this.#forwardedStreams.retrySharing();
+    this.#directStreams?.retrySharing();
     for (const slot of this.#slots.values()) {
+      if (slot.isWanted) slot.reader?.shareIfCaughtUp();
       if (slot.isWanted || now - slot.wantedAtMs <= IDLE_MS) continue;
       this.#closeReader(slot);
       this.#slots.delete(slot.asked.key);
@@ -181,7 +190,8 @@ export class Fetching {
   }
 
   #newReader(slot: Slot, rack: string): PartitionReader {
-    const { cluster, channel, ownChannel, open } = this.ports;
+    const { cluster, open } = this.ports;
+    const direct = this.#directStreams;
     const { asked, topic } = slot;
     if (this.#readers >= MAX_PARTITIONS) {
       throw new BarnabasError(
@@ -191,10 +201,10 @@ export class Fetching {
     }
     const share = Math.floor(TOTAL_BYTES / (open.count + 1));
     const windowBytes = Math.max(MIN_WINDOW_BYTES, Math.min(MAX_WINDOW_BYTES, share));
-    const isDirect = ownChannel !== undefined && cluster.isDirect(topic, asked.partition);
+    const isDirect = direct !== undefined && cluster.isDirect(topic, asked.partition);
     // A client can only be sent to a nearer replica that it can reach.
     const isNearest = isDirect && rack !== '' && cluster.metadata.brokers?.isComplete() === true;
-    const onNews = (): void => {
+    const onChange = (): void => {
       if (!slot.isWanted) return;
       this.#changed.add(slot);
       this.#onChange?.();
@@ -202,7 +212,7 @@ export class Fetching {
     const terms = { isCommitted: this.#isCommitted, windowBytes, checksEpoch: isDirect, rack: isNearest ? rack : '' };
     return new PartitionReader(
       { ...asked, topic, ...terms },
-      { channel: isDirect ? ownChannel : channel, open, onNews },
+      { streams: isDirect ? direct : this.#forwardedStreams, open, onChange },
     );
   }
 

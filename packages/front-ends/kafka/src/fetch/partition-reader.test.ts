@@ -1,6 +1,7 @@
 /** How many of the batches that a leader pushes together a Kafka client gets in one fetch. */
 import { BatchBuilder, forEachBatch, NO_PRODUCER, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
+import { FetchStreams } from './fetch-streams.js';
 import { PartitionReader } from './partition-reader.js';
 
 function batchOf(baseOffset: number, bytes: number): Buffer {
@@ -18,9 +19,10 @@ function readerOf(...sizes: readonly number[]): PartitionReader {
   const channel = { client: () => ({ fetch: () => stream }) } as unknown as Channel;
   const place = { topic: 'clicks', topicId: '', partition: 0, offset: 0, leaderEpoch: -1, lastFetchedEpoch: -1 };
   const terms = { ...place, checksEpoch: false, isCommitted: false, windowBytes: 1_000_000, rack: '' };
-  const reader = new PartitionReader(terms, { channel, open: { count: 0 }, onNews: () => undefined });
+  const streams = new FetchStreams(channel);
+  const reader = new PartitionReader(terms, { streams, open: { count: 0 }, onChange: () => undefined });
   const batches = Buffer.concat(sizes.map((size, offset) => batchOf(offset, size)));
-  push(v1.FetchResponse.create({ batches, nextOffset: sizes.length }));
+  push(v1.FetchResponse.create({ subscriptionId: 1, batches, nextOffset: sizes.length }));
   return reader;
 }
 
@@ -41,7 +43,7 @@ test('continues only from the offset after the last batch returned', () => {
   const reader = readerOf(10, 50_000, 50);
   const place = { topic: 'clicks', topicId: '', partition: 0, leaderEpoch: -1, lastFetchedEpoch: -1, maxBytes: 1 };
   reader.take(4_000, true);
-  expect([1, 3].map((offset) => reader.goesOn({ ...place, offset }, false))).toEqual([true, false]);
+  expect([1, 3].map((offset) => reader.isAt({ ...place, offset }, false))).toEqual([true, false]);
   reader.take(1_000_000, true);
-  expect(reader.goesOn({ ...place, offset: 3 }, false)).toBe(true);
+  expect(reader.isAt({ ...place, offset: 3 }, false)).toBe(true);
 });

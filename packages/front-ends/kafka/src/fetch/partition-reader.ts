@@ -1,7 +1,23 @@
-/** Prefetches one partition for a Kafka client's Fetch requests, over a stream that pushes batches. */
-import { BarnabasError, errorFromProto, readBatchHeader, toBarnabasError, v1 } from '@barnabas/protocol';
-import type { Channel, MessageStream } from '@barnabas/rpc';
+/**
+ * Prefetches one partition for a Kafka client's Fetch requests. A reader starts on the connection's shared stream
+ * (fetch-streams.ts). Once half of its window is full, it continues on a dedicated stream, whose credit is the free part
+ * of the window. It returns to the shared stream after the client has caught up.
+ *
+ * Invariants:
+ *   PR1  batches are buffered once each and in order: a new subscription starts where the last buffered message ended
+ *   PR2  the buffer exceeds the window by at most one message
+ */
+import {
+  BarnabasError,
+  errorFromProto,
+  lastLeaderEpoch,
+  readBatchHeader,
+  toBarnabasError,
+  v1,
+} from '@barnabas/protocol';
 import type { AskedPartition } from './fetch-sessions.js';
+import { MAX_SHARED_MESSAGE_BYTES } from './fetch-streams.js';
+import type { FetchStream, FetchStreams, Subscriber } from './fetch-streams.js';
 
 interface ReaderTerms extends Omit<AskedPartition, 'key' | 'maxBytes'> {
   /** The leader's epoch must match the one that the client knows. */
@@ -13,10 +29,10 @@ interface ReaderTerms extends Omit<AskedPartition, 'key' | 'maxBytes'> {
 }
 
 interface ReaderPorts {
-  readonly channel: Channel;
+  readonly streams: FetchStreams;
   /** The number of open readers, over all connections. */
   readonly open: { count: number };
-  readonly onNews: () => void;
+  readonly onChange: () => void;
 }
 
 /** Consecutive batches, and the offset after them. */
@@ -25,16 +41,22 @@ interface Batches {
   readonly nextOffset: number;
 }
 
-export class PartitionReader {
+export class PartitionReader implements Subscriber {
+  readonly #terms: ReaderTerms;
+  readonly #ports: ReaderPorts;
   /** The next offset that the client will ask for. */
   #position: number;
-  readonly #isCommitted: boolean;
-  readonly #leaderEpoch: number;
+  /** The offset after the last message, and the leader epoch of the last batch. */
+  #nextOffset: number;
+  #lastFetchedEpoch: number;
   readonly #messages: Batches[] = [];
-  readonly #stream: MessageStream<v1.FetchResponse, v1.FetchRequest>;
-  /** Credit is returned in portions of this size, not with every response. */
-  readonly #grantBytes: number;
-  #takenBytes = 0;
+  /** Undefined once the reader has ended. */
+  #stream: FetchStream | undefined;
+  #subscriptionId = 0;
+  /** The reader has unsubscribed from the shared stream, and is waiting for the messages in flight. */
+  #isLeaving = false;
+  /** Half of the window has been full since the last call of `shareIfCaughtUp`. */
+  #hasFallenBehind = false;
   bytes = 0;
   /** The reader is still waiting for the partition's state, or for the first of its existing records. */
   isOpening = true;
@@ -49,42 +71,20 @@ export class PartitionReader {
   lastStableOffset = -1;
   logStartOffset = -1;
 
-  constructor(
-    { isCommitted, windowBytes, checksEpoch, ...place }: ReaderTerms,
-    { channel, open, onNews }: ReaderPorts,
-  ) {
-    this.#position = place.offset;
-    this.#isCommitted = isCommitted;
-    this.#leaderEpoch = place.leaderEpoch;
-    this.#grantBytes = windowBytes / 4;
-    open.count += 1;
-    this.#stream = channel.client(v1.LogServiceDefinition).fetch();
-    this.#stream.handle({
-      onMessage: (message) => {
-        this.#received(message);
-        onNews();
-      },
-      onClose: (error) => {
-        open.count -= 1;
-        if (!this.hasEnded) this.#end(toBarnabasError(error ?? gone()));
-        onNews();
-      },
-    });
-    const isolationLevel = isCommitted ? v1.IsolationLevel.READ_COMMITTED : v1.IsolationLevel.READ_UNCOMMITTED;
-    const subscribe = v1.FetchSubscribe.create({
-      ...place,
-      subscriptionId: 1,
-      isolationLevel,
-      leaderEpoch: checksEpoch ? place.leaderEpoch : -1,
-      maxBytes: windowBytes / 2,
-    });
-    this.#stream.write({ request: { $case: 'subscribe', subscribe } });
-    this.#grant(windowBytes);
+  constructor(terms: ReaderTerms, ports: ReaderPorts) {
+    this.#terms = terms;
+    this.#ports = ports;
+    this.#position = terms.offset;
+    this.#nextOffset = terms.offset;
+    this.#lastFetchedEpoch = terms.lastFetchedEpoch;
+    this.#subscribe(ports.streams.shared() ?? ports.streams.dedicated());
+    ports.open.count += 1;
   }
 
   /** Whether the client's fetch position matches this reader's. */
-  goesOn({ offset, leaderEpoch }: Pick<AskedPartition, 'offset' | 'leaderEpoch'>, isCommitted: boolean): boolean {
-    return this.#position === offset && this.#isCommitted === isCommitted && this.#leaderEpoch >= leaderEpoch;
+  isAt({ offset, leaderEpoch }: Pick<AskedPartition, 'offset' | 'leaderEpoch'>, isCommitted: boolean): boolean {
+    const terms = this.#terms;
+    return this.#position === offset && terms.isCommitted === isCommitted && terms.leaderEpoch >= leaderEpoch;
   }
 
   /**
@@ -105,42 +105,113 @@ export class PartitionReader {
       if (rest !== undefined) break;
     }
     this.bytes -= size;
-    this.#takenBytes += size;
-    if (this.#takenBytes >= this.#grantBytes && !this.hasEnded) {
-      this.#grant(this.#takenBytes);
-      this.#takenBytes = 0;
-    }
+    if (this.#stream?.isShared === false) this.#stream.topUp(this.#terms.windowBytes, this.bytes);
     return { pieces, size };
+  }
+
+  /** Call periodically. Returns to the shared stream if the client has kept up since the previous call. */
+  shareIfCaughtUp(): void {
+    const hasKeptUp = !this.#hasFallenBehind;
+    this.#hasFallenBehind = this.#isHalfFull;
+    if (!hasKeptUp || this.#stream?.isShared !== false) return;
+    this.#move(() => this.#ports.streams.shared());
   }
 
   close(): void {
     if (!this.hasEnded) this.#end(gone());
-    this.#stream.cancel();
   }
 
-  #received(message: v1.FetchResponse): void {
+  onMessage(message: v1.FetchResponse): void {
+    const { ended, error, preferredReadReplica } = message;
+    // Without a reason, `ended` confirms the unsubscription and carries no offsets.
+    if (ended && this.#isLeaving && error === undefined && preferredReadReplica === undefined) this.#moveToDedicated();
+    else this.#receive(message);
+    this.#ports.onChange();
+  }
+
+  onClosed(error: BarnabasError | undefined): void {
+    if (this.#stream?.isShared === true) this.#moveToDedicated();
+    else this.#end(error ?? gone());
+    this.#ports.onChange();
+  }
+
+  get #isHalfFull(): boolean {
+    return this.bytes >= this.#terms.windowBytes / 2;
+  }
+
+  #receive(message: v1.FetchResponse): void {
     this.highWatermark = message.highWatermark;
     this.lastStableOffset = message.lastStableOffset;
     this.logStartOffset = message.logStartOffset;
     const { batches, nextOffset } = message;
-    if (batches.length > 0) this.#messages.push({ batches, nextOffset });
-    this.bytes += batches.length;
-    const end = this.#isCommitted ? message.lastStableOffset : message.highWatermark;
+    this.#nextOffset = nextOffset;
+    if (batches.length > 0) {
+      this.#messages.push({ batches, nextOffset });
+      this.#lastFetchedEpoch = lastLeaderEpoch(batches);
+      this.bytes += batches.length;
+    }
+    const end = this.#terms.isCommitted ? message.lastStableOffset : message.highWatermark;
     if (batches.length > 0 || nextOffset >= end) this.isOpening = false;
-    if (!message.ended) return;
-    this.diverging = message.diverging;
-    this.preferredReplica = message.preferredReadReplica;
-    this.#end(message.error === undefined ? gone() : errorFromProto(message.error));
+    if (message.ended) {
+      this.diverging = message.diverging;
+      this.preferredReplica = message.preferredReadReplica;
+      this.#end(message.error === undefined ? gone() : errorFromProto(message.error));
+    } else if (this.#isHalfFull) this.#fallBehind();
+  }
+
+  /** Messages in flight are accepted while they fit, because they have been read and charged to the client's quota. */
+  #fallBehind(): void {
+    this.#hasFallenBehind = true;
+    if (this.#stream?.isShared !== true) return;
+    if (this.bytes >= this.#terms.windowBytes) this.#moveToDedicated();
+    else if (!this.#isLeaving) {
+      this.#isLeaving = true;
+      this.#stream.unsubscribe(this.#subscriptionId);
+    }
+  }
+
+  #moveToDedicated(): void {
+    this.#move(() => this.#ports.streams.dedicated());
+  }
+
+  /** Continues on the stream that `open` returns, if any. */
+  #move(open: () => FetchStream | undefined): void {
+    try {
+      const stream = open();
+      if (stream !== undefined) this.#subscribe(stream);
+    } catch (error) {
+      this.#end(toBarnabasError(error));
+      this.#ports.onChange();
+    }
+  }
+
+  #subscribe(stream: FetchStream): void {
+    const { topic, topicId, partition, rack, leaderEpoch, checksEpoch, isCommitted, windowBytes } = this.#terms;
+    this.#stream?.release(this.#subscriptionId);
+    this.#stream = stream;
+    this.#isLeaving = false;
+    const request = {
+      topic,
+      topicId,
+      partition,
+      rack,
+      offset: this.#nextOffset,
+      lastFetchedEpoch: this.#lastFetchedEpoch,
+      leaderEpoch: checksEpoch ? leaderEpoch : -1,
+      isolationLevel: isCommitted ? v1.IsolationLevel.READ_COMMITTED : v1.IsolationLevel.READ_UNCOMMITTED,
+      maxBytes: Math.min(Math.floor(windowBytes / 2), stream.isShared ? MAX_SHARED_MESSAGE_BYTES : Infinity),
+    };
+    this.#subscriptionId = stream.subscribe(request, this);
+    if (!stream.isShared) stream.topUp(windowBytes, this.bytes);
   }
 
   #end(error: BarnabasError): void {
+    this.#stream?.release(this.#subscriptionId);
+    this.#stream = undefined;
+    this.#ports.open.count -= 1;
     this.isOpening = false;
     this.hasEnded = true;
     this.error = error;
-  }
-
-  #grant(bytes: number): void {
-    this.#stream.write({ request: { $case: 'credit', credit: { bytes } } });
   }
 }
 
