@@ -4,6 +4,7 @@
  */
 import { BarnabasError } from '@barnabas/protocol';
 import { tooLarge } from './call-errors.js';
+import { MessageWriter } from './message-writer.js';
 import type { MessageType } from './types.js';
 
 /** The identity function that grpc-js gets as its encoder and decoder. */
@@ -11,9 +12,28 @@ export const asBytes = (bytes: Buffer): Buffer => bytes;
 
 /** Encodes a message to send. Throws MESSAGE_TOO_LARGE. */
 export function encodeMessage<T>(type: MessageType<T>, message: T, maxBytes: number): Buffer {
-  const bytes = type.encode(message).finish();
+  const bytes = encode(type, message);
   if (bytes.byteLength > maxBytes) throw tooLarge(bytes.byteLength, maxBytes);
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+}
+
+/** Undefined while it is in use. */
+let idleWriter: MessageWriter | undefined;
+
+function encode<T>(type: MessageType<T>, message: T): Uint8Array {
+  const writer = idleWriter ?? new MessageWriter();
+  idleWriter = undefined;
+  // Generated encoders take a writer as their second argument. Others ignore it.
+  const generated: { encode(message: T, writer: MessageWriter): { finish(): Uint8Array } } = type;
+  try {
+    return generated.encode(message, writer).finish();
+  } catch {
+    // The default writer converts more types, such as a Long or a base64 string, and reports invalid values.
+    return type.encode(message).finish();
+  } finally {
+    writer.reset();
+    idleWriter = writer;
+  }
 }
 
 /** Decodes a caller's message. Throws INVALID_REQUEST for malformed bytes and for integers beyond 2^53. */
