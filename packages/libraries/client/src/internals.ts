@@ -26,6 +26,8 @@ export type { LeaderProduceStreamParts, ProduceAnswer } from './producer/dispatc
 export type { AppendResult, OutboundBatch, WireCondition } from './producer/dispatch/outbound.js';
 export { isBehindOthers, lastRefusalOf } from './producer/dispatch/partition-sender.js';
 export type { ProduceDispatcher } from './producer/dispatch/produce-dispatcher.js';
+export { BatchState } from './producer/batch-state.js';
+export type { BatchTerms, SealedState } from './producer/batch-state.js';
 export { LingerQueue } from './producer/linger-queue.js';
 export { ProducerIds } from './producer/producer-ids.js';
 export { sequenceAfter } from './producer/partition-sequences.js';

@@ -2,17 +2,16 @@
  * Tracks a batch of thin clients' records from its first record to its outcome. For each record, it stores the
  * RecordOutcomes that is waiting for it and the record's index there.
  */
-import { sequenceAfter } from '@barnabas/client/internals';
-import type { AppendResult, BuiltBatch } from '@barnabas/client/internals';
-import { assert } from '@barnabas/common';
-import { BarnabasError, BatchBuilder, decodeRecords, NO_PRODUCER, setProducerState } from '@barnabas/protocol';
-import type { CompressionType, ProducerState, Record as BatchRecord } from '@barnabas/protocol';
+import { BatchState } from '@barnabas/client/internals';
+import type { AppendResult, BatchTerms, BuiltBatch } from '@barnabas/client/internals';
+import { BarnabasError, BatchBuilder } from '@barnabas/protocol';
+import type { CompressionType, Record as BatchRecord } from '@barnabas/protocol';
 import type { BatchBuffers } from './batch-buffers.js';
 import type { RecordOutcomes } from './record-outcomes.js';
 import type { RecordRules } from './record-rules.js';
 import type { StickyTopic } from './sticky-topics.js';
 
-export interface RecordBatchParts {
+export interface RecordBatchParts extends BatchTerms {
   readonly partition: number;
   /** The topic's sticky partitioner, which counts this batch in its partition's queue length. */
   readonly sticky: StickyTopic;
@@ -26,33 +25,21 @@ export interface RecordBatchParts {
    * may still be holding the buffer.
    */
   readonly isCopiedOnSuccess: boolean;
-  readonly isIdempotent: boolean;
-  readonly createdMs: number;
-  readonly deadlineMs: number;
   /** Called once, before responses are sent for the requests whose records are in the batch. */
   readonly onSettled: (batch: RecordBatch, outcome: AppendResult | BarnabasError) => void;
 }
 
-const NOT_SEALED = Buffer.alloc(0);
-
-export class RecordBatch implements BuiltBatch<RecordBatch> {
+export class RecordBatch extends BatchState implements BuiltBatch<RecordBatch> {
   readonly #parts: RecordBatchParts;
-  #builder: BatchBuilder | undefined;
   #buffer: Buffer;
   #waiting: RecordOutcomes[] = [];
-  #indexes: number[] = [];
-  #state: ProducerState = NO_PRODUCER;
-  bytes: Buffer = NOT_SEALED;
-  attempts = 0;
-  ordinal = 0;
-  isUncertain = false;
-  isSettled = false;
-  isDue = false;
+  readonly #indexes: number[] = [];
   /** The trace context of the first traced request. */
   traceparent: string | undefined;
 
   /** The buffer has an initial capacity of `expectedBytes`, and grows as needed. */
   constructor(parts: RecordBatchParts, expectedBytes: number) {
+    super(parts);
     const { compression, maxBytes, rules, buffers } = parts;
     const { maxBatchBytes, limitName } = rules;
     const buffer = buffers.take(expectedBytes);
@@ -64,7 +51,7 @@ export class RecordBatch implements BuiltBatch<RecordBatch> {
     };
     this.#parts = parts;
     this.#buffer = buffer;
-    this.#builder = new BatchBuilder({ compression, maxBytes, maxBatchBytes, limitName, buffer, grow });
+    this.builder = new BatchBuilder({ compression, maxBytes, maxBatchBytes, limitName, buffer, grow });
   }
 
   get partition(): number {
@@ -75,62 +62,20 @@ export class RecordBatch implements BuiltBatch<RecordBatch> {
     return this.#parts.sticky;
   }
 
-  get isIdempotent(): boolean {
-    return this.#parts.isIdempotent;
-  }
-
-  get createdMs(): number {
-    return this.#parts.createdMs;
-  }
-
-  get deadlineMs(): number {
-    return this.#parts.deadlineMs;
-  }
-
-  get recordCount(): number {
-    return this.#indexes.length;
-  }
-
-  get sizeInBytes(): number {
-    return this.#builder?.sizeInBytes ?? this.bytes.length;
-  }
-
   /** Appends the record, or returns false if the batch is full. Throws if the record cannot fit in any batch. */
   tryAppend(record: BatchRecord, outcomes: RecordOutcomes, index: number): boolean {
-    if (this.#builder === undefined || !this.#builder.tryAppend(record)) return false;
+    if (!this.tryAppendRecord(record)) return false;
     this.traceparent ??= outcomes.traceparent;
     this.#waiting.push(outcomes);
     this.#indexes.push(index);
     return true;
   }
 
-  seal(state: ProducerState = NO_PRODUCER): void {
-    assert(this.#builder !== undefined, 'a batch is sealed only once');
-    this.bytes = this.#builder.build(state);
-    this.#builder = undefined;
-    this.#state = state;
-  }
-
-  renumber(state: ProducerState): void {
-    setProducerState(this.bytes, 0, state);
-    this.#state = state;
-    this.isUncertain = false;
-  }
-
   split(): readonly RecordBatch[] {
-    const records = decodeRecords(this.bytes);
-    const half = Math.ceil(records.length / 2);
     const halves = [this.#half(), this.#half()] as const;
-    records.forEach((record, at) => {
-      const isTaken = halves[at < half ? 0 : 1].tryAppend(
-        record,
-        this.#waiting[at] as RecordOutcomes,
-        this.#indexes[at] as number,
-      );
-      assert(isTaken, 'half of a batch fits in a batch');
-    });
-    halves[0].seal(this.#state);
-    halves[1].seal(sequenceAfter(this.#state, half));
+    this.splitInto(halves, (half, record, at) =>
+      half.tryAppend(record, this.#waiting[at] as RecordOutcomes, this.#indexes[at] as number),
+    );
     this.isSettled = true;
     this.#forget();
     return halves;
@@ -143,7 +88,8 @@ export class RecordBatch implements BuiltBatch<RecordBatch> {
   settle(outcome: AppendResult | BarnabasError): void {
     if (this.isSettled) return;
     this.isSettled = true;
-    const [waiting, indexes] = [this.#waiting, this.#indexes];
+    const waiting = this.#waiting;
+    const indexes = this.#indexes;
     this.#parts.onSettled(this, outcome);
     // After a failure or a retry, an abandoned request may still refer to the buffer.
     const isUnreferenced = !(outcome instanceof BarnabasError) && this.attempts === 1 && this.#parts.isCopiedOnSuccess;

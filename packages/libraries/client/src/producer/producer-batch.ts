@@ -1,25 +1,19 @@
 /**
- * A producer's batch, from its first record to its outcome. It holds the builder while open, the encoded bytes once
- * sealed, and its records' promises.
+ * A producer's batch, from its first record to its outcome. It adds the records' promises, buffer.memory and
+ * transactions to the state of every batch (batch-state.ts).
  *
  * This is a hot path: per-record code allocates nothing but array slots.
  */
 import { assert } from '@barnabas/common';
-import {
-  BatchBuilder,
-  decodeRecords,
-  MARKER_BATCH,
-  markerRecord,
-  NO_PRODUCER,
-  setProducerState,
-} from '@barnabas/protocol';
+import { BatchBuilder, MARKER_BATCH, markerRecord, NO_PRODUCER } from '@barnabas/protocol';
 import type { BarnabasError, BatchBuilderOptions, ProducerState, Record as BatchRecord } from '@barnabas/protocol';
+import { BatchState } from './batch-state.js';
+import type { BatchTerms } from './batch-state.js';
 import type { BufferMemory } from './buffer-memory.js';
 import { isFailure } from './dispatch/outbound.js';
 import type { AppendResult, OutboundBatch, WireCondition } from './dispatch/outbound.js';
 import type { ProducerRecord, RecordMetadata } from '../records.js';
 import { traceparentIn } from '../tracing.js';
-import { sequenceAfter } from './partition-sequences.js';
 
 /**
  * The resolve function of a record's promise; passing it a rejected promise rejects the record. The reject function is
@@ -34,43 +28,27 @@ export interface FlushToken {
   readonly done: () => void;
 }
 
-export interface ProducerBatchParts {
+export interface ProducerBatchParts extends BatchTerms {
   readonly topic: string;
   readonly partition: number;
   readonly builder: BatchBuilderOptions;
   readonly memory: BufferMemory;
   /** The size to which the batch may grow after `extend`. */
   readonly extendedBytes: number;
-  readonly isIdempotent: boolean;
   /** Whether to keep the original records for interceptors. */
   readonly keepsSources: boolean;
-  readonly createdMs: number;
-  readonly deadlineMs: number;
   /** Called once, after the records' promises are settled. */
   readonly onSettled: (batch: ProducerBatch, outcome: AppendResult | BarnabasError) => void;
 }
 
-type BatchState = ProducerState & { readonly isTransactional?: boolean; readonly isControl?: boolean };
-
-const NOT_SEALED = Buffer.alloc(0);
-
-export class ProducerBatch implements OutboundBatch {
+export class ProducerBatch extends BatchState implements OutboundBatch {
   readonly #parts: ProducerBatchParts;
-  #builder: BatchBuilder | undefined;
   #buffer: Buffer | undefined;
   /** The bytes of buffer.memory that the batch holds. */
   #heldBytes: number;
   readonly #resolves: Resolve[] = [];
   readonly #timestamps: number[] = [];
   readonly #sources: ProducerRecord[] = [];
-  #state: BatchState = NO_PRODUCER;
-  bytes: Buffer = NOT_SEALED;
-  attempts = 0;
-  ordinal = 0;
-  isUncertain = false;
-  isSettled = false;
-  /** The batch has lingered for linger.ms, or must be sent immediately, for example because of a flush. */
-  isDue = false;
   isExtended = false;
   /** The batch is a whole transaction. It is sent without the transactional flag, so appending it commits it. */
   isDirect = false;
@@ -81,11 +59,12 @@ export class ProducerBatch implements OutboundBatch {
 
   /** `buffer` comes from `parts.memory`. Without it, the batch allocates its own memory. */
   constructor(parts: ProducerBatchParts, buffer?: Buffer) {
+    super(parts);
     this.#parts = parts;
     this.#buffer = buffer;
     this.#heldBytes = buffer?.length ?? 0;
     const memory = buffer && { buffer, grow: (from: Buffer, neededBytes: number) => this.#grow(from, neededBytes) };
-    this.#builder = new BatchBuilder(Object.assign({}, parts.builder, memory));
+    this.builder = new BatchBuilder(Object.assign({}, parts.builder, memory));
   }
 
   /** Whether appending this batch commits the transaction. */
@@ -104,29 +83,9 @@ export class ProducerBatch implements OutboundBatch {
     return marker;
   }
 
-  get isIdempotent(): boolean {
-    return this.#parts.isIdempotent;
-  }
-
-  get createdMs(): number {
-    return this.#parts.createdMs;
-  }
-
-  get deadlineMs(): number {
-    return this.#parts.deadlineMs;
-  }
-
-  get recordCount(): number {
-    return this.#timestamps.length;
-  }
-
-  get sizeInBytes(): number {
-    return this.#builder?.sizeInBytes ?? this.bytes.length;
-  }
-
   /** Appends the record, or returns false if the batch is full. Throws if the record is too large for any batch. */
   tryAppend(record: BatchRecord, source: ProducerRecord | undefined, resolve: Resolve): boolean {
-    if (this.#builder === undefined || !this.#builder.tryAppend(record)) return false;
+    if (!this.tryAppendRecord(record)) return false;
     this.#resolves.push(resolve);
     this.#timestamps.push(record.timestamp);
     if (this.#parts.keepsSources && source !== undefined) this.#sources.push(source);
@@ -136,31 +95,13 @@ export class ProducerBatch implements OutboundBatch {
   /** Lets the batch grow beyond batch.size. */
   extend(): void {
     this.isExtended = true;
-    this.#builder?.extendTo(this.#parts.extendedBytes);
-  }
-
-  get isSealed(): boolean {
-    return this.#builder === undefined;
+    this.builder?.extendTo(this.#parts.extendedBytes);
   }
 
   /** Encodes the batch. */
-  seal(given: ProducerState = NO_PRODUCER): void {
-    assert(this.#builder !== undefined, 'a batch is sealed only once');
-    const state: BatchState = this.isDirect
-      ? { ...given, isTransactional: false }
-      : this.isMarker
-        ? { ...given, isControl: true }
-        : given;
-    this.bytes = this.#builder.build(state);
-    this.#builder = undefined;
-    this.#state = state;
-  }
-
-  /** Gives the sealed batch a new sequence in a new epoch. The caller must know that it is in no log. */
-  renumber(state: ProducerState): void {
-    setProducerState(this.bytes, 0, state);
-    this.#state = state;
-    this.isUncertain = false;
+  override seal(state: ProducerState = NO_PRODUCER): void {
+    if (this.isDirect) super.seal({ ...state, isTransactional: false });
+    else super.seal(this.isMarker ? { ...state, isControl: true } : state);
   }
 
   /**
@@ -168,20 +109,14 @@ export class ProducerBatch implements OutboundBatch {
    */
   split(): readonly [ProducerBatch, ProducerBatch] {
     // Unlike a single batch, two batches need a real transaction to be atomic.
-    if (this.isDirect) this.#state = { ...this.#state, isTransactional: true };
+    if (this.isDirect) this.state = { ...this.state, isTransactional: true };
     this.isDirect = false;
-    const records = decodeRecords(this.bytes);
-    const half = Math.ceil(records.length / 2);
     const halves = [new ProducerBatch(this.#parts), new ProducerBatch(this.#parts)] as const;
     halves[0].#heldBytes = this.#heldBytes;
     for (const one of halves) one.extend();
-    records.forEach((record, index) => {
-      const resolve = this.#resolves[index] as Resolve;
-      const isTaken = halves[index < half ? 0 : 1].tryAppend(record, this.#sources[index], resolve);
-      assert(isTaken, 'half of a batch fits in a batch');
-    });
-    halves[0].seal(this.#state);
-    halves[1].seal(sequenceAfter(this.#state, half));
+    this.splitInto(halves, (half, record, index) =>
+      half.tryAppend(record, this.#sources[index], this.#resolves[index] as Resolve),
+    );
     return halves;
   }
 
@@ -250,7 +185,7 @@ export class ProducerBatch implements OutboundBatch {
   /** `isRead` means that nothing can still read the buffer (BM2 of BufferMemory). */
   #freeMemory(isRead: boolean): void {
     this.#parts.memory.release(this.#heldBytes, isRead ? this.#buffer : undefined);
-    if (isRead) this.bytes = NOT_SEALED;
+    if (isRead) this.dropBytes();
     this.#buffer = undefined;
     this.#heldBytes = 0;
   }
