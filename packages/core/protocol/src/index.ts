@@ -33,6 +33,7 @@ export * from './record-batch/index.js';
 export { BarnabasError } from './errors.js';
 export { crc32c } from './crc32c.js';
 export { BatchBuilder } from './record-batch/builder.js';
+export { checkRecords } from './record-batch/check-records.js';
 export { consumedRecords } from './record-batch/consumed-records.js';
 export {
   checksumIn,

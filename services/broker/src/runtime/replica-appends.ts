@@ -100,19 +100,26 @@ export class ReplicaAppends {
 
   #awaitStable(partition: ReplicaPartition, log: PartitionLog, append: AppendResult, written: () => void): void {
     const { eventLoop, onFailed } = this.options;
-    append.stable
-      .then(
-        () => {
+    // The handlers catch their own faults, because a `catch` would add a promise to every append.
+    append.stable.then(
+      () => {
+        try {
           written();
           // One coalesced write makes many appends stable. The first of them reports on behalf of all.
           const endOffset = log.stableEndOffset;
           if (endOffset > partition.stableEndOffset) eventLoop.take({ type: 'stable', partition, endOffset });
-        },
-        (error: unknown) => {
+        } catch (fault) {
+          eventLoop.fail(fault);
+        }
+      },
+      (error: unknown) => {
+        try {
           written();
           onFailed(partition, toBarnabasError(error));
-        },
-      )
-      .catch((fault: unknown) => eventLoop.fail(fault));
+        } catch (fault) {
+          eventLoop.fail(fault);
+        }
+      },
+    );
   }
 }

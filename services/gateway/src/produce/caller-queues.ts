@@ -39,8 +39,6 @@ export interface CallerQueuesParts {
   readonly linger: LingerQueue<RecordBatch>;
   /** Shared by all callers. */
   readonly sticky: StickyTopics;
-  /** The unsettled batches of all callers. */
-  readonly unsettled: Set<RecordBatch>;
   /** Called when the caller has no more pending batches. */
   readonly onIdle: (queues: CallerQueues) => void;
 }
@@ -54,6 +52,8 @@ class RecordQueue extends ProducerPartition<RecordBatch> {
   unsettled = 0;
   /** The batch that the leader rejected with NOT_ENOUGH_REPLICAS while an earlier batch was still in flight. */
   blocked: { readonly batch: RecordBatch; readonly error: BarnabasError } | undefined;
+
+  readonly lastRefusal = (): BarnabasError | undefined => lastRefusalOf(this.lane);
 
   /** Nothing can be sent until the earlier batch completes, so new records fail immediately with the same error. */
   get refusal(): BarnabasError | undefined {
@@ -119,7 +119,7 @@ export class CallerQueues {
         ? sticky.choose(queues.hasOpenBatch)
         : (requestedPartition ?? partitionForKey(record.key as Uint8Array, topic.partitions.length));
       const queue = queues.byPartition.get(partition) ?? this.#newQueue(queues, topic.name, partition);
-      outcomes.lastRefusal ??= () => lastRefusalOf(queue.lane);
+      outcomes.lastRefusal ??= queue.lastRefusal;
       const { open, refusal } = queue;
       if (refusal !== undefined) {
         // The next record without a key tries another partition.
@@ -141,6 +141,14 @@ export class CallerQueues {
       queue.closeOpen();
       this.#parts.dispatcher.ready(queue.lane, open.deadlineMs);
       if (isSticky) sticky.batchFull();
+    }
+  }
+
+  /** Fails all unacknowledged batches. */
+  abort(error: BarnabasError): void {
+    for (const queue of this.#queues()) {
+      queue.lane.abort(error);
+      queue.abort(error);
     }
   }
 
@@ -212,14 +220,12 @@ export class CallerQueues {
   #began(queue: RecordQueue, batch: RecordBatch): void {
     queue.unsettled += 1;
     this.#unsettled += 1;
-    this.#parts.unsettled.add(batch);
     batch.sticky.began(batch.partition);
   }
 
   #ended(queue: RecordQueue, batch: RecordBatch): void {
     queue.unsettled -= 1;
     if (queue.unsettled === 1 && this.#parts.settings.lingerMs === 0) makeDue(queue, this.#parts.dispatcher);
-    this.#parts.unsettled.delete(batch);
     batch.sticky.ended(batch.partition);
     this.#settled();
   }

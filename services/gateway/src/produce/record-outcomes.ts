@@ -103,13 +103,22 @@ export class RecordOutcomes {
       this.#receipt.answerParts(parts.map(whole));
       return;
     }
-    for (const { recordIndexes } of parts) if (recordIndexes.length > 1) recordIndexes.sort(ascending);
-    this.#receipt.answerParts(parts.sort(byFirstRecord));
+    // Order the parts by their first records. Sorting would cost more than the rest of the response.
+    const byFirstRecord = new Array<Part | undefined>(this.#count);
+    for (const part of parts) {
+      if (!isAscending(part.recordIndexes)) part.recordIndexes.sort(ascending);
+      byFirstRecord[part.recordIndexes[0] ?? 0] = part;
+    }
+    this.#receipt.answerParts(byFirstRecord.filter((part) => part !== undefined));
   }
 }
 
 const ascending = (one: number, other: number): number => one - other;
-const byFirstRecord = (one: Part, other: Part): number => (one.recordIndexes[0] ?? 0) - (other.recordIndexes[0] ?? 0);
+
+function isAscending(indexes: readonly number[]): boolean {
+  for (let at = 1; at < indexes.length; at++) if ((indexes[at] as number) < (indexes[at - 1] as number)) return false;
+  return true;
+}
 
 /** All records had the same outcome, so their indexes can be omitted. */
 function whole({ partition, outcome }: Part): WrittenPart {

@@ -46,7 +46,6 @@ const MAX_IDLE_PARTITIONS = 10_000;
 export class RecordQueues {
   readonly #parts: RecordQueuesParts;
   readonly #sticky: StickyTopics;
-  readonly #unsettled = new Set<RecordBatch>();
   readonly #buffers = new BatchBuffers();
   readonly #pools = new Map<v1.Acks, QueuePool>();
 
@@ -84,7 +83,7 @@ export class RecordQueues {
 
   /** Fails all unacknowledged batches. */
   close(error: BarnabasError): void {
-    for (const batch of [...this.#unsettled]) batch.settle(error);
+    for (const pool of this.#pools.values()) for (const queues of pool.inUse()) queues.abort(error);
   }
 
   #pool(acks: v1.Acks): QueuePool {
@@ -97,7 +96,6 @@ export class RecordQueues {
         dispatcher,
         settings,
         sticky: this.#sticky,
-        unsettled: this.#unsettled,
         isIdempotent: acks === v1.Acks.ALL,
         buffers: this.#buffers,
         isCopiedOnSuccess: acks !== v1.Acks.NONE,
@@ -123,6 +121,11 @@ class QueuePool {
 
   constructor(make: (onIdle: (queues: CallerQueues) => void) => CallerQueues) {
     this.#make = make;
+  }
+
+  /** The queues that have unsettled batches. */
+  inUse(): CallerQueues[] {
+    return [...this.#callers.keys()];
   }
 
   of(caller: Caller): CallerQueues {

@@ -203,8 +203,8 @@ export class BatchBuilder {
   }
 
   #batchWithoutHeader(): Buffer {
-    const records = this.#buffer.subarray(layout.RECORDS_AT, this.#position);
     if (this.#compression === 'none') return this.#buffer.subarray(0, this.#position);
+    const records = this.#buffer.subarray(layout.RECORDS_AT, this.#position);
     const compressed = compress(this.#compression, records, this.#level);
     const batch = Buffer.allocUnsafeSlow(layout.RECORDS_AT + compressed.length);
     batch.set(compressed, layout.RECORDS_AT);

@@ -114,8 +114,6 @@ export class LogWriter {
     if (group === undefined || segmentEnd !== undefined || group.bytes >= this.options.maxWriteBytes) {
       group = newGroup(baseOffset, segmentEnd);
       this.#queue.push(group);
-      // `stable` need not be awaited: an append with acks=0 drops it.
-      void suppressUnhandled(group.done.promise);
     }
     for (const batch of batches) {
       assert(batch.header.baseOffset === group.endOffset, 'batches must be written in offset order', {
@@ -130,7 +128,9 @@ export class LogWriter {
       this.#unstableBytes += batch.bytes.length;
     }
     if (this.#writing === undefined) this.#start();
-    else if (this.#overlapping === undefined) queueMicrotask(() => this.#writeOverlapping());
+    else if (this.#overlapping === undefined && this.options.usesValueFile(this.#writing.bytes)) {
+      void Promise.resolve().then(() => this.#writeOverlapping());
+    }
     return group.done.promise;
   }
 
@@ -183,8 +183,8 @@ export class LogWriter {
     if (this.#failure !== undefined) return;
     this.#failure = error;
     this.#cancelTimer();
-    this.#overlapping?.done.reject(error);
-    for (const group of this.#queue.splice(0)) group.done.reject(error);
+    rejectGroup(this.#overlapping, error);
+    for (const group of this.#queue.splice(0)) rejectGroup(group, error);
     for (const flush of this.#flushes.splice(0)) flush.done.reject(error);
     this.#drained?.reject(error);
     this.#unstableBytes = 0;
@@ -238,7 +238,7 @@ export class LogWriter {
       }
     } catch (error) {
       const failure = this.options.onFailure(error);
-      this.#writing?.done.reject(failure);
+      rejectGroup(this.#writing, failure);
       this.#writing = undefined;
       this.stop(failure);
     }
@@ -355,6 +355,13 @@ function newGroup(baseOffset: number, segmentEnd: Buffer | undefined): Group {
     write: undefined,
     beganMs: 0,
   };
+}
+
+/** `stable` need not be awaited: an append with acks=0 drops it. */
+function rejectGroup(group: Group | undefined, error: Error): void {
+  if (group === undefined) return;
+  void suppressUnhandled(group.done.promise);
+  group.done.reject(error);
 }
 
 /** Prevents an unhandled rejection from terminating the process. The log's state also reports the failure. */

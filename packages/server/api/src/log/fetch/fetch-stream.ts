@@ -72,9 +72,7 @@ export class FetchStream {
         return this.#unsubscribe(request.unsubscribe.subscriptionId);
       case 'credit':
         if (request.credit.acceptsMore === true) {
-          this.#bundle ??= new TurnBuffer(this.#log.timers, ([first, ...responses]) =>
-            this.#write(responses.length === 0 ? first : { ...first, more: { responses } }),
-          );
+          this.#bundle ??= new TurnBuffer(this.#log.timers, (responses) => this.#write(bundled(responses)));
         }
         return this.#reads.grant(request.credit.bytes);
       case undefined:
@@ -158,6 +156,14 @@ export class FetchStream {
       this.#stream.end(error);
     }
   }
+}
+
+/** One response with the others in its `more`. */
+function bundled(responses: readonly [v1.FetchResponse, ...v1.FetchResponse[]]): v1.FetchResponse {
+  // In Node 20, adding a property after a spread creates a new object shape every time.
+  return responses.length === 1
+    ? responses[0]
+    : Object.assign({}, responses[0], { more: { responses: responses.slice(1) } });
 }
 
 const NO_BATCHES = Buffer.alloc(0);

@@ -48,6 +48,7 @@ export interface ProduceMetrics {
 
 export class ProduceCall {
   #results: v1.ProduceResult[] = [];
+  #isSorted = true;
   #missing: number;
   /** Runs while there are partial results that the client would accept early. */
   #timer: Timer | undefined;
@@ -62,7 +63,10 @@ export class ProduceCall {
   }
 
   add(result: v1.ProduceResult): void {
-    this.#results.push(result);
+    const results = this.#results;
+    if (results.length > 0 && result.entry < (results[results.length - 1] as v1.ProduceResult).entry)
+      this.#isSorted = false;
+    results.push(result);
   }
 
   /** All results of one more entry have been added. */
@@ -80,8 +84,10 @@ export class ProduceCall {
   }
 
   #take(): v1.ProduceResponse {
-    const results = this.#results.sort((one, other) => one.entry - other.entry);
+    const results = this.#results;
+    if (!this.#isSorted) results.sort((one, other) => one.entry - other.entry);
     this.#results = [];
+    this.#isSorted = true;
     return { results };
   }
 }
