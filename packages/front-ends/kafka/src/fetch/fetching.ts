@@ -209,11 +209,21 @@ export class Fetching {
       this.#changed.add(slot);
       this.#onChange?.();
     };
-    const terms = { isCommitted: this.#isCommitted, windowBytes, checksEpoch: isDirect, rack: isNearest ? rack : '' };
-    return new PartitionReader(
-      { ...asked, topic, ...terms },
-      { streams: isDirect ? direct : this.#forwardedStreams, open, onChange },
-    );
+    // In Node 20, a spread would give each reader's terms a different object shape, which slows down every request.
+    const { topicId, partition, offset, leaderEpoch, lastFetchedEpoch } = asked;
+    const terms = {
+      topic,
+      topicId,
+      partition,
+      offset,
+      leaderEpoch,
+      lastFetchedEpoch,
+      windowBytes,
+      isCommitted: this.#isCommitted,
+      checksEpoch: isDirect,
+      rack: isNearest ? rack : '',
+    };
+    return new PartitionReader(terms, { streams: isDirect ? direct : this.#forwardedStreams, open, onChange });
   }
 
   #closeReader(slot: Slot): void {
