@@ -4,8 +4,8 @@
  * of the window. It returns to the shared stream after the client has caught up.
  *
  * Invariants:
- *   PR1  batches are buffered once each and in order: a new subscription starts where the last buffered message ended
- *   PR2  the buffer exceeds the window by at most one message
+ *   KPR1  batches are buffered once each and in order: a new subscription starts where the last buffered message ended
+ *   KPR2  the buffer exceeds the window by at most one message
  */
 import {
   BarnabasError,
