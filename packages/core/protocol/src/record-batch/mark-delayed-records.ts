@@ -1,5 +1,5 @@
 /**
- * Adds delayed-record retention (delayed-records.ts) to batches from Kafka clients, which are unaware of it. The batch's max
+ * Adds delayed-record retention (delayed-records.ts) to batches from Kafka clients, which are unaware of it. The max
  * timestamp is raised to the time until which such a record must be retained, as Barnabas clients do themselves.
  *
  * Records are decoded only if the header name occurs in their bytes, a search that costs about 1% of decoding.
