@@ -36,7 +36,7 @@ export async function fileAppend(directory: string, bytes: number, sync: boolean
 }
 
 /** LevelDB alone, growing keys, 64 KiB values, up to four to a write, as the partition log coalesces them. */
-export async function levelAlone(directory: string, bytes: number, sync: boolean): Promise<Throughput> {
+export async function measureLevelDb(directory: string, bytes: number, sync: boolean): Promise<Throughput> {
   const location = path.join(directory, 'level');
   const store = await openLevelStore(location);
   const values = Array.from({ length: 8 }, (_, n) => noise(CHUNK, n + 1));

@@ -51,9 +51,9 @@ export async function benchConditions({ rows, directory, scale }: Bench): Promis
 /** Records per second. */
 async function run(producer: Producer, inFlight: number, records: number, isConditional: boolean): Promise<number> {
   const each = Math.ceil(records / inFlight);
-  const life = `${isConditional ? 'on' : 'off'}-${inFlight}-${performance.now()}`;
+  const runId = `${isConditional ? 'on' : 'off'}-${inFlight}-${performance.now()}`;
   const write = async (writer: number): Promise<void> => {
-    const record = { topic: 'conditions', key: `${life}-${writer}`, value: VALUE };
+    const record = { topic: 'conditions', key: `${runId}-${writer}`, value: VALUE };
     let last = -1;
     for (let count = 0; count < each; count++) {
       last = (await producer.send(record, isConditional ? { expectedLastOffset: last } : undefined)).offset;

@@ -9,7 +9,7 @@ import { performance } from 'node:perf_hooks';
 import { BarnabasClient } from '@barnabas/client';
 import { KEYS, readResponse, writeRequest } from '@barnabas/kafka/messages';
 import { BatchBuilder, KafkaReader, KafkaWriter } from '@barnabas/protocol';
-import { Asker, toWrite } from '../compatibility/kafka-programs/answers/asker.js';
+import { RawKafkaClient, toWrite } from '../compatibility/kafka-programs/answers/asker.js';
 import { reserveRange } from '../support/ports.js';
 import { Server } from '../support/server.js';
 import { cpuSeconds, median, noise } from './measure.js';
@@ -87,16 +87,16 @@ interface Leader {
 /** Resolves with the leader of each partition, once they accept records. */
 async function createTopic(server: Server, kafkaAddress: string): Promise<Leader[]> {
   const client = new BarnabasClient({ bootstrap: server.bootstrap });
-  const asker = new Asker(kafkaAddress);
+  const kafkaClient = new RawKafkaClient(kafkaAddress);
   try {
     await client.admin().createTopics([{ name: TOPIC, partitions: PARTITIONS, replicationFactor: 1 }]);
     const producer = client.producer();
     for (let partition = 0; partition < PARTITIONS; partition++)
       await producer.send({ topic: TOPIC, partition, value: '' });
-    const { brokers, topics } = await asker.ask('metadata', { topics: [{ name: TOPIC }] });
+    const { brokers, topics } = await kafkaClient.ask('metadata', { topics: [{ name: TOPIC }] });
     return (topics[0]?.partitions ?? []).flatMap(({ leaderId }) => brokers.filter(({ nodeId }) => nodeId === leaderId));
   } finally {
-    asker.close();
+    kafkaClient.close();
     await client.close();
   }
 }
@@ -135,7 +135,7 @@ function send({ host, port }: Leader, request: Buffer, inFlight: number, end: nu
   const requests = Buffer.concat(Array.from({ length: inFlight }, () => request));
   const socket = connect({ host, port, noDelay: true });
   return new Promise<number>((resolve, reject) => {
-    let [sent, answered] = [inFlight, 0];
+    let [sent, responded] = [inFlight, 0];
     let rest: Buffer = Buffer.alloc(0);
     socket
       .on('error', reject)
@@ -144,7 +144,7 @@ function send({ host, port }: Leader, request: Buffer, inFlight: number, end: nu
       for (
         rest = Buffer.concat([rest, piece]);
         rest.length >= 4 && rest.length >= 4 + rest.readInt32BE(0);
-        answered++
+        responded++
       ) {
         const { responses } = readResponse(
           KEYS.produce,
@@ -156,9 +156,9 @@ function send({ host, port }: Leader, request: Buffer, inFlight: number, end: nu
           return reject(new Error(`the broker at ${host}:${port} refuses a batch with error ${errorCode}`));
         rest = rest.subarray(4 + rest.readInt32BE(0));
       }
-      if (performance.now() >= end) return answered === sent ? resolve(answered) : undefined;
-      socket.write(requests.subarray(0, (answered + inFlight - sent) * request.length));
-      sent = answered + inFlight;
+      if (performance.now() >= end) return responded === sent ? resolve(responded) : undefined;
+      socket.write(requests.subarray(0, (responded + inFlight - sent) * request.length));
+      sent = responded + inFlight;
     });
     socket.write(requests);
   }).finally(() => socket.destroy());

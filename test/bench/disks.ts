@@ -35,10 +35,10 @@ function measure(name: string, directory: string, seconds: number): void {
         handle = fs.openSync(file, 'w');
         written = 0;
       }
-      const begunMs = performance.now();
+      const startMs = performance.now();
       fs.writeSync(handle, bytes);
       fs.fdatasyncSync(handle);
-      latencies.add(performance.now() - begunMs);
+      latencies.add(performance.now() - startMs);
     }
   } finally {
     fs.closeSync(handle);

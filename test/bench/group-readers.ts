@@ -66,17 +66,17 @@ export async function groupReaders(
     }
     const [gateway = ''] = cluster.bootstrap;
     await subscribe(gateway, 'warm', topic, records);
-    const turns: { readonly direct: number; readonly subscribed: number }[] = [];
+    const pairs: { readonly direct: number; readonly subscribed: number }[] = [];
     for (let round = 0; round < rounds; round++) {
       const direct = await readInGroup(client, topic, records, { groupId: `direct-${round}`, count: 1 });
-      turns.push({ direct, subscribed: await subscribe(gateway, `subscribed-${round}`, topic, records) });
+      pairs.push({ direct, subscribed: await subscribe(gateway, `subscribed-${round}`, topic, records) });
     }
     return {
       alone,
-      direct: median(turns.map(({ direct }) => direct)),
+      direct: median(pairs.map(({ direct }) => direct)),
       members,
-      subscribed: median(turns.map(({ subscribed }) => subscribed)),
-      ratios: turns.map(({ direct, subscribed }) => subscribed / direct),
+      subscribed: median(pairs.map(({ subscribed }) => subscribed)),
+      ratios: pairs.map(({ direct, subscribed }) => subscribed / direct),
     };
   } finally {
     await client.close();
@@ -131,7 +131,7 @@ async function readInGroup(
 async function subscribe(gateway: string, groupId: string, topic: string, records: number): Promise<number> {
   const connector = createConnector();
   const stream = connector.channel(gateway).client(v1.GroupServiceDefinition).subscribe();
-  const say = (request: NonNullable<v1.SubscribeRequest['request']>) => stream.write({ request });
+  const print = (request: NonNullable<v1.SubscribeRequest['request']>) => stream.write({ request });
   let seen = 0;
   let began = 0;
   try {
@@ -146,13 +146,13 @@ async function subscribe(gateway: string, groupId: string, topic: string, record
           began ||= performance.now();
           const { records: pushed, position } = response.records;
           for (const record of pushed) if (record.value !== undefined) seen++;
-          if (position !== undefined) say({ $case: 'ack', ack: { positions: [position] } });
+          if (position !== undefined) print({ $case: 'ack', ack: { positions: [position] } });
           if (seen >= records) resolve(records / ((performance.now() - began) / 1000));
         },
         onClose: (error) => reject(error ?? new Error('the stream is over')),
       });
       const reset = v1.AutoOffsetReset.EARLIEST;
-      say({ $case: 'start', start: v1.SubscribeStart.create({ groupId, topics: [topic], autoOffsetReset: reset }) });
+      print({ $case: 'start', start: v1.SubscribeStart.create({ groupId, topics: [topic], autoOffsetReset: reset }) });
     });
   } finally {
     stream.end();

@@ -121,11 +121,11 @@ export class GroupSubject {
     const empty = await this.#rate(seconds, (n) => client.findCoordinator({ groupIds: [`group-${n % count}`] }));
     const heartbeats = await this.#rate(seconds, async (n) => {
       const request = beats[n % count];
-      if (request !== undefined) mustBeFine(await client.consumerGroupHeartbeat(request));
+      if (request !== undefined) assertNoError(await client.consumerGroupHeartbeat(request));
     });
     const commits = await this.#rate(seconds, async (n) => {
       const request = groups[n % count]?.commit('only', n);
-      if (request !== undefined) mustBeFine(await client.commitOffsets(request));
+      if (request !== undefined) assertNoError(await client.commitOffsets(request));
     });
     return {
       groups: count,
@@ -221,7 +221,7 @@ class LiveGroup {
   async leave(id: string): Promise<void> {
     this.#members.get(id)?.end.abort();
     this.#members.delete(id);
-    mustBeFine(await this.client.consumerGroupHeartbeat({ ...this.heartbeat(id), memberEpoch: -1 }));
+    assertNoError(await this.client.consumerGroupHeartbeat({ ...this.heartbeat(id), memberEpoch: -1 }));
   }
 
   /** Every partition has an owner, every member a fair share, and all are at one epoch. */
@@ -266,7 +266,7 @@ class LiveGroup {
       if (response === undefined) return;
       // On a slow disk the coordinator may time out before it can respond, so the call is retried.
       if (response.error !== undefined && errorFromProto(response.error).retriable) continue;
-      mustBeFine(response);
+      assertNoError(response);
       member.epoch = response.memberEpoch;
       member.owned = response.assignment?.partitions ?? member.owned;
       member.version = response.assignment?.version ?? member.version;
@@ -289,6 +289,6 @@ class LiveGroup {
 
 const NEW_MEMBER = { epoch: 0, version: 0, owned: [] } as const;
 
-function mustBeFine({ error }: { readonly error?: v1.Error | undefined }): void {
+function assertNoError({ error }: { readonly error?: v1.Error | undefined }): void {
   if (error !== undefined) throw errorFromProto(error);
 }

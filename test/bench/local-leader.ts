@@ -15,7 +15,7 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Controllers } from '../faults/quorum/controllers.js';
 
-const HERE = 1;
+const LOCAL_NODE_ID = 1;
 
 export class LocalLeader {
   private constructor(
@@ -28,16 +28,16 @@ export class LocalLeader {
   static async start(directory: string, electionTimeoutMs: number): Promise<LocalLeader> {
     const dataDir = path.join(directory, 'local-leader');
     fs.mkdirSync(dataDir, { recursive: true });
-    const others = await Controllers.start({ dataDir, electionTimeoutMs, absent: HERE });
+    const others = await Controllers.start({ dataDir, electionTimeoutMs, absent: LOCAL_NODE_ID });
     const local = new LocalNetwork();
     const connector = createConnector({ local });
     const role = createController({
       config: controllerConfig.parse({
         ...others.settings,
-        'node.id': HERE,
+        'node.id': LOCAL_NODE_ID,
         'cluster.id': others.clusterId,
-        'controller.listeners': `CONTROLLER://${others.address(HERE)}`,
-        'metadata.log.dir': path.join(dataDir, `controller-${HERE}`),
+        'controller.listeners': `CONTROLLER://${others.address(LOCAL_NODE_ID)}`,
+        'metadata.log.dir': path.join(dataDir, `controller-${LOCAL_NODE_ID}`),
       }),
       environment: {
         clock: systemClock,
@@ -49,11 +49,11 @@ export class LocalLeader {
       connector,
       store: levelStoreFactory,
     });
-    const [host = '', port = ''] = others.address(HERE).split(':');
+    const [host = '', port = ''] = others.address(LOCAL_NODE_ID).split(':');
     const server = await serve({ listen: { host, port: Number(port) }, services: role.services });
-    local.register(others.address(HERE), role.services);
+    local.register(others.address(LOCAL_NODE_ID), role.services);
     await role.start({ host, port: Number(port) });
-    const admin = connector.channel(others.address(HERE)).client(v1.AdminServiceDefinition);
+    const admin = connector.channel(others.address(LOCAL_NODE_ID)).client(v1.AdminServiceDefinition);
     const leader = new LocalLeader(others, server, role, admin);
     await leader.#lead();
     return leader;
@@ -67,8 +67,8 @@ export class LocalLeader {
 
   async #lead(): Promise<void> {
     const leaderId = await this.others.untilLevel();
-    if (leaderId !== HERE) {
-      await this.others.admin(leaderId).transferQuorumLeadership({ to: HERE, timeoutMs: 10_000 });
+    if (leaderId !== LOCAL_NODE_ID) {
+      await this.others.admin(leaderId).transferQuorumLeadership({ to: LOCAL_NODE_ID, timeoutMs: 10_000 });
     }
     // The leader accepts changes once all entries of earlier terms are applied.
     while (!(await this.#decides())) await sleep(10);

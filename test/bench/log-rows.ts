@@ -1,6 +1,6 @@
 /** Log benchmarks: the machine's upper bounds, and the performance of an all-in-one process relative to them. */
 import { Subject } from './barnabas.js';
-import { fileAppend, levelAlone, rawGrpc } from './ceilings.js';
+import { fileAppend, measureLevelDb, rawGrpc } from './ceilings.js';
 import type { Throughput } from './ceilings.js';
 import { MiB, secondsOf } from './measure.js';
 import { atLeast, atMost } from './rows.js';
@@ -22,9 +22,9 @@ export async function benchLog(bench: Bench): Promise<void> {
   console.error('ceilings of this machine, 64 KiB at a time');
   throughput(rows, 'file append', await fileAppend(directory, bytes, false));
   throughput(rows, 'file append, fdatasync each', await fileAppend(directory, bytes / 8, true));
-  const level = await levelAlone(directory, bytes, false);
+  const level = await measureLevelDb(directory, bytes, false);
   throughput(rows, 'LevelDB alone', level);
-  throughput(rows, 'LevelDB alone, synced', await levelAlone(directory, bytes / 4, true));
+  throughput(rows, 'LevelDB alone, synced', await measureLevelDb(directory, bytes / 4, true));
   const plain = await rawGrpc(bytes, false);
   throughput(rows, 'grpc-js stream, 64 KiB echo', plain.echo);
   throughput(rows, 'grpc-js stream, 64 KiB up, short answer', plain.upload);

@@ -4,9 +4,9 @@ import { performance } from 'node:perf_hooks';
 
 export const MiB = 1024 * 1024;
 
-/** The duration of a measurement in seconds: `full` scaled, but at least `least`, which a smoke run also shortens. */
-export const secondsOf = (full: number, least: number, scale: number): number =>
-  Math.max(full * scale, least * Math.min(1, 10 * scale));
+/** The duration of a measurement in seconds: `full` scaled, but at least `min`, which a smoke run also shortens. */
+export const secondsOf = (full: number, min: number, scale: number): number =>
+  Math.max(full * scale, min * Math.min(1, 10 * scale));
 
 export async function timed(work: () => Promise<void>): Promise<number> {
   const started = performance.now();

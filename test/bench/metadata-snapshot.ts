@@ -24,7 +24,7 @@ export interface SnapshotFigures {
   readonly peakBytes: number;
 }
 
-const PARTITIONS_A_TOPIC = 1_000;
+const PARTITIONS_PER_TOPIC = 1_000;
 const PIECE_BYTES = 128 * 1024;
 
 class Holder implements StateMachine {
@@ -52,11 +52,11 @@ class Holder implements StateMachine {
 
 function imageOf(partitions: number): MetadataImage {
   let image: MetadataImage = emptyImage;
-  for (let first = 0; first < partitions; first += PARTITIONS_A_TOPIC) {
+  for (let first = 0; first < partitions; first += PARTITIONS_PER_TOPIC) {
     const delta = new MetadataDelta(image);
     const topicId = Buffer.alloc(16, String(first)).toString('base64url');
     delta.replay({ record: { $case: 'topic', topic: { name: `topic-${first}`, topicId } } });
-    const count = Math.min(PARTITIONS_A_TOPIC, partitions - first);
+    const count = Math.min(PARTITIONS_PER_TOPIC, partitions - first);
     for (let partition = 0; partition < count; partition++) {
       const replicas = [0, 1, 2].map((at) => (partition + at) % 9);
       const record = { topicId, partition, replicas, isr: replicas, leader: replicas[0] ?? 0 };

@@ -62,13 +62,13 @@ export function rawClient(
   const message = Buffer.alloc(size, 7);
   return new Promise((resolve, reject) => {
     let sent = 0;
-    let answered = 0;
+    let responded = 0;
     const send = () => {
-      for (; sent < messages && sent - answered < IN_FLIGHT; sent++) stream.write(message);
+      for (; sent < messages && sent - responded < IN_FLIGHT; sent++) stream.write(message);
     };
     stream.on('data', () => {
-      answered++;
-      if (answered === messages) stream.end();
+      responded++;
+      if (responded === messages) stream.end();
       else send();
     });
     stream.on('error', reject);
@@ -82,15 +82,15 @@ export function rawClient(
 
 /** The option for a client's window has no counterpart for servers. */
 function widen(server: grpc.Server): void {
-  const insides = server as unknown as {
+  const internals = server as unknown as {
     commonServerOptions: { settings?: object };
     createHttp2Server(credentials: grpc.ServerCredentials): Http2Server;
   };
-  insides.commonServerOptions = {
-    ...insides.commonServerOptions,
-    settings: { ...insides.commonServerOptions.settings, initialWindowSize: WINDOW },
+  internals.commonServerOptions = {
+    ...internals.commonServerOptions,
+    settings: { ...internals.commonServerOptions.settings, initialWindowSize: WINDOW },
   };
-  const create = insides.createHttp2Server.bind(server);
-  insides.createHttp2Server = (credentials) =>
+  const create = internals.createHttp2Server.bind(server);
+  internals.createHttp2Server = (credentials) =>
     create(credentials).on('session', (session) => session.setLocalWindowSize(WINDOW));
 }

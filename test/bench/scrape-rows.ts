@@ -28,9 +28,9 @@ export async function benchScrape({ rows, directory, scale }: Bench): Promise<vo
     await client.admin().alterGroupOffsets('readers', positions);
     const latencies = new Latencies();
     for (let n = 0; n < SCRAPES; n++) {
-      const begunMs = performance.now();
+      const startMs = performance.now();
       await (await fetch(`http://${http}/metrics`)).text();
-      latencies.add(performance.now() - begunMs);
+      latencies.add(performance.now() - startMs);
     }
     const value = latencies.percentile(0.5);
     const goal = atMost(value, GOAL_MS, `${GOAL_MS} ms`);

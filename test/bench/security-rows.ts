@@ -53,7 +53,7 @@ async function withRules(directory: string): Promise<Subject> {
   return subject;
 }
 
-interface Turn {
+interface Round {
   readonly written: number;
   readonly read: number;
   /** CPU seconds of the server for each record written. */
@@ -74,8 +74,8 @@ async function against({ rows, bytes, scale, directory }: Bench, comparison: Com
   const { name, goal } = comparison;
   const pairs = Math.max(1, Math.round(comparison.pairs * scale));
   const shape = { acks: 'all', recordBytes: RECORD_BYTES, totalBytes: bytes / 4, fsync: true } as const;
-  const turns: (readonly [plain: Turn, other: Turn])[] = [];
-  const measure = async (subject: Subject): Promise<Turn> => {
+  const rounds: (readonly [plain: Round, other: Round])[] = [];
+  const measure = async (subject: Subject): Promise<Round> => {
     const { topic, records, recordsPerSecond, serverCores } = await subject.produce(shape);
     const readings: number[] = [];
     while (readings.length < READINGS) readings.push((await subject.consume(topic, records)).recordsPerSecond);
@@ -91,20 +91,20 @@ async function against({ rows, bytes, scale, directory }: Bench, comparison: Com
     try {
       for (const subject of [plain, other]) await measure(subject);
       // A run waits for the disk writes of the previous one, so each server goes first equally often.
-      turns.push([await measure(plain), await measure(other)]);
+      rounds.push([await measure(plain), await measure(other)]);
       const having = await measure(other);
-      turns.push([await measure(plain), having]);
+      rounds.push([await measure(plain), having]);
     } finally {
       await Promise.all([plain.stop(), other.stop()]);
     }
   }
-  const ratio = (of: (turn: Turn) => number) => median(turns.map(([plain, other]) => of(other) / of(plain)));
-  const [written, read, cpu] = [ratio((turn) => turn.written), ratio((turn) => turn.read), ratio((turn) => turn.cpu)];
+  const ratio = (of: (round: Round) => number) => median(rounds.map(([plain, other]) => of(other) / of(plain)));
+  const [written, read, cpu] = [ratio((round) => round.written), ratio((round) => round.read), ratio((round) => round.cpu)];
   rows.add({
     name: `1 KiB records written with ${name}`,
-    value: median(turns.map(([, other]) => other.written)),
+    value: median(rounds.map(([, other]) => other.written)),
     unit: 'records/s',
-    note: `${written.toFixed(2)} × without, reading ${read.toFixed(2)} ×, CPU of the server ${cpu.toFixed(2)} ×; ${turns.length} turns`,
+    note: `${written.toFixed(2)} × without, reading ${read.toFixed(2)} ×, CPU of the server ${cpu.toFixed(2)} ×; ${rounds.length} turns`,
     goal: atLeast(Math.min(written, read), goal, `${goal} × without`),
   });
 }

@@ -11,14 +11,14 @@ import type { Bench } from './rows.js';
 const RECORDS = 500_000;
 const ROUNDS = 3;
 const TOPIC = 'clicks';
-const LOOK_MS = 500;
+const POLL_INTERVAL_MS = 500;
 
 export async function benchSql({ rows, directory, scale }: Bench): Promise<void> {
   console.error('SQL, all roles in one process');
   const subject = await Subject.start(directory);
   const { client } = subject;
   const records = Math.ceil(RECORDS * scale);
-  const ask = async (sql: string): Promise<readonly Record<string, unknown>[]> => {
+  const send = async (sql: string): Promise<readonly Record<string, unknown>[]> => {
     const found: Record<string, unknown>[] = [];
     for await (const row of client.sql(sql)) found.push(row);
     return found;
@@ -36,7 +36,7 @@ export async function benchSql({ rows, directory, scale }: Bench): Promise<void>
     for (let round = 0; round <= ROUNDS; round++) {
       const reading = await timed(() => readAll(subject));
       const selecting = await timed(async () => {
-        await ask(`SELECT page, count(*) AS n, avg(ms) AS ms FROM ${TOPIC} GROUP BY page`);
+        await send(`SELECT page, count(*) AS n, avg(ms) AS ms FROM ${TOPIC} GROUP BY page`);
       });
       // The first one warms up.
       if (round === 0) continue;
@@ -49,17 +49,17 @@ export async function benchSql({ rows, directory, scale }: Bench): Promise<void>
       unit: 'records/s',
       note: `${(median(selected) / median(read)).toFixed(2)} × reading them by Consume`,
     });
-    await ask(`CREATE STREAM ${TOPIC} (user VARCHAR, page VARCHAR, ms BIGINT)`);
+    await send(`CREATE STREAM ${TOPIC} (user VARCHAR, page VARCHAR, ms BIGINT)`);
     const kept = await timed(async () => {
-      await ask(`CREATE TABLE totals AS SELECT user, count(*) AS n FROM ${TOPIC} GROUP BY user`);
+      await send(`CREATE TABLE totals AS SELECT user, count(*) AS n FROM ${TOPIC} GROUP BY user`);
       // Polling the table would cost more than maintaining it.
       const isDone = async () => {
-        const [query] = await ask('SHOW QUERIES');
+        const [query] = await send('SHOW QUERIES');
         if (present(query, 'the query')['records behind'] !== 0) return false;
-        const [total] = await ask('SELECT sum(n) AS n FROM totals');
+        const [total] = await send('SELECT sum(n) AS n FROM totals');
         return total?.['n'] === records;
       };
-      while (!(await isDone())) await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+      while (!(await isDone())) await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
     });
     rows.add({ name: 'a kept table of 10,000 groups catches up', value: records / kept, unit: 'records/s' });
   } finally {

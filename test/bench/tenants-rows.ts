@@ -32,7 +32,7 @@ export async function benchTenants(bench: Bench): Promise<void> {
   }
 }
 
-interface Beside {
+interface NeighbourResult {
   readonly p99Ms: number;
   /** The other tenant's write rate during the measurement, in bytes per second. */
   readonly written: number;
@@ -50,7 +50,7 @@ async function tenants({ rows, scale }: Bench, subject: Subject): Promise<void> 
     const [end] = await admin.listOffsets([{ topic, partition: 0, spec: 'latest' }]);
     return present(end?.offset, 'the end of the topic');
   };
-  const beside = async (share: number): Promise<Beside> => {
+  const measureWithNeighbour = async (share: number): Promise<NeighbourResult> => {
     const args = [subject.server.bootstrap, clientId, topic, String(QUOTA * share), String(TENANT_RECORD_BYTES)];
     const tenant = share === 0 ? undefined : fork(TENANT, args);
     try {
@@ -72,15 +72,15 @@ async function tenants({ rows, scale }: Bench, subject: Subject): Promise<void> 
       if (tenant?.exitCode === null && tenant.signalCode === null) await once(tenant, 'exit');
     }
   };
-  await beside(0);
+  await measureWithNeighbour(0);
   const shares = [0, MODEST, GREEDY];
-  const found = new Map<number, Beside[]>(shares.map((share) => [share, []]));
+  const found = new Map<number, NeighbourResult[]>(shares.map((share) => [share, []]));
   for (let round = 0; round < rounds; round++) {
     for (const share of round % 2 === 0 ? shares : [...shares].reverse()) {
-      found.get(share)?.push(await beside(share));
+      found.get(share)?.push(await measureWithNeighbour(share));
     }
   }
-  const middle = (share: number, of: (one: Beside) => number) => median((found.get(share) ?? []).map(of));
+  const middle = (share: number, of: (one: NeighbourResult) => number) => median((found.get(share) ?? []).map(of));
   const [alone = 0, modest = 0, greedy = 0] = shares.map((share) => middle(share, ({ p99Ms }) => p99Ms));
   const written = middle(GREEDY, (one) => one.written) / QUOTA;
   const note = `the other got ${written.toFixed(2)} × its quota; ${rounds} turns`;

@@ -39,13 +39,13 @@ export class VersionedTable {
   /** Rows per second. */
   async run(inFlight: number, rows: number, value: Buffer): Promise<number> {
     const each = Math.ceil(rows / inFlight);
-    const life = this.#runs++;
+    const runId = this.#runs++;
     const write = async (writer: number): Promise<void> => {
       for (let version = -1; version < each - 1; version++) {
         const { rowCount } = await this.pool.query({
           name: 'insert',
           text: INSERT,
-          values: [`${life}-${writer}`, version, value],
+          values: [`${runId}-${writer}`, version, value],
         });
         if (rowCount !== 1) throw new Error(`PostgreSQL has inserted ${rowCount} rows`);
       }

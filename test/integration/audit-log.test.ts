@@ -296,7 +296,7 @@ test('each change through the Connect REST API writes one audit record', async (
 }, 120_000);
 
 /** Authenticates and sends a request in its newest version. Default: one that Kafka's Java client has made. */
-async function askKafka(key: number, request?: object): Promise<void> {
+async function sendKafkaRequest(key: number, request?: object): Promise<void> {
   const vectors = readFileSync(path.join(__dirname, '../../packages/server/node/src/kafka-requests.vec'), 'utf8');
   const [, , hex = ''] =
     vectors
@@ -400,7 +400,7 @@ test('each change over the Kafka protocol writes one audit record', async () => 
   await recordsOf(() => undefined);
   const calls = Object.entries(actions).map(([name, action]) => [
     name,
-    [action, () => askKafka(KEYS[name as keyof typeof KEYS], requests[name])],
+    [action, () => sendKafkaRequest(KEYS[name as keyof typeof KEYS], requests[name])],
   ]);
   await expectOneEach(Object.fromEntries(calls) as Calls);
 }, 120_000);

@@ -42,9 +42,9 @@ test('restores a cluster from its backup', async () => {
   await run(from, 'topics', 'create', 'nothing', '--partitions', '1');
   await run(from, 'users', 'set', 'ann');
   await run(from, 'acls', 'add', '--principal', 'User:ann', '--operation', 'read', '--topic', 'ord', '--prefixed');
-  const ofAll = { type: 'broker', name: '' } as const;
+  const allBrokers = { type: 'broker', name: '' } as const;
   const ops = [{ key: 'log.segment.bytes', value: '77777777' }];
-  await client.admin().incrementalAlterConfigs([{ resource: ofAll, ops }]);
+  await client.admin().incrementalAlterConfigs([{ resource: allBrokers, ops }]);
   await send(client, 0, 100);
   await client.admin().deleteRecords([{ topic: 'orders', partition: 0, beforeOffset: 10 }]);
   await client.admin().alterGroupOffsets('billing', [{ topic: 'orders', partition: 0, offset: 30, metadata: 'note' }]);
@@ -92,7 +92,7 @@ test('restores a cluster from its backup', async () => {
   expect(await admin.listGroupOffsets('billing')).toMatchObject([{ topic: 'orders', partition: 0, offset: 60 }]);
   const [settings] = await admin.describeConfigs([{ type: 'topic', name: 'orders' }]);
   expect(settings?.entries.find(({ key }) => key === 'retention.ms')?.value).toBe('86400000000');
-  const [defaults] = await admin.describeConfigs([ofAll]);
+  const [defaults] = await admin.describeConfigs([allBrokers]);
   expect(defaults?.entries.find(({ key }) => key === 'log.segment.bytes')?.value).toBe('77777777');
   expect(await run(to, 'users', 'list')).toContain('ann');
   expect(await run(to, 'acls', 'list')).toMatch(/PREFIXED +ord +User:ann/);

@@ -97,7 +97,7 @@ describe.each(['gateway', 'broker'] as const)('invalid input to a %s', (role) =>
     await client.destroy();
   }
 
-  function expectRefusal(outcome: Outcome, status: number, error: ErrorName | undefined, text: RegExp): void {
+  function expectError(outcome: Outcome, status: number, error: ErrorName | undefined, text: RegExp): void {
     expect([outcome.status, outcome.error, outcome.messages.length]).toEqual([status, error, 0]);
     expect(outcome.text).toMatch(text);
   }
@@ -108,7 +108,7 @@ describe.each(['gateway', 'broker'] as const)('invalid input to a %s', (role) =>
     const stream = wire.open(`${LOG}/Produce`);
     const outcome = outcomeOf(stream);
     stream.write(Buffer.concat([prefix, Buffer.alloc(1000)]));
-    expectRefusal(await outcome, RESOURCE_EXHAUSTED, undefined, /larger than max/);
+    expectError(await outcome, RESOURCE_EXHAUSTED, undefined, /larger than max/);
   });
 
   test('rejects a batch above max.message.bytes, and accepts the other batch in the request', async () => {
@@ -121,7 +121,7 @@ describe.each(['gateway', 'broker'] as const)('invalid input to a %s', (role) =>
   test('rejects bytes that are not a valid message', async () => {
     for (const body of [Buffer.from([0xff, 0xff, 0xff, 0xff]), Buffer.from([0x1a, 0x7f, 0x01]), Buffer.alloc(99, 7)]) {
       const text = /Cannot decode the request of barnabas\.v1\.LogService\/Produce/;
-      expectRefusal(await call('Produce', body), INVALID_ARGUMENT, 'INVALID_REQUEST', text);
+      expectError(await call('Produce', body), INVALID_ARGUMENT, 'INVALID_REQUEST', text);
     }
   });
 
@@ -129,26 +129,26 @@ describe.each(['gateway', 'broker'] as const)('invalid input to a %s', (role) =>
     const entry = Buffer.concat([Buffer.from([0x0a, 4]), Buffer.from('good'), Buffer.from([0x28]), HUGE_VARINT]);
     const body = Buffer.concat([Buffer.from([0x0a, entry.length]), entry]);
     const text = /decode the request of .*ListOffsets: .*(safe|larger|exceeds|MAX_SAFE_INTEGER)/i;
-    expectRefusal(await call('ListOffsets', body), INVALID_ARGUMENT, 'INVALID_REQUEST', text);
+    expectError(await call('ListOffsets', body), INVALID_ARGUMENT, 'INVALID_REQUEST', text);
   });
 
   test('rejects calls to an unknown method or service', async () => {
-    expectRefusal(await call('Explode', Buffer.alloc(0)), UNIMPLEMENTED, undefined, /does not implement/);
+    expectError(await call('Explode', Buffer.alloc(0)), UNIMPLEMENTED, undefined, /does not implement/);
     const outcome = await wire.call('no.such.Service/Method', framed(Buffer.alloc(0)));
-    expectRefusal(outcome, UNIMPLEMENTED, undefined, /does not implement/);
+    expectError(outcome, UNIMPLEMENTED, undefined, /does not implement/);
   });
 
   test('rejects empty requests and impossible arguments', async () => {
     const { ProduceRequest } = v1;
     const entry = batchEntry(batchOf('x'));
-    const refusals: readonly (readonly [Partial<v1.ProduceRequest>, ErrorName, RegExp])[] = [
+    const rejections: readonly (readonly [Partial<v1.ProduceRequest>, ErrorName, RegExp])[] = [
       [{ entries: [] }, 'INVALID_REQUEST', /at least one entry/],
       [{ entries: [entry], timeoutMs: -1 }, 'INVALID_REQUEST', /timeout_ms must not be negative/],
       [{ entries: [entry], acks: 17 as v1.Acks }, 'INVALID_REQUIRED_ACKS', /ALL, LEADER or NONE/],
     ];
-    for (const [request, name, text] of refusals) {
+    for (const [request, name, text] of rejections) {
       const body = ProduceRequest.encode({ ...ProduceRequest.create(), ...request }).finish();
-      expectRefusal(await call('Produce', body), INVALID_ARGUMENT, name, text);
+      expectError(await call('Produce', body), INVALID_ARGUMENT, name, text);
     }
     expect(await produceError(v1.ProduceEntry.create({ topic: 'good', partition: 0 }))).toEqual({
       name: 'INVALID_REQUEST',
@@ -178,7 +178,7 @@ describe.each(['gateway', 'broker'] as const)('invalid input to a %s', (role) =>
       expect(text).toMatch(/good/);
     }
     const request = v1.ConsumeRequest.encode(v1.ConsumeRequest.create({ topic: 'nowhere' })).finish();
-    expectRefusal(await call('Consume', request), 5, 'UNKNOWN_TOPIC_OR_PARTITION', /nowhere/);
+    expectError(await call('Consume', request), 5, 'UNKNOWN_TOPIC_OR_PARTITION', /nowhere/);
   });
 
   test('rejects illegal topic names in every request', async () => {
@@ -265,9 +265,9 @@ describe.each(['gateway', 'broker'] as const)('invalid input to a %s', (role) =>
   });
 
   test('cleans up after clients that disconnect during a fetch stream or a consume call', async () => {
-    const say = (request: v1.FetchRequest['request']) => framed(v1.FetchRequest.encode({ request }).finish());
+    const print = (request: v1.FetchRequest['request']) => framed(v1.FetchRequest.encode({ request }).finish());
     const openings: readonly (readonly [string, Buffer])[] = [
-      ['Fetch', Buffer.concat([say(subscribe({})), say({ $case: 'credit', credit: { bytes: MiB } })])],
+      ['Fetch', Buffer.concat([print(subscribe({})), print({ $case: 'credit', credit: { bytes: MiB } })])],
       [
         'Consume',
         framed(

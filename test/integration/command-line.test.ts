@@ -25,14 +25,14 @@ interface Ran {
   readonly err: string;
 }
 
-interface Wanted {
+interface RunOptions {
   readonly input?: Buffer;
   readonly bootstrap?: string;
   /** Closes the pipe after the first output, as `head -1` does. */
   readonly onlyFirst?: boolean;
 }
 
-async function barnabas(args: readonly string[], wanted: Wanted = {}): Promise<Ran> {
+async function barnabas(args: readonly string[], wanted: RunOptions = {}): Promise<Ran> {
   const { input = Buffer.alloc(0), bootstrap = server.bootstrap, onlyFirst = false } = wanted;
   const child = spawn(process.execPath, [program, ...args, '--bootstrap', bootstrap]);
   const [out, err]: [Buffer[], Buffer[]] = [[], []];

@@ -6,7 +6,7 @@ import { command } from '../support/command.js';
 import { addressOf, Nodes, readAll, reservePort, until } from '../support/nodes.js';
 import type { RunningNode } from '../support/test-node.js';
 
-const DELETE_AT_ONCE = { 'barnabas.log.stray.delete.delay.ms': 0 };
+const DELETE_IMMEDIATELY = { 'barnabas.log.stray.delete.delay.ms': 0 };
 
 let nodes: Nodes;
 beforeEach(() => {
@@ -33,7 +33,7 @@ async function producerIdOf(node: RunningNode): Promise<number> {
 }
 
 test('a node that ran with an empty controller keeps its logs and metadata copy, and recovers from them', async () => {
-  const start = () => nodes.start({ name: 'node', config: DELETE_AT_ONCE });
+  const start = () => nodes.start({ name: 'node', config: DELETE_IMMEDIATELY });
   const first = await start();
   await fill(first, 'orders');
   const usedId = await producerIdOf(first);
@@ -65,7 +65,7 @@ test('a broker starts with a corrupt metadata copy, and removes the log of a top
   const listeners = { 'controller.listeners': `CONTROLLER://127.0.0.1:${await reservePort()}` };
   const front = await nodes.start({ name: 'front', roles: ['controller', 'gateway'], config: listeners });
   const config = {
-    ...DELETE_AT_ONCE,
+    ...DELETE_IMMEDIATELY,
     'node.id': 2,
     'controller.quorum.bootstrap.servers': addressOf(front, 'controller'),
   };

@@ -4,13 +4,13 @@ import { Nodes, addressOf, readAll, until } from '../support/nodes';
 
 let nodes: Nodes;
 let first: RunningNode;
-const LIFE = {
+const SESSION_CONFIG = {
   'broker.heartbeat.interval.ms': 100,
   'leader.imbalance.check.interval.seconds': 1,
 };
 beforeEach(async () => {
   nodes = new Nodes();
-  first = await nodes.start({ name: 'first', config: LIFE });
+  first = await nodes.start({ name: 'first', config: SESSION_CONFIG });
 });
 afterEach(() => nodes.close());
 
@@ -20,7 +20,7 @@ const startBroker = (id: number, isFull: boolean) =>
     roles: ['broker'],
     config: {
       'node.id': id,
-      ...LIFE,
+      ...SESSION_CONFIG,
       'controller.quorum.bootstrap.servers': addressOf(first, 'controller'),
       ...(isFull && { 'barnabas.log.min.free.bytes': 2 ** 50 }),
     },

@@ -83,9 +83,9 @@ test('no client call fails while gateways are replaced', async () => {
   const address = `127.0.0.1:${(balancer.address() as AddressInfo).port}`;
   const kept = new Client(address, credentials.createInsecure(), OWN_CONNECTION);
   const calls = Array.from({ length: CLIENTS }, () => 0);
-  let isOver = false;
+  let isDone = false;
   const work = async (index: number): Promise<void> => {
-    for (; !isOver; calls[index] = (calls[index] ?? 0) + 1) {
+    for (; !isDone; calls[index] = (calls[index] ?? 0) + 1) {
       const client = index === 0 ? kept : new Client(address, credentials.createInsecure(), OWN_CONNECTION);
       await call(client).finally(() => (client === kept ? undefined : client.close()));
     }
@@ -115,7 +115,7 @@ test('no client call fails while gateways are replaced', async () => {
   try {
     await Promise.race([restart(), working]);
   } finally {
-    isOver = true;
+    isDone = true;
     await working.finally(() => kept.close());
   }
 });

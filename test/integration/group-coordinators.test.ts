@@ -64,7 +64,7 @@ function any<S extends typeof v1.AdminServiceDefinition | typeof v1.MetadataServ
 }
 
 /** Follows redirects as a client does: calls the broker that an error names, until one succeeds. */
-async function ask<R extends { error?: ErrorMessage | undefined }>(
+async function query<R extends { error?: ErrorMessage | undefined }>(
   call: (client: ServiceClient<typeof v1.GroupServiceDefinition>) => Promise<R>,
 ): Promise<R> {
   let [next = 0] = brokers.keys();
@@ -89,7 +89,7 @@ async function ask<R extends { error?: ErrorMessage | undefined }>(
 }
 
 const commit = (groupId: string, offset: number) =>
-  ask((client) => {
+  query((client) => {
     const offsets = [0, 1, 2].map((partition) =>
       v1.OffsetToCommit.create({ partition: { topic: 'orders', topicId: '', partition }, offset: offset + partition }),
     );
@@ -97,12 +97,12 @@ const commit = (groupId: string, offset: number) =>
   });
 
 async function committed(groupId: string): Promise<number[]> {
-  const { offsets } = await ask((client) => client.fetchOffsets(v1.FetchOffsetsRequest.create({ groupId })));
+  const { offsets } = await query((client) => client.fetchOffsets(v1.FetchOffsetsRequest.create({ groupId })));
   return offsets.map(({ offset }) => offset);
 }
 
 const beat = (request: Partial<v1.ConsumerGroupHeartbeatRequest>) =>
-  ask((client) => client.consumerGroupHeartbeat(v1.ConsumerGroupHeartbeatRequest.create({ groupId: 'g', ...request })));
+  query((client) => client.consumerGroupHeartbeat(v1.ConsumerGroupHeartbeatRequest.create({ groupId: 'g', ...request })));
 
 const joining = (memberId: string, change: Partial<v1.ConsumerGroupHeartbeatRequest> = {}) =>
   beat({
@@ -179,10 +179,10 @@ test('a graceful stop moves the coordinator immediately, and notifies a pending 
     v1.ConsumerGroupHeartbeatRequest.create(request),
   );
   const stopped = nodes.stop(`broker-${first}`);
-  const told = await waiting;
+  const reported = await waiting;
   brokers.delete(first);
   await stopped;
-  expect(told.error && errorFromProto(told.error)).toMatchObject({ errorName: 'NOT_COORDINATOR' });
+  expect(reported.error && errorFromProto(reported.error)).toMatchObject({ errorName: 'NOT_COORDINATOR' });
   expect(await beat(request)).toMatchObject({ memberEpoch: 1 });
 });
 

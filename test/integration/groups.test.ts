@@ -150,10 +150,10 @@ function expectOrder(worker: Worker): void {
 }
 
 async function committed(): Promise<readonly (number | undefined)[]> {
-  const asker = client(0).consumer({ groupId: GROUP });
+  const kafkaClient = client(0).consumer({ groupId: GROUP });
   const partitions = Array.from({ length: PARTITIONS }, (_, partition) => ({ topic: 't', partition }));
-  const offsets = await asker.committed(partitions);
-  await asker.close();
+  const offsets = await kafkaClient.committed(partitions);
+  await kafkaClient.close();
   return offsets.map((one) => one?.offset);
 }
 
@@ -213,17 +213,17 @@ test('a slow handler keeps its membership, a stuck one loses it, and no record i
   const released = new Promise<void>((resolve) => {
     release = resolve;
   });
-  let begunAt = 0;
+  let startedAt = 0;
   slow.handle = () => {
-    begunAt ||= performance.now();
+    startedAt ||= performance.now();
     return released;
   };
   await produce(10);
-  await until(() => Promise.resolve(begunAt > 0));
+  await until(() => Promise.resolve(startedAt > 0));
   // It is still a member well after the session timeout, because heartbeats do not wait for handlers.
-  const told = slow.told.length;
-  await until(() => Promise.resolve(performance.now() - begunAt > 2 * SESSION_MS));
-  expect([slow.told.length, slow.owned.length]).toEqual([told, 3]);
+  const reported = slow.told.length;
+  await until(() => Promise.resolve(performance.now() - startedAt > 2 * SESSION_MS));
+  expect([slow.told.length, slow.owned.length]).toEqual([reported, 3]);
   // After max.poll.interval.ms it is removed, and the other member owns all partitions.
   await until(() => Promise.resolve(other.owned.length === PARTITIONS));
   expect(slow.told.at(-1)).toMatch(/^!/);
@@ -237,7 +237,7 @@ test('restarting a static member moves no partitions', async () => {
   const [one, two] = [new Worker(client(1), { groupInstanceId: 'one' }), new Worker(client(2))];
   await share(one, two);
   const before = one.owned;
-  const told = two.told.length;
+  const reported = two.told.length;
   await produce(20);
   await allHandled(20, one, two);
   await one.consumer.close();
@@ -246,7 +246,7 @@ test('restarting a static member moves no partitions', async () => {
   await share(again, two);
   expect(again.owned).toEqual(before);
   expect(await allHandled(40, one, two, again)).toBe(0);
-  expect(two.told).toHaveLength(told);
+  expect(two.told).toHaveLength(reported);
   await Promise.all([again, two].map(({ consumer }) => consumer.close()));
 }, 180_000);
 

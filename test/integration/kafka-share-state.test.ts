@@ -1,23 +1,23 @@
 /** Kafka's share state requests (API keys 83 to 87) read and write the same state that the group's consumers use. */
 import type { BarnabasClient, QueueRecord } from '@barnabas/client';
 import { v1 } from '@barnabas/protocol';
-import { Asker } from '../compatibility/kafka-programs/answers/asker.js';
+import { RawKafkaClient } from '../compatibility/kafka-programs/answers/asker.js';
 import { reservePorts, Nodes } from '../support/nodes.js';
 
 const nodes = new Nodes();
 let client: BarnabasClient;
-let asker: Asker;
+let kafkaClient: RawKafkaClient;
 let topicId: string;
 
 beforeAll(async () => {
   const address = `127.0.0.1:${(await reservePorts(1))[0]}`;
   const config = { 'kafka.listener': address, 'share.coordinator.state.topic.num.partitions': 1 };
   client = nodes.client(await nodes.start({ name: 'node', config }));
-  asker = new Asker(address);
-  topicId = await asker.topic('jobs', 1);
+  kafkaClient = new RawKafkaClient(address);
+  topicId = await kafkaClient.topic('jobs', 1);
 }, 120_000);
 afterAll(async () => {
-  asker.close();
+  kafkaClient.close();
   await nodes.close();
 }, 120_000);
 
@@ -26,7 +26,7 @@ const batch = (firstOffset: number, lastOffset: number, deliveryState: number, d
   return { firstOffset, lastOffset, deliveryState, deliveryCount };
 };
 const write = async (startOffset: number, ...stateBatches: ReturnType<typeof batch>[]) =>
-  (await asker.ask('writeShareGroupState', of({ startOffset, stateBatches }))).results[0]?.partitions[0]?.errorCode;
+  (await kafkaClient.ask('writeShareGroupState', of({ startOffset, stateBatches }))).results[0]?.partitions[0]?.errorCode;
 
 test('share consumers resume from written share state, and their progress can be read back', async () => {
   const queue = client.queue('jobs');
@@ -40,7 +40,7 @@ test('share consumers resume from written share state, and their progress can be
   expect(await write(6)).toBe(v1.ErrorCode.NON_EMPTY_GROUP);
   await consumer.acknowledge({ topic: 'jobs', partition: 0, offset: 5 });
   await consumer.close();
-  const { results } = await asker.ask('readShareGroupState', of({}));
+  const { results } = await kafkaClient.ask('readShareGroupState', of({}));
   expect(results[0]?.partitions).toMatchObject([
     { errorCode: 0, startOffset: 1, stateBatches: [batch(2, 3, 2, 1), batch(4, 4, 0, 2), batch(5, 5, 2, 1)] },
   ]);

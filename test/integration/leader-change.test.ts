@@ -63,19 +63,19 @@ test('clients only pause, without errors, when a leader dies, stops or is moved'
   const readers = [new DirectReader(options('reader'), new SeededRandom(1)), new ThinReader(options('thin-reader'))];
   const writing = Promise.all(writers.map((writer) => writer.run()));
   const reading = Promise.all(readers.map((reader) => reader.run()));
-  const goesOn = async () => {
+  const waitForProgress = async () => {
     const before = [...recorder.acknowledged];
     await until(() => Promise.resolve(recorder.acknowledged.every((count, at) => count > (before[at] ?? 0) + 10)));
   };
   const inSync = () => until(async () => (await partitions()).every(({ isr }) => isr.length === 3));
   const leader = async () => nodes.broker((await partitions())[0]?.leader ?? -1);
 
-  await goesOn();
+  await waitForProgress();
   // The leader is killed.
   const first = await leader();
   if (first === undefined) throw new Error('there is a leader');
   await nodes.kill(first);
-  await goesOn();
+  await waitForProgress();
   await nodes.startNode(first);
   await inSync();
   // The leader stops gracefully.
@@ -83,13 +83,13 @@ test('clients only pause, without errors, when a leader dies, stops or is moved'
   if (second === undefined) throw new Error('there is a leader');
   expect(second).not.toBe(first);
   await nodes.stop(second);
-  await goesOn();
+  await waitForProgress();
   await nodes.startNode(second);
   await inSync();
   // Leadership is moved on request.
   await admin.electLeaders('preferred');
   await until(async () => (await partitions()).every(({ leader: now }) => now === replicas[0]));
-  await goesOn();
+  await waitForProgress();
 
   for (const writer of writers) writer.stop();
   await writing;

@@ -14,20 +14,20 @@ beforeAll(async () => {
 afterAll(() => nodes.close(), 180_000);
 
 test('the messaging example retries payments, dead-letters a stolen card, and sends reminders', async () => {
-  const said: string[] = [];
+  const output: string[] = [];
   let charges = 0;
   const bank = async ({ card }: { readonly card: string }): Promise<void> => {
     if (card === 'stolen') throw new RejectRecord('the card was stolen');
     if (++charges === 1) throw new Error('the bank is not responding');
   };
-  const shop = new Shop(client, { bank, log: (text) => void said.push(text), reminderMs: 50 });
+  const shop = new Shop(client, { bank, log: (text) => void output.push(text), reminderMs: 50 });
   shop.work();
   await shop.order({ id: 'order-1', customer: 'ann', amount: 30, card: 'good' });
   await shop.order({ id: 'order-2', customer: 'bob', amount: 12, card: 'stolen' });
-  const has = (text: string): boolean => said.includes(text);
+  const has = (text: string): boolean => output.includes(text);
   await until(async () => has('order-1: shipped') && has('order-2: sent a payment reminder to bob'));
-  expect(said).toContain('order-1: the bank is not responding; will retry (delivery 1)');
-  expect(said.indexOf('order-1: paid by ann')).toBeLessThan(said.indexOf('order-1: shipped'));
+  expect(output).toContain('order-1: the bank is not responding; will retry (delivery 1)');
+  expect(output.indexOf('order-1: paid by ann')).toBeLessThan(output.indexOf('order-1: shipped'));
   await until(async () => (await describeQueue(client, 'payments')).depth === 0);
   expect(await describeQueue(client, 'payments')).toMatchObject({ depth: 0, waiting: 0, deadLetters: 1 });
 }, 120_000);

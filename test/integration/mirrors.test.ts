@@ -137,15 +137,15 @@ test('bidirectional mirrors use topic prefixes, and a mirror follows a truncated
   const topics = { topics: 'clicks|west.*' };
   await link(east, 'from-west', west, { ...topics, 'topic.prefix': 'west.' });
   await link(north, 'from-west', west, topics);
-  const isThere = async (client: BarnabasClient, topic: string) => (await endOf(client, topic).catch(() => 0)) === 8;
-  await until(async () => (await isThere(east, 'west.clicks')) && (await isThere(north, 'clicks')));
+  const exists = async (client: BarnabasClient, topic: string) => (await endOf(client, topic).catch(() => 0)) === 8;
+  await until(async () => (await exists(east, 'west.clicks')) && (await exists(north, 'clicks')));
   expect(await readAll(east, 'west.clicks', 1)).toEqual(await readAll(west, 'clicks', 1));
   expect((await readAll(north, 'clicks', 1)).map(({ offset }) => offset)).toEqual([3, 4, 5, 6, 7]);
 
   // Records are never mirrored back to their origin, even through a third cluster.
   await link(west, 'from-east', east, { ...topics, 'topic.prefix': 'east.' });
   await link(north, 'from-east', east, { ...topics, 'topic.prefix': 'east.' });
-  await until(async () => isThere(north, 'east.west.clicks'));
+  await until(async () => exists(north, 'east.west.clicks'));
   await until(async () =>
     (await west.admin().describeMirrors()).links.some((one) => one.name === 'from-east' && one.problems.length === 0),
   );

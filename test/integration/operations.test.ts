@@ -90,7 +90,7 @@ async function run(host: string, line: string): Promise<string> {
   const folder = folderOf(host);
   const text = here(line, folder);
   if (NEEDS_SHELL.test(text)) return (await shell('bash', ['-c', text], { cwd: folder, env: environment })).stdout;
-  const { code, out, err } = await command(wordsOf(text, folder), options());
+  const { code, out, err } = await command(argumentsOf(text, folder), options());
   expect({ line, code, err }).toMatchObject({ line, code: 0 });
   return out;
 }
@@ -99,7 +99,7 @@ async function run(host: string, line: string): Promise<string> {
 const options = () => ({ bootstrap: environment['BARNABAS_BOOTSTRAP'] ?? '127.0.0.1:7600', environment });
 
 /** The command's arguments, with absolute file paths, because this process is not in the host's directory. */
-const wordsOf = (text: string, folder: string) =>
+const argumentsOf = (text: string, folder: string) =>
   text
     .split(' ')
     .slice(1)
@@ -110,7 +110,7 @@ async function start(host: string, line: string): Promise<void> {
   const folder = folderOf(host);
   const interruption = new AbortController();
   const stdout = new Captured();
-  const ran = command([...wordsOf(here(line, folder), folder), '--log-level', 'silent'], {
+  const ran = command([...argumentsOf(here(line, folder), folder), '--log-level', 'silent'], {
     ...options(),
     stdout,
     interrupted: interruption.signal,

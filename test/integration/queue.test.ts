@@ -69,8 +69,8 @@ test('a delivery attempt counts when its consumer disconnects, but not when it c
 test('a request gets the reply of its handler, and a delayed record is delivered when due', async () => {
   const queue = client.queue('sums', { groupId: 'calculators' });
   queue.process(({ value }) => String(Number(value) + 1), { concurrency: 4, lowerPriority: ['reports'] });
-  const answers = await Promise.all([1, 2, 3].map((number) => queue.request({ value: `${number}` })));
-  expect(answers.map(({ value }) => String(value))).toEqual(['2', '3', '4']);
+  const responses = await Promise.all([1, 2, 3].map((number) => queue.request({ value: `${number}` })));
+  expect(responses.map(({ value }) => String(value))).toEqual(['2', '3', '4']);
   await queue.close();
   const consumer = client.queue('sums', { groupId: 'calculators' }).consumer({ maxRecords: 1 });
   const first = deferred<string>();

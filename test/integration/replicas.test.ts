@@ -10,12 +10,12 @@ let nodes: Nodes;
 let first: RunningNode;
 beforeEach(async () => {
   nodes = new Nodes();
-  const life = { 'broker.session.timeout.ms': 4_000, 'broker.heartbeat.interval.ms': 500 };
-  first = await nodes.start({ name: 'first', config: life });
+  const sessionConfig = { 'broker.session.timeout.ms': 4_000, 'broker.heartbeat.interval.ms': 500 };
+  first = await nodes.start({ name: 'first', config: sessionConfig });
   const controllers = { 'controller.quorum.bootstrap.servers': addressOf(first, 'controller') };
   await Promise.all(
     [2, 3].map((id) =>
-      nodes.start({ name: `broker-${id}`, roles: ['broker'], config: { 'node.id': id, ...life, ...controllers } }),
+      nodes.start({ name: `broker-${id}`, roles: ['broker'], config: { 'node.id': id, ...sessionConfig, ...controllers } }),
     ),
   );
 });

@@ -69,7 +69,7 @@ async function produce(topic: string, from: number, to: number, prefix = ''): Pr
 }
 
 /** Flips a bit of a record on the disk of a stopped broker. */
-async function rot(brokerId: number, topic: string, value: string): Promise<void> {
+async function corrupt(brokerId: number, topic: string, value: string): Promise<void> {
   const logs = path.join(nodes.directory(`broker-${brokerId}`), 'broker');
   const directory = path.join(logs, readdirSync(logs).find((name) => name.startsWith(`${topic}-0.`)) ?? 'missing');
   await flip(directory, value);
@@ -111,24 +111,24 @@ test('a leader that reads corrupt data gives up leadership and re-replicates the
   // The last batch is verified at startup, so the damage goes into an earlier one.
   await produce('rot', 0, 200, 'record ');
   await produce('rot', 200, 300, 'record ');
-  const [leader, rotten, sound] = (await partitionOf('rot')).replicas as [number, number, number];
-  await nodes.stop(`broker-${rotten}`, 5_000);
-  await rot(rotten, 'rot', 'record 150');
-  await startBroker(rotten);
+  const [leader, corrupted, healthy] = (await partitionOf('rot')).replicas as [number, number, number];
+  await nodes.stop(`broker-${corrupted}`, 5_000);
+  await corrupt(corrupted, 'rot', 'record 150');
+  await startBroker(corrupted);
   await isrIs('rot', BROKERS);
 
   await nodes.stop(`broker-${leader}`, 5_000);
-  await until(async () => (await partitionOf('rot')).leader === rotten);
+  await until(async () => (await partitionOf('rot')).leader === corrupted);
   const expected = numbers(300).map((n) => `record ${n}`);
   // The reader follows to the next leader and misses nothing.
   expect((await readAll(client, 'rot', 1)).map(({ value }) => value)).toEqual(expected);
   // The gateway may learn of the new leader after the reader does.
-  await until(async () => (await partitionOf('rot')).leader === sound);
+  await until(async () => (await partitionOf('rot')).leader === healthy);
 
   // Once it has fetched the log again, it may lead.
-  await isrIs('rot', [rotten, sound]);
-  await nodes.stop(`broker-${sound}`, 5_000);
-  await until(async () => (await partitionOf('rot')).leader === rotten);
+  await isrIs('rot', [corrupted, healthy]);
+  await nodes.stop(`broker-${healthy}`, 5_000);
+  await until(async () => (await partitionOf('rot')).leader === corrupted);
   expect((await readAll(client, 'rot', 1)).map(({ value }) => value)).toEqual(expected);
 }, 180_000);
 

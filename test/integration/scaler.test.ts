@@ -27,7 +27,7 @@ const scaled = (scalerMetadata: Record<string, string>) =>
   keda.ScaledObjectRef.create({ name: 'workers', namespace: 'shop', scalerMetadata });
 
 /** One KEDA polling round: the metric's target and value, and whether there is work. */
-async function ask(metadata: Record<string, string>): Promise<readonly [number, number, boolean]> {
+async function request(metadata: Record<string, string>): Promise<readonly [number, number, boolean]> {
   const ref = scaled(metadata);
   const { metricSpecs } = await scaler().getMetricSpec(ref);
   const { metricName = '', targetSize = -1 } = metricSpecs[0] ?? {};
@@ -47,10 +47,10 @@ test('the scaler requests workers while a consumer group lags, and none once it 
   await client.admin().createTopics([{ name: 'orders', partitions: 2 }]);
   const metadata = { consumerGroup: 'billing', topic: 'orders', lagThreshold: '4' };
   // The scaler must request a first worker, or the group would never start.
-  expect(await ask(metadata)).toEqual([4, 2, true]);
+  expect(await request(metadata)).toEqual([4, 2, true]);
   await expect(scaler().isActive(scaled({ consumerGroup: 'billing' }))).rejects.toThrow('Set topic');
   await fill('orders', 10);
-  expect(await ask({ ...metadata, offsetResetPolicy: 'earliest' })).toEqual([4, 8, true]);
+  expect(await request({ ...metadata, offsetResetPolicy: 'earliest' })).toEqual([4, 8, true]);
   const commit = (offset: number) =>
     client.admin().alterGroupOffsets(
       'billing',
@@ -60,12 +60,12 @@ test('the scaler requests workers while a consumer group lags, and none once it 
   const stream = scaler().streamIsActive(scaled(metadata));
   stream.handle({ onMessage: ({ result }) => void changes.push(result), onClose: () => undefined });
   await commit(2);
-  expect(await ask(metadata)).toEqual([4, 6, true]);
-  expect(await ask({ consumerGroup: 'billing', partitionLimitation: '7' })).toEqual([10, 6, true]);
-  expect(await ask({ ...metadata, partitionLimitation: '1' })).toEqual([4, 3, true]);
+  expect(await request(metadata)).toEqual([4, 6, true]);
+  expect(await request({ consumerGroup: 'billing', partitionLimitation: '7' })).toEqual([10, 6, true]);
+  expect(await request({ ...metadata, partitionLimitation: '1' })).toEqual([4, 3, true]);
   await until(async () => changes.length === 1);
   await commit(5);
-  expect(await ask(metadata)).toEqual([4, 0, false]);
+  expect(await request(metadata)).toEqual([4, 0, false]);
   await until(async () => changes.length === 2);
   expect(changes).toEqual([true, false]);
   stream.cancel();
@@ -75,7 +75,7 @@ test('the scaler uses the queue depth of a share group, before and after its fir
   await client.admin().createTopics([{ name: 'jobs', partitions: 2 }]);
   await fill('jobs', 30);
   const metadata = { shareGroup: 'jobs', topic: 'jobs' };
-  expect(await ask(metadata)).toEqual([10, 30, true]);
+  expect(await request(metadata)).toEqual([10, 30, true]);
   const consumer = client.queue('jobs').consumer({ maxRecords: 5 });
   let accepted = 0;
   for await (const record of consumer) {
@@ -83,9 +83,9 @@ test('the scaler uses the queue depth of a share group, before and after its fir
     if ((accepted += 1) === 30) break;
   }
   await consumer.close();
-  expect(await ask(metadata)).toEqual([10, 0, false]);
+  expect(await request(metadata)).toEqual([10, 0, false]);
   await fill('jobs', 3);
-  await until(async () => (await ask({ shareGroup: 'jobs' }))[1] === 3);
+  await until(async () => (await request({ shareGroup: 'jobs' }))[1] === 3);
 }, 60_000);
 
 test('the scaler rejects an unknown topic, a missing topic and an unknown key', async () => {

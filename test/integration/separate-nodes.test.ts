@@ -122,10 +122,10 @@ test('records that the TypeScript client sends directly or through a gateway are
   expect(found).toHaveLength(600);
   expect(await readAll(routed, 'keyed', PARTITIONS)).toEqual(found);
   for (let key = 0; key < 17; key++) {
-    const ofKey = found.filter((record) => record.key === `key-${key}`);
-    expect(new Set(ofKey.map(({ partition }) => partition)).size).toBe(1);
+    const withKey = found.filter((record) => record.key === `key-${key}`);
+    expect(new Set(withKey.map(({ partition }) => partition)).size).toBe(1);
     const numbers = Array.from({ length: 300 }, (_, n) => n).filter((n) => n % 17 === key);
-    expect(ofKey.map(({ value }) => value)).toEqual(
+    expect(withKey.map(({ value }) => value)).toEqual(
       ['direct', 'routed'].flatMap((name) => numbers.map((n) => `${name} ${n}`)),
     );
   }
@@ -169,8 +169,8 @@ test('a metadata watch sees a topic being created and deleted', async () => {
   const came = await seen.first(({ topics }) => topics.some(({ name }) => name === 'watched'));
   expect(came.topics.find(({ name }) => name === 'watched')).toMatchObject({ topicId: created?.topicId });
   await admin.deleteTopics(['watched']);
-  const went = await seen.first(({ removedTopics }) => removedTopics.includes('watched'));
-  expect(went.metadataOffset).toBeGreaterThan(came.metadataOffset);
+  const removed = await seen.first(({ removedTopics }) => removedTopics.includes('watched'));
+  expect(removed.metadataOffset).toBeGreaterThan(came.metadataOffset);
   stream.cancel();
 });
 

@@ -21,7 +21,7 @@ const PARTITIONS = 4;
 const SESSION_MS = 5_000;
 /** Slack for a busy machine. Far less than the 30 s that a server needs to detect a dead connection. */
 const SLACK_MS = 10_000;
-const [LOST, HERE] = ['the lost machine', 'here'];
+const [LOST, LOCAL] = ['the lost machine', 'here'];
 
 let dataDir: string;
 let cluster: ProcessCluster | undefined;
@@ -30,7 +30,7 @@ const closing: (() => Promise<void> | void)[] = [];
 
 beforeEach(() => {
   dataDir = mkdtempSync(path.join(tmpdir(), 'barnabas-silent-'));
-  network = new FaultyNetwork({ clock: systemClock, timers: systemTimers, whoDials: () => LOST });
+  network = new FaultyNetwork({ clock: systemClock, timers: systemTimers, identifyCaller: () => LOST });
 });
 afterEach(async () => {
   for (const close of closing.splice(0).reverse()) await close();
@@ -40,11 +40,11 @@ afterEach(async () => {
 });
 
 /** Connects to every node through the network that will be cut. */
-function lostConnector(ways: ReadonlyMap<string, string>): Connector {
+function lostConnector(proxies: ReadonlyMap<string, string>): Connector {
   const inner = createConnector();
   closing.push(() => inner.close());
   return {
-    channel: (address) => inner.channel(ways.get(address) ?? address),
+    channel: (address) => inner.channel(proxies.get(address) ?? address),
     close: () => inner.close(),
   };
 }
@@ -111,24 +111,24 @@ test.each([
       onUnexpectedExit: () => undefined,
     });
     cluster = nodes;
-    const ways = new Map<string, string>();
+    const proxies = new Map<string, string>();
     for (const node of [...nodes.of('broker'), ...nodes.of('gateway')]) {
-      ways.set(node.address, `127.0.0.1:${await network.open(HERE, node.port)}`);
+      proxies.set(node.address, `127.0.0.1:${await network.open(LOCAL, node.port)}`);
     }
     const survivor = clientOf({ bootstrap: nodes.bootstrap });
     await survivor.admin().createTopics([{ name: TOPIC, partitions: PARTITIONS, replicationFactor: 1 }]);
     const producer = survivor.producer();
     for (let at = 0; at < 40; at++) await producer.send({ topic: TOPIC, partition: at % PARTITIONS, value: `${at}` });
 
-    const connector = lostConnector(ways);
+    const connector = lostConnector(proxies);
     const [node] = nodes.of(how === 'direct' ? 'broker' : how);
     const owned = how === 'direct' ? () => lost?.assignment().length ?? 0 : subscribe(connector, node?.address ?? '');
     const lost = how === 'direct' ? consume(clientOf({ bootstrap: nodes.bootstrap, connector })) : undefined;
     const other = consume(survivor);
     await until(() => Promise.resolve(owned() === 2 && other.assignment().length === 2));
 
-    network.link(LOST, HERE).cut();
-    network.link(HERE, LOST).cut();
+    network.link(LOST, LOCAL).cut();
+    network.link(LOCAL, LOST).cut();
     const begun = performance.now();
     await until(() => Promise.resolve(other.assignment().length === PARTITIONS));
     const tookMs = performance.now() - begun;

@@ -45,11 +45,11 @@ onLinux('stalled consumers use bounded memory and do not delay other consumers',
   expect(await readAll(client, 'heavy', 1)).toHaveLength(TOTAL / VALUE);
   const before = residentBytes(server.pid);
 
-  const say = (request: v1.FetchRequest['request']) => framed(v1.FetchRequest.encode({ request }).finish());
+  const print = (request: v1.FetchRequest['request']) => framed(v1.FetchRequest.encode({ request }).finish());
   const subscribe = v1.FetchSubscribe.create({ subscriptionId: 1, topic: 'heavy' });
   const fetch = Buffer.concat([
-    say({ $case: 'subscribe', subscribe }),
-    say({ $case: 'credit', credit: { bytes: 0xffff_ffff } }),
+    print({ $case: 'subscribe', subscribe }),
+    print({ $case: 'credit', credit: { bytes: 0xffff_ffff } }),
   ]);
   const all = v1.ConsumeRequest.create({
     topic: 'heavy',

@@ -97,7 +97,7 @@ test.each(['dies', 'falls silent, and comes back'])(
       await streams.start();
       return { streams, connector };
     };
-    const network = new FaultyNetwork({ clock: systemClock, timers: systemTimers, whoDials: () => 'first' });
+    const network = new FaultyNetwork({ clock: systemClock, timers: systemTimers, identifyCaller: () => 'first' });
     const links = [network.link('first', 'node'), network.link('node', 'first')];
     const first = await start('a', await silenceable(network));
     await write(0, RECORDS / 2);
@@ -109,7 +109,7 @@ test.each(['dies', 'falls silent, and comes back'])(
     await write(RECORDS / 2, RECORDS - KEYS);
     await until(async () => total() >= RECORDS - KEYS);
     if (how !== 'dies') {
-      for (const link of links) link.mend();
+      for (const link of links) link.restore();
       await until(async () => first.streams.keyValueStore('counts').length > 0);
     }
     await write(RECORDS - KEYS, RECORDS);

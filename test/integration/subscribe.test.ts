@@ -69,7 +69,7 @@ class Reader {
     const stream = connector.channel(address).client(v1.GroupServiceDefinition).subscribe();
     this.#stream = stream;
     stream.handle({
-      onMessage: ({ response }) => this.#hear(stream, response),
+      onMessage: ({ response }) => this.#handleResponse(stream, response),
       onClose: (error) => this.#closed(error),
     });
     const owned = [...this.positions.values()];
@@ -95,7 +95,7 @@ class Reader {
     setTimeout(() => this.#open(), 20);
   }
 
-  #hear(
+  #handleResponse(
     stream: MessageStream<v1.SubscribeResponse, v1.SubscribeRequest>,
     response: v1.SubscribeResponse['response'],
   ): void {
@@ -165,19 +165,19 @@ test('subscribers resume elsewhere without a rebalance or loss when their gatewa
   const readers = [new Reader([one.address, two.address]), new Reader([two.address, one.address])];
   const [first, second] = readers as [Reader, Reader];
   const values = () => new Set(readers.flatMap((reader) => [...reader.values]));
-  const goesOn = async () => {
+  const waitForProgress = async () => {
     const before = values().size;
     await until(() => Promise.resolve(values().size > before + 30));
   };
   await until(() => Promise.resolve(first.positions.size === 3 && second.positions.size === 3));
-  await goesOn();
+  await waitForProgress();
 
   // Its gateway is killed.
   const moves = first.moves + second.moves;
   const { memberId } = first;
   await nodes.kill(one);
   await until(() => Promise.resolve(first.resumptions > 0));
-  await goesOn();
+  await waitForProgress();
   expect(first.moves + second.moves).toBe(moves);
   expect(first.memberId).toBe(memberId);
   expect(first.positions.size).toBe(3);
@@ -185,16 +185,16 @@ test('subscribers resume elsewhere without a rebalance or loss when their gatewa
   // Stops a broker that leads partitions and coordinates groups.
   await nodes.startNode(one);
   await nodes.kill(broker);
-  await goesOn();
+  await waitForProgress();
   await nodes.startNode(broker);
-  await goesOn();
+  await waitForProgress();
   expect(first.moves + second.moves).toBe(moves);
 
   // After a graceful stop, the client is told immediately to resume elsewhere.
   await nodes.stop(two);
   await until(() => Promise.resolve(first.resumptions > 1 && second.resumptions > 0));
   expect(second.errors[0]?.errorName).toBe('BROKER_NOT_AVAILABLE');
-  await goesOn();
+  await waitForProgress();
   expect(first.moves + second.moves).toBe(moves);
 
   isProducing = false;

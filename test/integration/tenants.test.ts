@@ -43,7 +43,7 @@ async function tenants(...words: readonly string[]): Promise<string> {
   return code === 0 ? out : `${code}: ${err}`;
 }
 
-const refusal = (errorName: string) => expect.objectContaining({ errorName }) as Error;
+const rejection = (errorName: string) => expect.objectContaining({ errorName }) as Error;
 
 test('a tenant has its own namespace, limits and usage, isolated from other tenants', async () => {
   expect(await tenants('create', 'shop', '--user', 'ann', '--user', 'bob', '--max-topics', '1')).toBe(
@@ -55,9 +55,9 @@ test('a tenant has its own namespace, limits and usage, isolated from other tena
 
   await ann.admin().createTopics([{ name: 'shop.orders', partitions: 2 }]);
   const create = (client: BarnabasClient, name: string) => client.admin().createTopics([{ name }]);
-  await expect(create(ann, 'money-in')).rejects.toThrow(refusal('TOPIC_AUTHORIZATION_FAILED'));
-  await expect(create(carl, 'shop.theirs')).rejects.toThrow(refusal('TOPIC_AUTHORIZATION_FAILED'));
-  await expect(create(ann, 'shop.more')).rejects.toThrow(refusal('POLICY_VIOLATION'));
+  await expect(create(ann, 'money-in')).rejects.toThrow(rejection('TOPIC_AUTHORIZATION_FAILED'));
+  await expect(create(carl, 'shop.theirs')).rejects.toThrow(rejection('TOPIC_AUTHORIZATION_FAILED'));
+  await expect(create(ann, 'shop.more')).rejects.toThrow(rejection('POLICY_VIOLATION'));
   expect((await carl.admin().listTopics()).map(({ name }) => name)).toEqual([]);
   expect((await carl.admin().describeTenants()).map(({ name }) => name)).toEqual(['bank']);
 
@@ -81,7 +81,7 @@ test('a tenant has its own namespace, limits and usage, isolated from other tena
       (error: unknown) => String(error).includes('(max.stored.bytes)'),
     ),
   );
-  await expect(send()).rejects.toThrow(refusal('POLICY_VIOLATION'));
+  await expect(send()).rejects.toThrow(rejection('POLICY_VIOLATION'));
   await tenants('alter', 'shop', '--delete', 'max.stored.bytes');
   await until(() =>
     send().then(
@@ -92,5 +92,5 @@ test('a tenant has its own namespace, limits and usage, isolated from other tena
   await producer.close();
 
   expect(await tenants('delete', 'shop')).toBe('deleted tenant shop; topics kept: 1\n');
-  await expect(create(ann, 'shop.more')).rejects.toThrow(refusal('TOPIC_AUTHORIZATION_FAILED'));
+  await expect(create(ann, 'shop.more')).rejects.toThrow(rejection('TOPIC_AUTHORIZATION_FAILED'));
 }, 60_000);

@@ -21,13 +21,13 @@ interface Verified {
 }
 
 test('verify-replicas distinguishes identical, unreachable and diverged replicas', async () => {
-  const life = { 'broker.session.timeout.ms': 4_000, 'broker.heartbeat.interval.ms': 500 };
-  const first: RunningNode = await nodes.start({ name: 'first', config: life });
+  const sessionConfig = { 'broker.session.timeout.ms': 4_000, 'broker.heartbeat.interval.ms': 500 };
+  const first: RunningNode = await nodes.start({ name: 'first', config: sessionConfig });
   const [port = 0] = await reservePorts(1);
   const config = {
     'node.id': 2,
     listeners: `CLIENT://127.0.0.1:${port}`,
-    ...life,
+    ...sessionConfig,
     'controller.quorum.bootstrap.servers': addressOf(first, 'controller'),
   };
   const second = () => nodes.start({ name: 'second', roles: ['broker'], config });

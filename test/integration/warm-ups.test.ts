@@ -67,7 +67,7 @@ test.each([
       return streams;
     };
     const producer = client.producer();
-    const say = (key: string) => producer.send({ topic: 'in', partition: MOVING, key, value: '' });
+    const print = (key: string) => producer.send({ topic: 'in', partition: MOVING, key, value: '' });
     const ownerOf = async () => {
       const [group] = await client.admin().describeGroups(['app']);
       const has = ({ assignment }: { assignment: readonly { partition: number }[] }) =>
@@ -76,7 +76,7 @@ test.each([
     };
 
     await start('first', { stores: new MemoryStoreFactory() });
-    await Promise.all(Array.from({ length: KEYS }, (_unused, key) => say(`key-${key}`)));
+    await Promise.all(Array.from({ length: KEYS }, (_unused, key) => print(`key-${key}`)));
     const written = async () =>
       (await client.admin().listOffsets([{ topic: 'app-counts-changelog', partition: MOVING, spec: 'latest' }]))[0];
     await until(async () => (await written())?.offset === KEYS);
@@ -84,13 +84,13 @@ test.each([
     const stores = new SlowStores();
     await start('second', { stores });
     await stores.begun.promise;
-    await say('key-0');
+    await print('key-0');
     const isStill = (await ownerOf()) === 'second';
     if (!isStill) await until(async () => counted.length === 2);
     expect(counted).toEqual(isStill ? ['first 1'] : ['first 1', 'first 2']);
     stores.gate.resolve();
     await until(async () => (await ownerOf()) === 'second' && counted.length === 2);
-    await say('key-0');
+    await print('key-0');
     await until(async () => counted.length === 3);
     expect(counted.slice(1)).toEqual(expected);
     await producer.close();

@@ -160,7 +160,7 @@ const TOOLCHAINS: Readonly<Record<Language, Toolchain>> = {
 };
 
 /** Why the language's examples cannot run on this machine, or undefined if they can. */
-export function whyNot(language: Language): string | undefined {
+export function unavailableReason(language: Language): string | undefined {
   return TOOLCHAINS[language].problem();
 }
 
@@ -169,7 +169,7 @@ export function whyNot(language: Language): string | undefined {
  * already built or `npm run suite -- interop` requests them.
  */
 export function leftOut(language: Language): string | undefined {
-  const problem = whyNot(language);
+  const problem = unavailableReason(language);
   if (problem !== undefined || process.env['INTEROP_LANGUAGES'] === 'all') return problem;
   if (!SLOW_TO_BUILD.includes(language) || isBuilt(language)) return undefined;
   return 'it takes long to build the first time: npm run suite -- interop';

@@ -5,7 +5,7 @@ import type { AddressInfo, Server, Socket } from 'node:net';
 import { VirtualTime } from '@barnabas/common';
 import { until } from './until.js';
 import { FaultyNetwork } from './faulty-network';
-import { canTellOwners, ownerOf } from './socket-owner';
+import { canFindSocketOwners, ownerOf } from './socket-owner';
 
 let time: VirtualTime;
 let network: FaultyNetwork;
@@ -16,7 +16,7 @@ let clients: Socket[];
 
 beforeEach(async () => {
   time = new VirtualTime();
-  network = new FaultyNetwork({ clock: time, timers: time, whoDials: () => 'a' });
+  network = new FaultyNetwork({ clock: time, timers: time, identifyCaller: () => 'a' });
   accepted = [];
   clients = [];
   node = createServer((socket) => {
@@ -69,7 +69,7 @@ it('buffers traffic in the cut direction only, and delivers it when the link is 
   server.write('passes');
   await until(() => got.client === 'passes');
   expect(got.server).toBe('');
-  network.link('a', 'b').mend();
+  network.link('a', 'b').restore();
   await until(() => got.server === 'held');
 });
 
@@ -80,23 +80,23 @@ it('restores a link only after all overlapping cuts are removed', async () => {
   link.cut();
   client.write('held');
   await until(() => link.heldBytes === 4);
-  link.mend();
+  link.restore();
   expect(link.isCut).toBe(true);
   expect(link.heldBytes).toBe(4);
-  link.mend();
+  link.restore();
   await until(() => got.server === 'held');
 });
 
 it('does not propagate a connection close across a cut link', async () => {
   const { client, server } = await connected();
-  let told = false;
-  client.on('close', () => (told = true));
+  let reported = false;
+  client.on('close', () => (reported = true));
   network.link('b', 'a').cut();
   server.resetAndDestroy();
   await once(server, 'close');
-  expect(told).toBe(false);
-  network.link('b', 'a').mend();
-  await until(() => told);
+  expect(reported).toBe(false);
+  network.link('b', 'a').restore();
+  await until(() => reported);
 });
 
 it('shuts down while a connection close is buffered on a cut link', async () => {
@@ -120,7 +120,7 @@ it('a connection attempt across a cut link hangs until the link is restored', as
   const another = connect((node.address() as AddressInfo).port, '127.0.0.1');
   clients.push(another);
   await until(() => accepted.length === 1); // The straight one alone.
-  network.link('b', 'a').mend();
+  network.link('b', 'a').restore();
   network.dialPending();
   await until(() => accepted.length === 2);
   const [bytes] = (await once(accepted[1] as Socket, 'data')) as [Buffer];
@@ -148,7 +148,7 @@ it('refuses connections to a node that is not listening, and resets them on dema
   await until(() => refused.closed);
 });
 
-(canTellOwners ? it : it.skip)('is told which process dials', async () => {
+(canFindSocketOwners ? it : it.skip)('is told which process dials', async () => {
   const owners: (number | undefined)[] = [];
   const server = createServer((socket) => {
     owners.push(ownerOf(socket, [1, process.pid]), ownerOf(socket, [1]));

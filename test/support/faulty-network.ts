@@ -2,7 +2,7 @@
  * A proxy network between the nodes of a local cluster. It can be cut or slowed for each pair of nodes and each
  * direction. Every node advertises a proxy address, and connections to it are forwarded to the node's real listener.
  *
- * `whoDials` identifies the connecting node. Bytes from node A to node B use the link (A, B), regardless of which node
+ * `identifyCaller` identifies the connecting node. Bytes from node A to node B use the link (A, B), regardless of which node
  * opened the connection. A connection attempt across a cut link hangs until the link is restored, as its SYN would.
  */
 import { createServer, connect } from 'node:net';
@@ -12,7 +12,7 @@ import type { LinkTime } from './link.js';
 
 export interface FaultyNetworkOptions extends LinkTime {
   /** The name of the node at the other end of an accepted connection. */
-  readonly whoDials: (socket: Socket) => string;
+  readonly identifyCaller: (socket: Socket) => string;
 }
 
 interface Connection {
@@ -81,7 +81,7 @@ export class FaultyNetwork {
 
   #accept(to: string, targetPort: number, client: Socket): void {
     client.on('error', () => {});
-    const from = this.#options.whoDials(client);
+    const from = this.#options.identifyCaller(client);
     const connection: Connection = { from, to, targetPort, client, server: undefined };
     this.#connections.add(connection);
     client.once('close', () => this.#closed(connection));
@@ -105,11 +105,11 @@ export class FaultyNetwork {
     server.once('close', () => {
       this.#closed(connection);
       // A stopped node refuses immediately. The flow has already propagated the close of an established connection.
-      if (!flowsBegun) client.resetAndDestroy();
+      if (!flowsStarted) client.resetAndDestroy();
     });
-    let flowsBegun = false;
+    let flowsStarted = false;
     server.once('connect', () => {
-      flowsBegun = true;
+      flowsStarted = true;
       new Flow(there, client, server, this.#options);
       new Flow(back, server, client, this.#options);
     });

@@ -19,7 +19,7 @@ export interface MemberListener {
   onGone(partition: number, how: 'revoked' | 'lost'): void;
   onRecord(partition: number, offset: number, value: string): void;
   /** Called for a line that is not in the expected format. */
-  onNonsense(line: string): void;
+  onUnexpectedLine(line: string): void;
 }
 
 export interface GroupMemberOptions {
@@ -101,7 +101,7 @@ export class GroupMember {
         return;
       default:
         if (/^\d+ \d+ /.test(line)) this.#listener.onRecord(Number(first), Number(rest[0]), rest.slice(1).join(' '));
-        else this.#listener.onNonsense(line);
+        else this.#listener.onUnexpectedLine(line);
     }
   }
 }

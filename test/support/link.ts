@@ -44,7 +44,7 @@ export class Link {
     this.#cuts++;
   }
 
-  mend(): void {
+  restore(): void {
     this.#cuts = Math.max(0, this.#cuts - 1);
     if (!this.isCut) for (const flow of [...this.#flows]) flow.pump();
   }
@@ -83,7 +83,7 @@ export class Flow {
   readonly #held: Held[] = [];
   #heldBytes = 0;
   #timer: Timer | undefined;
-  #isOver = false;
+  #isDone = false;
 
   constructor(
     private readonly link: Link,
@@ -107,7 +107,7 @@ export class Flow {
   pump(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    while (!this.#isOver && !this.link.isCut) {
+    while (!this.#isDone && !this.link.isCut) {
       const [next] = this.#held;
       if (next === undefined) break;
       const waitMs = next.dueMs - this.time.clock.monotonic();
@@ -123,7 +123,7 @@ export class Flow {
   }
 
   stop(): void {
-    this.#isOver = true;
+    this.#isDone = true;
     this.#timer?.cancel();
     this.#held.length = 0;
     this.#heldBytes = 0;
@@ -131,7 +131,7 @@ export class Flow {
   }
 
   #take(held: Held): void {
-    if (this.#isOver) return;
+    if (this.#isDone) return;
     this.#held.push(held);
     if ('bytes' in held) this.#heldBytes += held.bytes.length;
     if (this.#heldBytes >= MAX_HELD_BYTES) this.from.pause();

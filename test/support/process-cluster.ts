@@ -108,7 +108,7 @@ export class ProcessCluster {
     this.network = new FaultyNetwork({
       clock: systemClock,
       timers: systemTimers,
-      whoDials: (socket) => {
+      identifyCaller: (socket) => {
         const nodes = this.nodes.flatMap((node) =>
           node.isRunning ? [[node.process?.pid ?? 0, node.name] as const] : [],
         );

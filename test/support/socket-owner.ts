@@ -6,7 +6,7 @@ import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import type { Socket } from 'node:net';
 
 /** Whether this machine supports the lookup. */
-export const canTellOwners = process.platform === 'linux';
+export const canFindSocketOwners = process.platform === 'linux';
 
 /** The one of `pids` that dialled an accepted connection; undefined if it is none of them. */
 export function ownerOf(accepted: Socket, pids: Iterable<number>): number | undefined {

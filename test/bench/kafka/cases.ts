@@ -92,7 +92,7 @@ async function withServers(servers: readonly Server[], work: () => Promise<void>
 }
 
 /** Alternates between the variants in each round. A variant that fails is skipped from then on. */
-async function inTurns<V extends Variant>(
+async function alternate<V extends Variant>(
   { results, rounds, isQuick }: Run,
   name: string,
   variants: readonly V[],
@@ -246,13 +246,13 @@ async function produceCase(run: Run, name: string, size: number, brokers: number
       add('kafka', 'kafkajs', 'Kafka, kafkajs', isSynced);
     }
   }
-  const mostBytes = (brokers === 1 ? 4096 : 2048) * MiB;
+  const maxBytes = (brokers === 1 ? 4096 : 2048) * MiB;
   const first = run.isQuick ? 20_000 : size === 100 ? 500_000 : 150_000;
   const servers = makeServers(run, name, brokers);
   let topics = 0;
   const measure = async (variant: Producing, last: Measured | undefined): Promise<Measured> => {
     const server = servers[variant.server];
-    const wanted = last?.rate === undefined ? first : Math.min(last.rate * TARGET_SECONDS, mostBytes / size);
+    const wanted = last?.rate === undefined ? first : Math.min(last.rate * TARGET_SECONDS, maxBytes / size);
     const records = Math.ceil(wanted / 1000) * 1000;
     const warmUp = records / 10;
     const topic = `${name}-${topics++}`;
@@ -269,7 +269,7 @@ async function produceCase(run: Run, name: string, size: number, brokers: number
     const note = `${records} records in ${seconds.toFixed(1)} s, ${mib.toFixed(1)} MiB/s, server's CPU ${used.toFixed(2)} µs a record`;
     return { rate, figures: [figure], note };
   };
-  await withServers(Object.values(servers), () => inTurns(run, name, variants, measure, true));
+  await withServers(Object.values(servers), () => alternate(run, name, variants, measure, true));
 }
 
 // ---- consume
@@ -317,7 +317,7 @@ async function consumeCase(run: Run, name: string): Promise<void> {
       await server.createTopic(topic, false);
       await fill(run, server, topic, records);
     }
-    await inTurns(run, name, variants, async ({ server: which, client }) => {
+    await alternate(run, name, variants, async ({ server: which, client }) => {
       const server = servers[which];
       await settle(run, servers);
       const cpu = cpuOf(server);
@@ -366,7 +366,7 @@ async function latencyCase(run: Run, name: string): Promise<void> {
   const servers = makeServers(run, name);
   let topics = 0;
   await withServers(Object.values(servers), () =>
-    inTurns(run, name, variants, async ({ server: which, driver, isSynced }) => {
+    alternate(run, name, variants, async ({ server: which, driver, isSynced }) => {
       const server = servers[which];
       const topic = `${name}-${topics++}`;
       await server.createTopic(topic, isSynced);
@@ -403,7 +403,7 @@ async function startCase(run: Run, name: string): Promise<void> {
     { server: 'barnabas', isReference: true, label: 'Barnabas' },
   ];
   const starts = { kafka: 0, barnabas: 0 };
-  await inTurns(run, name, variants, async ({ server: which }) => {
+  await alternate(run, name, variants, async ({ server: which }) => {
     const server = servers[which];
     await server.launch();
     try {

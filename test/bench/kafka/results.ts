@@ -56,9 +56,9 @@ export class Results {
   /** Compared within each round, because the speed of a shared machine varies. */
   #beside(row: Row, isWanted: (variant: Variant) => boolean): string | undefined {
     if (row.variant.server !== 'kafka') return '';
-    const isIt = ({ test, what, variant }: Row): boolean =>
+    const isMatch = ({ test, what, variant }: Row): boolean =>
       test === row.test && what === row.what && variant.group === row.variant.group && isWanted(variant);
-    const reference = this.#rows.find(isIt)?.values ?? [];
+    const reference = this.#rows.find(isMatch)?.values ?? [];
     if (reference.length !== row.values.length) return undefined;
     return `${median(row.values.map((value, at) => (reference[at] ?? NaN) / value)).toFixed(2)} ×`;
   }

@@ -24,7 +24,7 @@ export interface Figures {
 }
 
 /** Messages that are sent but not yet handled. */
-const ON_THEIR_WAY = 5_000;
+const MAX_IN_FLIGHT = 5_000;
 /** Messages that are handled before the measurement starts. */
 const WARM = 2_000;
 const NUMBER_BYTES = 8;
@@ -61,7 +61,7 @@ class Load {
 
   async rate(): Promise<number> {
     const { seconds } = this.options;
-    const whenFull = (): number => Math.max(0, ON_THEIR_WAY - (this.#sentAt.length - this.#handled));
+    const whenFull = (): number => Math.max(0, MAX_IN_FLIGHT - (this.#sentAt.length - this.#handled));
     // Consumers have joined, and connections, caches and compilers are warm.
     await this.#send(whenFull, (passed) => passed >= seconds / 4 && this.#handled >= WARM);
     const [before, fromMs] = [this.#handled, performance.now()];
@@ -84,10 +84,10 @@ class Load {
     return this.#latencies;
   }
 
-  async #send(room: () => number, isOver: (passedSeconds: number) => boolean): Promise<void> {
+  async #send(capacity: () => number, isDone: (passedSeconds: number) => boolean): Promise<void> {
     const fromMs = performance.now();
-    while (!isOver((performance.now() - fromMs) / 1_000)) {
-      for (let left = room(); left > 0; left--) this.#sendOne();
+    while (!isDone((performance.now() - fromMs) / 1_000)) {
+      for (let left = capacity(); left > 0; left--) this.#sendOne();
       await sleep(TICK_MS);
       if (this.#failure !== undefined) throw this.#failure;
     }
@@ -116,4 +116,4 @@ export function quantile(values: readonly number[], part: number): number {
   return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * part))] ?? NaN;
 }
 
-export const LEAST_MESSAGE_BYTES = NUMBER_BYTES;
+export const MIN_MESSAGE_BYTES = NUMBER_BYTES;

@@ -14,9 +14,9 @@ import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { median } from '../measure.js';
 import { Barnabas } from './barnabas.js';
-import { LEAST_MESSAGE_BYTES, measure } from './load.js';
+import { MIN_MESSAGE_BYTES, measure } from './load.js';
 import type { Figures } from './load.js';
-import { RabbitMq, whyNoRabbit } from './rabbitmq.js';
+import { RabbitMq, rabbitUnavailableReason } from './rabbitmq.js';
 import type { Subject } from './subject.js';
 
 async function main(): Promise<number> {
@@ -29,13 +29,13 @@ async function main(): Promise<number> {
       rate: { type: 'string', default: '500' },
     },
   });
-  const problem = whyNoRabbit();
+  const problem = rabbitUnavailableReason();
   if (problem !== undefined) {
     console.error(`${problem}. Nothing was measured.`);
     return 1;
   }
   const load = {
-    messageBytes: Math.max(LEAST_MESSAGE_BYTES, Number(values.bytes)),
+    messageBytes: Math.max(MIN_MESSAGE_BYTES, Number(values.bytes)),
     seconds: Number(values.seconds),
     steadyRate: Number(values.rate),
   };

@@ -17,7 +17,7 @@ const SERVER = '/usr/lib/rabbitmq/bin/rabbitmq-server';
 const START_MS = 120_000;
 
 /** Returns undefined if RabbitMQ can be measured on this machine. */
-export function whyNoRabbit(): string | undefined {
+export function rabbitUnavailableReason(): string | undefined {
   if (!fs.existsSync(SERVER)) return 'RabbitMQ is not installed: apt-get install rabbitmq-server';
   return spawnSync('epmd', ['-h']).error === undefined ? undefined : 'epmd, a part of Erlang, is not in the path';
 }

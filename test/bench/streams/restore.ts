@@ -30,15 +30,15 @@ export async function measureRestore(bootstrap: string, keys: number, directory:
   const onRestore = ({ taskId, offset, startOffset }: RestoreProgress) => void done.set(taskId, offset - startOffset);
   const restored = () => [...done.values()].reduce((sum, offsets) => sum + offsets, 0);
   const memory: number[] = [];
-  const beganMs = performance.now();
+  const startMs = performance.now();
   const second = await start(topology(), { ...application, onRestore });
-  for (let told = 0; second.state !== 'RUNNING' || restored() < keys; await sleep(SAMPLE_MS)) {
+  for (let reported = 0; second.state !== 'RUNNING' || restored() < keys; await sleep(SAMPLE_MS)) {
     memory.push(Math.round(process.memoryUsage().rss / 1024 ** 2));
-    if (restored() - told < keys / 10) continue;
-    told = restored();
-    console.log(`${told} keys are back, ${memory.at(-1)} MB of memory`);
+    if (restored() - reported < keys / 10) continue;
+    reported = restored();
+    console.log(`${reported} keys are back, ${memory.at(-1)} MB of memory`);
   }
-  const seconds = (performance.now() - beganMs) / 1_000;
+  const seconds = (performance.now() - startMs) / 1_000;
   console.log(
     `${keys} keys restored in ${seconds.toFixed(1)} s: ${Math.round(keys / seconds)} keys/s; memory ${Math.min(...memory)} to ${Math.max(...memory)} MB`,
   );

@@ -19,8 +19,8 @@ const demoSource: Connector = {
     key('fail', 'boolean', 'false'),
     key('hold.at', 'int', '-1'),
   ],
-  taskConfigs: (config, most) =>
-    Promise.resolve(Array.from({ length: most }, (_, part) => ({ ...config, part: String(part) }))),
+  taskConfigs: (config, max) =>
+    Promise.resolve(Array.from({ length: max }, (_, part) => ({ ...config, part: String(part) }))),
   createTask: (): SourceTask => {
     let at = 0;
     let config: Readonly<Record<string, string>> = {};
@@ -55,7 +55,7 @@ const demoSink: Connector = {
   type: 'sink',
   version: '1.0',
   config: [key('target', 'string')],
-  taskConfigs: (config, most) => Promise.resolve(Array.from({ length: most }, () => config)),
+  taskConfigs: (config, max) => Promise.resolve(Array.from({ length: max }, () => config)),
   createTask: (): SinkTask => {
     let report: SinkTaskContext['report'];
     return {
@@ -82,8 +82,8 @@ const slowSource: Connector = {
   type: 'source',
   version: '1.0',
   config: [key('topic', 'string')],
-  taskConfigs: (config, most) =>
-    Promise.resolve((most === 1 ? ['0,1'] : ['0', '1']).map((parts) => ({ ...config, parts }))),
+  taskConfigs: (config, max) =>
+    Promise.resolve((max === 1 ? ['0,1'] : ['0', '1']).map((parts) => ({ ...config, parts }))),
   createTask: (): SourceTask => {
     let topic = '';
     let counters: { readonly part: string; at: number }[] = [];

@@ -5,9 +5,9 @@
 import { CALLS, walk } from './rest-calls.js';
 
 async function main([base = 'http://127.0.0.1:8083']: readonly string[]): Promise<void> {
-  const answers = await walk(base);
-  const lines = answers.map((answer, at) =>
-    JSON.stringify({ call: `${CALLS[at]?.method} ${CALLS[at]?.path}`, ...answer }),
+  const responses = await walk(base);
+  const lines = responses.map((response, at) =>
+    JSON.stringify({ call: `${CALLS[at]?.method} ${CALLS[at]?.path}`, ...response }),
   );
   process.stdout.write(`[\n${lines.join(',\n')}\n]\n`);
 }

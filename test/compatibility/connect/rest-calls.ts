@@ -18,7 +18,7 @@ export interface Call {
   readonly after?: Call;
 }
 
-export interface Answer {
+export interface RestResponse {
   readonly status: number;
   readonly body: unknown;
 }
@@ -162,20 +162,20 @@ export const CALLS: readonly Call[] = [
   get('/connectors/s/status'),
 ];
 
-const GIVE_UP_MS = 30_000;
+const TIMEOUT_MS = 30_000;
 
 /** Returns the responses in call order. */
-export async function walk(base: string, calls: readonly Call[] = CALLS): Promise<readonly Answer[]> {
-  const answers: Answer[] = [];
+export async function walk(base: string, calls: readonly Call[] = CALLS): Promise<readonly RestResponse[]> {
+  const responses: RestResponse[] = [];
   for (const call of calls) {
-    if (call.after !== undefined) await ask(base, call.after);
-    answers.push(await ask(base, call));
+    if (call.after !== undefined) await request(base, call.after);
+    responses.push(await request(base, call));
   }
-  return answers;
+  return responses;
 }
 
-async function ask(base: string, { method, path: where, body, until }: Call): Promise<Answer> {
-  const deadline = performance.now() + GIVE_UP_MS;
+async function request(base: string, { method, path: where, body, until }: Call): Promise<RestResponse> {
+  const deadline = performance.now() + TIMEOUT_MS;
   for (;;) {
     const response = await fetch(`${base}${where}`, {
       method,
@@ -185,8 +185,8 @@ async function ask(base: string, { method, path: where, body, until }: Call): Pr
     const text = await response.text();
     // Kafka is busy for a moment after each change of a connector.
     const isBusy = response.status === 409 && text.includes('rebalance');
-    const isThere = until === undefined || until.split('|').some((part) => text.includes(part));
-    if ((!isBusy && isThere) || performance.now() > deadline) return { status: response.status, body: parsed(text) };
+    const exists = until === undefined || until.split('|').some((part) => text.includes(part));
+    if ((!isBusy && exists) || performance.now() > deadline) return { status: response.status, body: parsed(text) };
     await new Promise((resolve) => setTimeout(resolve, 100));
   }
 }
@@ -199,5 +199,5 @@ function parsed(text: string): unknown {
   }
 }
 
-export const kafkaAnswers = (): readonly Answer[] =>
-  JSON.parse(readFileSync(path.join(__dirname, 'kafka-answers.json'), 'utf8')) as readonly Answer[];
+export const kafkaResponses = (): readonly RestResponse[] =>
+  JSON.parse(readFileSync(path.join(__dirname, 'kafka-answers.json'), 'utf8')) as readonly RestResponse[];

@@ -1,6 +1,6 @@
 /** Compares our responses with those of Apache Kafka Connect. Every known difference is listed with its reason. */
-import { CALLS, kafkaAnswers, walk } from './rest-calls.js';
-import type { Answer } from './rest-calls.js';
+import { CALLS, kafkaResponses, walk } from './rest-calls.js';
+import type { RestResponse } from './rest-calls.js';
 
 const BAD_REQUEST = 'Kafka answers 500 to a request that is wrong, and names its own classes';
 const WHILE_IT_RUNS = 'offsets can be changed while a connector runs';
@@ -45,7 +45,7 @@ const OWN =
 const faultsIn = (configs: readonly { readonly value: { readonly errors: readonly string[] } }[]) =>
   configs.map(({ value }) => value).filter(({ errors }) => errors.length > 0);
 
-function comparable({ status, body }: Answer): string {
+function comparable({ status, body }: RestResponse): string {
   return JSON.stringify([status, body], (name, value: unknown) => {
     if (name === 'configs') return faultsIn(value as Parameters<typeof faultsIn>[0]);
     if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
@@ -56,7 +56,7 @@ function comparable({ status, body }: Answer): string {
 
 /** The calls whose responses differ from Kafka Connect's without a listed reason. */
 export async function unexplainedDifferences(url: string): Promise<readonly string[]> {
-  const kafka = kafkaAnswers();
+  const kafka = kafkaResponses();
   const ours = await walk(url);
   const different = CALLS.filter((_, at) => {
     const [own, theirs] = [ours[at], kafka[at]];

@@ -8,7 +8,7 @@ import { NodeProcess, program } from '../../support/node-process.js';
 import { reservePorts } from '../../support/ports.js';
 
 const CODECS = ['none', 'gzip', 'snappy', 'lz4', 'zstd'];
-const RECORDS_OF_A_CODEC = 2_000;
+const RECORDS_PER_CODEC = 2_000;
 const PASSWORD = 'let me in';
 const LIMIT_MS = 60_000;
 
@@ -160,7 +160,7 @@ export class Move {
   /** Kafka's own producer. */
   async #perf(codec: string): Promise<void> {
     const properties = [`bootstrap.servers=${this.#kafka.bootstrap}`, `compression.type=${codec}`, 'linger.ms=5'];
-    const load = ['--topic', 'codecs', '--num-records', `${RECORDS_OF_A_CODEC}`, '--record-size', '200'];
+    const load = ['--topic', 'codecs', '--num-records', `${RECORDS_PER_CODEC}`, '--record-size', '200'];
     const args = [...load, '--throughput', '-1', '--producer-props', ...properties];
     await this.#java('org.apache.kafka.tools.ProducerPerformance', args);
   }
@@ -215,11 +215,11 @@ export class Move {
     await sleep(6_000);
   }
 
-  async #until(what: string, isSo: (described: Described) => boolean): Promise<void> {
+  async #until(what: string, condition: (described: Described) => boolean): Promise<void> {
     const deadline = performance.now() + LIMIT_MS;
     for (;;) {
       const described = await this.#barnabas('mirrors', 'describe', '--json');
-      if (isSo(JSON.parse(described) as Described)) return;
+      if (condition(JSON.parse(described) as Described)) return;
       if (performance.now() > deadline) throw new Error(`${LIMIT_MS / 1000} s without ${what}: ${described}`);
       await sleep(500);
     }
@@ -229,7 +229,7 @@ export class Move {
   async #compare(): Promise<void> {
     for (const topic of ['orders', 'codecs', 'table']) {
       for (const isolation of ['read_uncommitted', 'read_committed']) {
-        const [theirs, ours] = [await this.#readKafka(topic, isolation), await this.#readHere(topic, isolation)];
+        const [theirs, ours] = [await this.#readKafka(topic, isolation), await this.#readBarnabas(topic, isolation)];
         if (theirs.length === 0) this.#problems.push(`${topic}: Kafka's consumer read nothing`);
         const at = theirs.findIndex((line, index) => line !== ours[index]);
         if (at >= 0 || ours.length !== theirs.length) {
@@ -269,11 +269,11 @@ export class Move {
     return sorted(lines);
   }
 
-  async #readHere(topic: string, isolation: string): Promise<readonly string[]> {
+  async #readBarnabas(topic: string, isolation: string): Promise<readonly string[]> {
     const out = await this.#barnabas(
       ...['consume', topic, '--from-beginning', '--exit-at-end', '--isolation-level', isolation, '--format', 'json'],
     );
-    const records = out.split('\n').flatMap((line) => (line === '' ? [] : [JSON.parse(line) as ShownRecord]));
+    const records = out.split('\n').flatMap((line) => (line === '' ? [] : [JSON.parse(line) as PrintedRecord]));
     return sorted(
       records.map(({ partition, offset, timestamp, headers = [], key, value }) => {
         const shown = headers.map((header) => `${header.key}:${header.value}`).join(',');
@@ -292,7 +292,7 @@ export class Move {
   }
 }
 
-interface ShownRecord {
+interface PrintedRecord {
   readonly partition: number;
   readonly offset: number;
   readonly timestamp: number;

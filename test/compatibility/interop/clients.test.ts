@@ -103,7 +103,7 @@ const RECORDS = 40;
 class Reader {
   readonly values = new Map<string, string>();
   readonly owned = new Set<number>();
-  readonly nonsense: string[] = [];
+  readonly unexpectedLines: string[] = [];
   joined: { readonly memberId: string; readonly address: string }[] = [];
   lost = 0;
   readonly process: GroupMember;
@@ -120,7 +120,7 @@ class Reader {
           if (how === 'lost') this.lost++;
         },
         onRecord: (partition, offset, value) => this.values.set(`${partition}@${offset}`, value),
-        onNonsense: (line) => this.nonsense.push(line),
+        onUnexpectedLine: (line) => this.unexpectedLines.push(line),
       },
     });
   }
@@ -216,12 +216,12 @@ describe('group members in every language, on a cluster that loses nodes', () =>
 
   it('members leave gracefully and commit every record that they printed', async () => {
     for (const { process } of readers.values()) process.signal('SIGTERM');
-    for (const [language, { process, nonsense }] of readers) {
-      expect({ language, ...(await process.exited), nonsense }).toEqual({
+    for (const [language, { process, unexpectedLines }] of readers) {
+      expect({ language, ...(await process.exited), unexpectedLines }).toEqual({
         language,
         code: 0,
         signal: null,
-        nonsense: [],
+        unexpectedLines: [],
       });
       const lag = await client.admin().groupLag([language]);
       expect(lag.map(({ state, members }) => ({ state, members }))).toEqual([{ state: 'Empty', members: [] }]);

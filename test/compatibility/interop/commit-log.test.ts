@@ -8,7 +8,7 @@ import type { AddressInfo } from 'node:net';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { createTopic, makeNode } from '../../../examples/commit-log/node';
-import { example, whyNot } from '../../support/examples';
+import { example, unavailableReason } from '../../support/examples';
 import { Nodes } from '../../support/nodes';
 
 const BUILD_MS = 600_000;
@@ -40,7 +40,7 @@ async function call(address: string, place: string, init?: RequestInit): Promise
 test(
   'a value written to one node is read from the other',
   async () => {
-    if (whyNot('python') !== undefined) return;
+    if (unavailableReason('python') !== undefined) return;
     const node = await nodes.start({ name: 'one' });
     const client = nodes.client(node);
     await createTopic(client);

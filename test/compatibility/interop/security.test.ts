@@ -121,7 +121,7 @@ async function readsAs(what: string, one: Program, bootstrap: string): Promise<v
       onAssigned() {},
       onGone() {},
       onRecord: (_partition, _offset, text) => hasRead(text),
-      onNonsense: (line) => hasRead(line),
+      onUnexpectedLine: (line) => hasRead(line),
     },
   });
   const early = member.exited.then(({ code }) => `it has ended with ${code}`);

@@ -149,9 +149,9 @@ export class Cluster {
     const index = this.brokers.indexOf(id);
     const advertised = this.options.advertised?.[index];
     const kafka = this.at !== 'brokers' ? {} : { 'kafka.listener': this.#places[index] };
-    const told = advertised === undefined ? {} : { 'kafka.advertised.listener': advertised };
+    const reported = advertised === undefined ? {} : { 'kafka.advertised.listener': advertised };
     const own = this.options.configOf?.(id, this.directory);
-    const config = { ...this.#quorum, ...kafka, ...told, ...PACE, ...own, 'node.id': id };
+    const config = { ...this.#quorum, ...kafka, ...reported, ...PACE, ...own, 'node.id': id };
     const name = `broker-${id}`;
     if (this.options.canKill !== true) {
       await this.#nodes.start({ name, roles: ['broker'], config });

@@ -42,7 +42,7 @@ export async function moveLines(cluster: Cluster, step: (text: string) => void):
   });
   try {
     const [first = 0] = ports;
-    await waitFor('a worker that answers', async () => (await ask(first, 'connectors')) !== undefined);
+    await waitFor('a worker that answers', async () => (await query(first, 'connectors')) !== undefined);
     await create(first, 'source', { 'connector.class': 'LineSource', 'tasks.max': '1', file: input, topic: 'lines' });
     await create(first, 'sink', {
       'connector.class': 'LineSink',
@@ -77,9 +77,9 @@ export async function moveLines(cluster: Cluster, step: (text: string) => void):
 }
 
 /** Returns undefined if there is no response or the worker is rebalancing. */
-async function ask(port: number, place: string): Promise<unknown> {
-  const answer = await fetch(`http://127.0.0.1:${port}/${place}`).catch(() => undefined);
-  return answer?.ok === true ? answer.json() : undefined;
+async function query(port: number, place: string): Promise<unknown> {
+  const response = await fetch(`http://127.0.0.1:${port}/${place}`).catch(() => undefined);
+  return response?.ok === true ? response.json() : undefined;
 }
 
 async function create(port: number, name: string, config: Readonly<Record<string, string>>): Promise<void> {
@@ -95,7 +95,7 @@ interface Task {
 }
 
 async function tasksAt(port: number): Promise<readonly Task[]> {
-  const found = await Promise.all(['source', 'sink'].map((name) => ask(port, `connectors/${name}/status`)));
+  const found = await Promise.all(['source', 'sink'].map((name) => query(port, `connectors/${name}/status`)));
   const tasks = found.flatMap((status) => (status as { readonly tasks: readonly Task[] } | undefined)?.tasks ?? []);
   return tasks.filter(({ state }) => state === 'RUNNING');
 }

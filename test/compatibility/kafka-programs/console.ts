@@ -49,7 +49,7 @@ function openConsole({ kafka, directory }: Cluster): Monitor {
   const tmux = async (...args: readonly string[]): Promise<string> =>
     (await run('tmux', ['-u', '-f', '/dev/null', '-S', path.join(directory, 'tmux'), ...args], { env })).stdout;
   let sessions = 0;
-  const look = async (words: string, screens: readonly Screen[]): Promise<readonly string[]> => {
+  const poll = async (words: string, screens: readonly Screen[]): Promise<readonly string[]> => {
     sessions += 1;
     const session = `kaskade-${sessions}`;
     await tmux('new-session', '-d', '-s', session, '-x', '200', '-y', '70', program, ...words.split(' '), '-b', kafka);
@@ -67,9 +67,9 @@ function openConsole({ kafka, directory }: Cluster): Monitor {
     return [];
   };
   return {
-    judge: async (stage) => [
-      ...(await look('admin', adminScreens(stage))),
-      ...(await look(`consumer -t ${TOPIC} --partition 2:earliest -v string`, consumerScreens(stage))),
+    checkOutput: async (stage) => [
+      ...(await poll('admin', adminScreens(stage))),
+      ...(await poll(`consumer -t ${TOPIC} --partition 2:earliest -v string`, consumerScreens(stage))),
     ],
     // tmux has already exited with its last session, unless a screen check failed.
     close: () => tmux('kill-server').then(ignore, ignore),

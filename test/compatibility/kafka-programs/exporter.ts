@@ -35,7 +35,7 @@ function startExporter({ kafka, directory }: Cluster): Monitor {
   let newest: ReadonlyMap<string, number> = new Map();
   createInterface({ input: child.stdout }).on('line', (line) => (newest = valuesOf(JSON.parse(line) as Collection)));
   return {
-    async judge(stage) {
+    async checkOutput(stage) {
       const wrong = () => expectedAt(stage).filter(([name, value]) => newest.get(name) !== value);
       await comesTrue(() => wrong().length === 0);
       return wrong().map(([name, value]) => `${name} is ${newest.get(name)}, not ${value}`);

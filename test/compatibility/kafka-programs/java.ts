@@ -9,7 +9,7 @@ import { repository } from '../../support/node-process.js';
 const source = path.join(repository, 'test/compatibility/kafka-programs/java');
 const cache = path.join(repository, '.cache/kafka-programs');
 const [jars, classes] = [path.join(cache, 'jars'), path.join(cache, 'classes')];
-const OWN = `${path.join(jars, '*')}:${classes}`;
+const CLASS_PATH = `${path.join(jars, '*')}:${classes}`;
 const optionsWith = (classPath: string): readonly string[] => [
   ...['-Xmx512m', `-Dlog4j2.configurationFile=${path.join(source, 'log4j2.properties')}`],
   // Many short-lived programs share a few cores with the brokers, and Java's C2 compiler would use most of them.
@@ -61,9 +61,9 @@ export class JavaProgram {
   readonly ended: Promise<number | null>;
   /** The incomplete last line. */
   #rest = '';
-  #news: () => void = () => undefined;
+  #onOutput: () => void = () => undefined;
 
-  constructor(main: string, args: readonly string[], logFile: string, classPath = OWN) {
+  constructor(main: string, args: readonly string[], logFile: string, classPath = CLASS_PATH) {
     const log = fs.openSync(logFile, 'a');
     this.#child = spawn('java', [...optionsWith(classPath), main, ...args], { stdio: ['ignore', 'pipe', log] });
     fs.closeSync(log);
@@ -71,22 +71,22 @@ export class JavaProgram {
     this.ended = new Promise((resolve) => this.#child.once('close', resolve));
     this.#child.once('exit', () => {
       running.delete(this.#child);
-      this.#news();
+      this.#onOutput();
     });
     this.#child.stdout?.on('data', (data: Buffer) => {
       const lines = `${this.#rest}${data.toString()}`.split('\n');
       this.#rest = lines.pop() ?? '';
       this.lines.push(...lines);
-      this.#news();
+      this.#onOutput();
     });
   }
 
   /** Resolves when the program prints a matching line. Rejects if it exits first. */
-  async says(wanted: string | RegExp): Promise<void> {
+  async waitForLine(wanted: string | RegExp): Promise<void> {
     const isWanted = (line: string) => (typeof wanted === 'string' ? line === wanted : wanted.test(line));
     while (!this.lines.some(isWanted)) {
       if (!running.has(this.#child)) throw new Error(`the program has ended before it said ${String(wanted)}`);
-      await new Promise<void>((resolve) => (this.#news = resolve));
+      await new Promise<void>((resolve) => (this.#onOutput = resolve));
     }
   }
 
@@ -100,7 +100,7 @@ export class JavaProgram {
 
 /** Runs a tool that exits by itself. */
 export async function runTool(main: string, ...args: readonly string[]): Promise<{ code: number; out: string }> {
-  const child = spawn('java', ['-Dlevel=error', ...optionsWith(OWN), main, ...args], {
+  const child = spawn('java', ['-Dlevel=error', ...optionsWith(CLASS_PATH), main, ...args], {
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   running.add(child);

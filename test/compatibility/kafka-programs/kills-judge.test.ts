@@ -1,4 +1,4 @@
-import { judgeKills } from './kills-judge.js';
+import { checkKills } from './kills-judge.js';
 import type { ConsumerEvent, History, Placed, TopicHistory } from './kills-judge.js';
 
 /** Every other offset, as between the markers of transactions. */
@@ -22,7 +22,7 @@ const GOOD: History = {
 
 describe('kill test checker', () => {
   it('accepts an unacknowledged record, and a consumer that rewinds to its committed offset', () => {
-    expect(judgeKills({ ...GOOD, ...reading(read(0), commit(1), read(1), read(2), read(1), read(2)) })).toEqual([]);
+    expect(checkKills({ ...GOOD, ...reading(read(0), commit(1), read(1), read(2), read(1), read(2)) })).toEqual([]);
   });
 
   it.each<[string, Partial<History>]>([
@@ -41,6 +41,6 @@ describe('kill test checker', () => {
     ['no progress: copier', { stretches: [{ name: 'without broker 1', done: { producer: 3, copier: 0 } }] }],
     ['no progress: no broker', { stretches: [] }],
   ])('reports "%s"', (problem, fault) => {
-    expect(judgeKills({ ...GOOD, ...fault })).toEqual([expect.stringContaining(problem)]);
+    expect(checkKills({ ...GOOD, ...fault })).toEqual([expect.stringContaining(problem)]);
   });
 });

@@ -33,9 +33,9 @@ export interface History {
 }
 
 /** One fault often shows in thousands of records. */
-const MOST_OF_A_KIND = 5;
+const MAX_PROBLEMS_PER_KIND = 5;
 
-export function judgeKills({ acknowledged, original, copy, stretches }: History): readonly string[] {
+export function checkKills({ acknowledged, original, copy, stretches }: History): readonly string[] {
   const kinds = [
     lost(acknowledged, original.stored),
     notCopied(original.stored, copy.stored),
@@ -47,8 +47,8 @@ export function judgeKills({ acknowledged, original, copy, stretches }: History)
     stalled(stretches),
   ];
   return kinds.flatMap((found) => {
-    const more = found.length - MOST_OF_A_KIND;
-    return more > 0 ? [...found.slice(0, MOST_OF_A_KIND), `and ${more} more of this kind`] : found;
+    const more = found.length - MAX_PROBLEMS_PER_KIND;
+    return more > 0 ? [...found.slice(0, MAX_PROBLEMS_PER_KIND), `and ${more} more of this kind`] : found;
   });
 }
 

@@ -7,7 +7,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Cluster } from './cluster.js';
-import { judgeKills } from './kills-judge.js';
+import { checkKills } from './kills-judge.js';
 import type { History, Stretch, TopicHistory } from './kills-judge.js';
 import { END, TransactionalCopier, VerifiableConsumer, VerifiableProducer } from './verifiable.js';
 import { comesTrue, waitFor } from '../../support/until.js';
@@ -25,7 +25,7 @@ const RECORDS_PER_SECOND = 50;
 const SMALL_TRANSACTION = 2;
 const LARGE_TRANSACTION = 5_000;
 /** The time with all brokers up before the next kill. */
-const CALM_MS = 3_000;
+const PAUSE_BETWEEN_KILLS_MS = 3_000;
 const CONFIG = { 'offsets.topic.num.partitions': 6, 'transaction.state.log.num.partitions': 6 };
 
 export async function killBrokers(
@@ -50,19 +50,19 @@ export async function killBrokers(
       stretches.push(await programs.work(`without broker ${id}, after kill ${kill + 1}`));
     }
     await cluster.startBroker(id);
-    await pause(CALM_MS);
+    await pause(PAUSE_BETWEEN_KILLS_MS);
     await cluster.untilInSync(brokers.length);
     stretches.push(await programs.work(`with broker ${id} back, after kill ${kill + 1}`));
     // Otherwise the next broker to be killed might lead no partition.
     await cluster.client.admin().electLeaders('preferred');
     const seconds = ((performance.now() - began) / 1_000).toFixed(0);
     step(`kills: ${kill + 1}, of broker ${id}, over in ${seconds} s: ${JSON.stringify(programs.progress())}`);
-    await pause(CALM_MS);
+    await pause(PAUSE_BETWEEN_KILLS_MS);
   }
   const history = { ...(await programs.finish()), stretches };
   const { acknowledged, original, copy } = history;
   step(`kills: ${acknowledged.length} acknowledged, ${original.stored.length} stored, ${copy.stored.length} copied`);
-  const problems = [...programs.problems.slice(0, 5), ...judgeKills(history)];
+  const problems = [...programs.problems.slice(0, 5), ...checkKills(history)];
   if (problems.length === 0) await cluster.close();
   else fs.writeFileSync(path.join(cluster.directory, 'history.json'), JSON.stringify(history));
   return problems.map((problem) => `kills: ${problem}`);

@@ -34,12 +34,12 @@ export async function loseGateway(cluster: Cluster, step: (text: string) => void
     const members = ['consumer', 'classic'].map((protocol) =>
       begin(protocol, 'Member', `${TOPIC}-${protocol}`, TOPIC, `group.protocol=${protocol}`),
     );
-    await Promise.all(members.map((member) => member.says(/^\+/)));
+    await Promise.all(members.map((member) => member.waitForLine(/^\+/)));
     const producer = begin('producer', 'Transfers', TOPIC, `${TRANSACTIONS}`);
-    await producer.says('=10');
+    await producer.waitForLine('=10');
     await gateways[0]?.kill();
     step(`${TOPIC}: the gateway that its clients were given is killed`);
-    await producer.says(/^(DONE|#)/);
+    await producer.waitForLine(/^(DONE|#)/);
     step(`${TOPIC}: the producer has ended`);
     const all = TRANSACTIONS * RECORDS;
     const valuesOf = ({ lines }: JavaProgram) => lines.filter((line) => line.startsWith('='));

@@ -5,7 +5,7 @@
  * Needs Java 17 and Maven; `answers` and `exporter` need Go, `console` Python and tmux. Exits with status 1 on failure.
  */
 import { parseArgs } from 'node:util';
-import { compareAnswers } from './answers/compare.js';
+import { compareResponses } from './answers/compare.js';
 import { Cluster } from './cluster.js';
 import { moveLines } from './connect.js';
 import { useConsole } from './console.js';
@@ -48,7 +48,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   'mirror-maker': copyTopics,
   flink: runFlinkJob,
   tools: useTools,
-  answers: (_, step) => compareAnswers(step),
+  answers: (_, step) => compareResponses(step),
   replicas: (_, step) => moveReplicas(step),
   exporter: (_, step) => exportMetrics(step),
   console: (_, step) => useConsole(step),

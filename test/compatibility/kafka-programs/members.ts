@@ -26,8 +26,8 @@ export async function joinTogether(cluster: Cluster, step: (text: string) => voi
     programs.push(program);
     return program;
   };
-  const beginStatic = () => begin('static', TOPIC, 'group.instance.id=one', 'group.remote.assignor=uniform');
-  let first = beginStatic();
+  const startStatic = () => begin('static', TOPIC, 'group.instance.id=one', 'group.remote.assignor=uniform');
+  let first = startStatic();
   const matching = begin('matching', '~crowd(ed|ing)');
   const classic = begin('classic', TOPIC, 'group.protocol=classic');
   const own = client.consumer({ groupId: GROUP, autoOffsetReset: 'earliest' });
@@ -37,7 +37,7 @@ export async function joinTogether(cluster: Cluster, step: (text: string) => voi
     for await (const { value } of own) read.push(value?.toString() ?? '');
   })();
   try {
-    await Promise.all([first, matching, classic].map((one) => one.says(ASSIGNED)));
+    await Promise.all([first, matching, classic].map((one) => one.waitForLine(ASSIGNED)));
     step(`${GROUP}: members of three protocols have partitions`);
     const events = new Map<number, () => Promise<unknown>>([
       [RECORDS * 0.2, () => matching.end('SIGKILL')],
@@ -45,7 +45,7 @@ export async function joinTogether(cluster: Cluster, step: (text: string) => voi
         RECORDS * 0.4,
         async () => {
           await first.end('SIGTERM');
-          first = beginStatic();
+          first = startStatic();
         },
       ],
       [RECORDS * 0.6, () => cluster.restartCoordinator(GROUP)],

@@ -27,12 +27,12 @@ const places = (topic: string) => Array.from({ length: PARTITIONS }, (_, partiti
 export async function copyTopics(cluster: Cluster, step: (text: string) => void): Promise<readonly string[]> {
   const { client, directory } = cluster;
   const classPath = classPathOf('mirror-maker');
-  const there = new Cluster('brokers', { config: CONFIG });
-  await there.start();
+  const targetCluster = new Cluster('brokers', { config: CONFIG });
+  await targetCluster.start();
   const ports = await reservePorts(2);
   const begin = (port: number): JavaProgram => {
     const file = path.join(directory, `mirror-maker-${port}.properties`);
-    fs.writeFileSync(file, propertiesOf(cluster.kafka, there.kafka, port));
+    fs.writeFileSync(file, propertiesOf(cluster.kafka, targetCluster.kafka, port));
     return new JavaProgram(
       'org.apache.kafka.connect.mirror.MirrorMaker',
       [file, '--clusters', 'there'],
@@ -46,33 +46,33 @@ export async function copyTopics(cluster: Cluster, step: (text: string) => void)
     const producer = client.producer();
     let seen: ReadonlySet<string> = new Set();
     for (let at = 0; at < RECORDS; at += BATCH) {
-      if (at === RECORDS * 0.2) await waitFor('a copy of the topic', async () => (await countOf(there)) > 0);
+      if (at === RECORDS * 0.2) await waitFor('a copy of the topic', async () => (await countOf(targetCluster)) > 0);
       if (at === RECORDS * 0.4) await nodes[1]?.end('SIGKILL');
       if (at === RECORDS * 0.5) seen = await readHalf(cluster);
-      if (at === RECORDS * 0.7) await there.restartServers();
+      if (at === RECORDS * 0.7) await targetCluster.restartServers();
       const values = Array.from({ length: BATCH }, (_, index) => `${at + index}`);
       await Promise.all(values.map((value) => producer.send({ topic: TOPIC, key: value, value })));
       await pause(PAUSE_MS);
     }
     await producer.close();
     step(`${TOPIC}: ${RECORDS} records are written, and one of two MirrorMakers is gone`);
-    const [written, copied] = [await read(cluster, TOPIC), await read(there, COPY)];
+    const [written, copied] = [await read(cluster, TOPIC), await read(targetCluster, COPY)];
     step(`${TOPIC}: ${copied.flat().length} records are copied`);
     const problems = written.flatMap((all, partition) => {
       const own = copied[partition] ?? [];
       if (valuesOf(own) === valuesOf(all)) return [];
       return [`${COPY}-${partition}: it has ${own.length} records, not the ${all.length} of ${TOPIC} in their order`];
     });
-    return [...problems, ...(await judgeGroup(there, copied, seen)), ...(await judgeConfig(there))];
+    return [...problems, ...(await checkGroup(targetCluster, copied, seen)), ...(await checkConfig(targetCluster))];
   } finally {
     await Promise.all(nodes.map((node) => node.end('SIGTERM')));
-    await there.close();
+    await targetCluster.close();
   }
 }
 
-function propertiesOf(here: string, there: string, port: number): string {
+function propertiesOf(sourceCluster: string, targetCluster: string, port: number): string {
   const lines = [
-    ...['clusters = here, there', `here.bootstrap.servers = ${here}`, `there.bootstrap.servers = ${there}`],
+    ...['clusters = here, there', `here.bootstrap.servers = ${sourceCluster}`, `there.bootstrap.servers = ${targetCluster}`],
     ...['here->there.enabled = true', `here->there.topics = ${TOPIC}`, 'there->here.enabled = false'],
     ...['there.exactly.once.source.support = enabled', 'here.consumer.isolation.level = read_committed'],
     ...['offset.storage.partitions = 3', 'status.storage.partitions = 3'],
@@ -141,7 +141,7 @@ async function read({ client }: Cluster, topic: string): Promise<readonly (reado
 }
 
 /** Translated offsets may lag behind the group's, but must never skip an unread record. */
-async function judgeGroup(
+async function checkGroup(
   { client }: Cluster,
   copied: readonly (readonly Copied[])[],
   seen: ReadonlySet<string>,
@@ -158,7 +158,7 @@ async function judgeGroup(
   });
 }
 
-async function judgeConfig({ client }: Cluster): Promise<readonly string[]> {
+async function checkConfig({ client }: Cluster): Promise<readonly string[]> {
   const resource = { type: 'topic' as const, name: COPY };
   const [found] = await client.admin().describeConfigs([resource], { keys: [RETENTION] });
   const value = found?.entries[0]?.value;

@@ -29,7 +29,7 @@ export async function workTogether(cluster: Cluster, step: (text: string) => voi
   try {
     // Runs before the other consumers join, because they would accept the records that must be released.
     for (const value of SPECIAL) await queue.send({ value });
-    for (const line of ['reject 1', 'release 3', 'renew 1']) await explicit.says(line);
+    for (const line of ['reject 1', 'release 3', 'renew 1']) await explicit.waitForLine(line);
     const implicit = begin('implicit');
     programs.push(implicit);
     const worker = queue.process(({ value }) => void done.push(value?.toString() ?? ''));
@@ -43,8 +43,8 @@ export async function workTogether(cluster: Cluster, step: (text: string) => voi
     }
     step(`${QUEUE}: ${RECORDS} records are written`);
     const missing = (): readonly string[] => {
-      const told = programs.flatMap(({ lines }) => lines.map((line) => line.split(' ')[0]));
-      const all = new Set([...told, ...done]);
+      const reported = programs.flatMap(({ lines }) => lines.map((line) => line.split(' ')[0]));
+      const all = new Set([...reported, ...done]);
       return Array.from({ length: RECORDS }, (_, at) => `${at}`).filter((value) => !all.has(value));
     };
     const left = async (): Promise<number> => {

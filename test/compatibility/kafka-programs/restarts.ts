@@ -33,13 +33,13 @@ export async function restartMembers(cluster: Cluster, step: (text: string) => v
       await old?.end('SIGTERM');
       const next = begin(name);
       programs.set(name, next);
-      await next.says(/^\+/);
+      await next.waitForLine(/^\+/);
       await new Promise((resolve) => setTimeout(resolve, SILENCE_MS));
       const now = sharesOf(next.lines).join(' ');
       if (now !== share) problems.push(`${GROUP}: ${name} had ${share}, and has ${now}`);
       for (const [other, { lines }] of programs) {
-        const heard = other === name ? [] : lines.slice(before.get(other));
-        if (heard.length > 0) problems.push(`${GROUP}: while ${name} restarted, ${other} heard ${heard.join(' ')}`);
+        const newLines = other === name ? [] : lines.slice(before.get(other));
+        if (newLines.length > 0) problems.push(`${GROUP}: while ${name} restarted, ${other} heard ${newLines.join(' ')}`);
       }
     }
     step(`${GROUP}: all members have restarted`);

@@ -22,29 +22,29 @@ export async function useStreamsTool(cluster: Cluster, step: (text: string) => v
   await client.admin().createTopics(['in', 'out'].map((end) => ({ name: `${APPLICATION}-${end}`, partitions: 2 })));
   const program = new JavaProgram('Counts', [kafka, APPLICATION, 'at_least_once', state, 'streams'], `${state}.log`);
   try {
-    await program.says('RUNNING');
+    await program.waitForLine('RUNNING');
     const producer = client.producer();
     for (const value of ['a', 'b', 'a']) await producer.send({ topic: `${APPLICATION}-in`, partition: 0, value });
     await producer.close();
-    const ofGroup = `--describe --group ${APPLICATION}`;
+    const groupArgs = `--describe --group ${APPLICATION}`;
     const read = new RegExp(`${APPLICATION} +${APPLICATION}-in +0 +3 +0 +3 +0`);
-    await comesTrue(async () => read.test((await tool(`${ofGroup} --verbose`)).out));
-    await run(ofGroup, new RegExp(`${APPLICATION} +${APPLICATION}-in +0 +0`));
+    await comesTrue(async () => read.test((await tool(`${groupArgs} --verbose`)).out));
+    await run(groupArgs, new RegExp(`${APPLICATION} +${APPLICATION}-in +0 +0`));
     await run('--list', new RegExp(APPLICATION));
     await run('--list --state', new RegExp(`${APPLICATION} +Stable`));
-    await run(`${ofGroup} --offsets --verbose`, read);
-    await run(`${ofGroup} --state`, new RegExp(`${APPLICATION} .* Stable +1`));
-    await run(`${ofGroup} --state --verbose`, new RegExp(`${APPLICATION} .* Stable +\\d+ +\\d+ +1`));
-    await run(`${ofGroup} --members`, /ACTIVE.*0:\[0,1\].*1:\[0,1\]/);
-    await run(`${ofGroup} --members --verbose`, /ACTIVE/);
+    await run(`${groupArgs} --offsets --verbose`, read);
+    await run(`${groupArgs} --state`, new RegExp(`${APPLICATION} .* Stable +1`));
+    await run(`${groupArgs} --state --verbose`, new RegExp(`${APPLICATION} .* Stable +\\d+ +\\d+ +1`));
+    await run(`${groupArgs} --members`, /ACTIVE.*0:\[0,1\].*1:\[0,1\]/);
+    await run(`${groupArgs} --members --verbose`, /ACTIVE/);
   } finally {
     await program.end('SIGTERM');
   }
   const isEmpty = new RegExp(`${APPLICATION} +Empty`);
   await comesTrue(async () => isEmpty.test((await tool('--list --state')).out));
-  const ofTopic = `--group ${APPLICATION} --input-topic ${APPLICATION}-in`;
-  await run(`--reset-offsets ${ofTopic}:0 --to-earliest --execute`, new RegExp(`${APPLICATION}-in +0 +0`));
-  await run(`--delete-offsets ${ofTopic}`, /[Ss]uccessful/);
+  const topicArgs = `--group ${APPLICATION} --input-topic ${APPLICATION}-in`;
+  await run(`--reset-offsets ${topicArgs}:0 --to-earliest --execute`, new RegExp(`${APPLICATION}-in +0 +0`));
+  await run(`--delete-offsets ${topicArgs}`, /[Ss]uccessful/);
   await run(`--delete --group ${APPLICATION}`, /successful/);
   step('the tool for streams groups has told what it should');
   return problems;

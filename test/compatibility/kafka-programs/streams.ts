@@ -32,7 +32,7 @@ export async function countWords(
   const first = begin('first');
   let second = begin('second');
   try {
-    await Promise.all([first.says('RUNNING'), second.says('RUNNING')]);
+    await Promise.all([first.waitForLine('RUNNING'), second.waitForLine('RUNNING')]);
     step(`${application}: two instances run`);
     const events = new Map<number, () => Promise<void>>([
       [RECORDS * 0.2, () => second.end('SIGKILL')],
@@ -52,14 +52,14 @@ export async function countWords(
     }
     await producer.close();
     step(`${application}: ${RECORDS} words are written`);
-    return await judge(cluster, application, guarantee === 'exactly_once_v2');
+    return await checkOutput(cluster, application, guarantee === 'exactly_once_v2');
   } finally {
     await Promise.all([first.end('SIGTERM'), second.end('SIGTERM')]);
   }
 }
 
 /** Returns the errors in the counts, once every word has its final count or the time is up. */
-async function judge({ client }: Cluster, application: string, isExact: boolean): Promise<readonly string[]> {
+async function checkOutput({ client }: Cluster, application: string, isExact: boolean): Promise<readonly string[]> {
   const topic = `${application}-out`;
   const consumer = client.consumer({ isolationLevel: 'read_committed' });
   const counts = new Map<string, number[]>();

@@ -37,19 +37,19 @@ export async function useTools(cluster: Cluster, step: (text: string) => void): 
   await run('GetOffsetShell', '--topic tools --time earliest-local', /tools:0:0\s+tools:1:0/);
   await run('GetOffsetShell', '--topic tools --time latest-tiered', /^/);
 
-  const ofTopic = '--entity-type topics --entity-name tools';
-  await run('ConfigCommand', `--alter ${ofTopic} --add-config retention.ms=7200000`, /Completed updating/);
-  await run('ConfigCommand', `--describe ${ofTopic}`, /^ +retention\.ms=7200000 .*DYNAMIC_TOPIC_CONFIG/m);
+  const topicArgs = '--entity-type topics --entity-name tools';
+  await run('ConfigCommand', `--alter ${topicArgs} --add-config retention.ms=7200000`, /Completed updating/);
+  await run('ConfigCommand', `--describe ${topicArgs}`, /^ +retention\.ms=7200000 .*DYNAMIC_TOPIC_CONFIG/m);
   await run(
     'ConfigCommand',
     '--describe --all --entity-type brokers --entity-name 1',
     /offsets\.retention\.minutes=10080/,
   );
 
-  const ofAnn = '--entity-type users --entity-name ann';
-  await run('ConfigCommand', `--alter ${ofAnn} --add-config SCRAM-SHA-256=[password=secret]`, /Completed updating/);
-  await run('ConfigCommand', `--alter ${ofAnn} --add-config producer_byte_rate=1024`, /Completed updating/);
-  await run('ConfigCommand', `--describe ${ofAnn}`, /producer_byte_rate=1024\.0[^]*SCRAM-SHA-256=iterations=4096/);
+  const userArgs = '--entity-type users --entity-name ann';
+  await run('ConfigCommand', `--alter ${userArgs} --add-config SCRAM-SHA-256=[password=secret]`, /Completed updating/);
+  await run('ConfigCommand', `--alter ${userArgs} --add-config producer_byte_rate=1024`, /Completed updating/);
+  await run('ConfigCommand', `--describe ${userArgs}`, /producer_byte_rate=1024\.0[^]*SCRAM-SHA-256=iterations=4096/);
   const metrics = '--metrics org.apache.kafka.consumer. --interval 1000';
   await run('ClientMetricsCommand', `--alter --name consumers ${metrics}`, /Altered client metrics/);
   await run('MetadataQuorumCommand', 'describe --status', /CurrentVoters: +\[{"id": 1,/);
@@ -67,9 +67,9 @@ export async function useTools(cluster: Cluster, step: (text: string) => void): 
   const shares = 'consumer.group.ShareGroupCommand';
   await run(shares, '--reset-offsets --group workers --topic tools --to-earliest --execute', /workers +tools +0 +0/);
   await run(shares, '--describe --group workers', /workers +tools +0 +0 +3/);
-  const ofWorkers = '--entity-type groups --entity-name workers';
-  await run('ConfigCommand', `--alter ${ofWorkers} --add-config share.auto.offset.reset=latest`, /Completed updating/);
-  await run('ConfigCommand', `--describe ${ofWorkers}`, /share\.auto\.offset\.reset=latest/);
+  const workersGroupArgs = '--entity-type groups --entity-name workers';
+  await run('ConfigCommand', `--alter ${workersGroupArgs} --add-config share.auto.offset.reset=latest`, /Completed updating/);
+  await run('ConfigCommand', `--describe ${workersGroupArgs}`, /share\.auto\.offset\.reset=latest/);
   await run(shares, '--delete-offsets --group workers --topic tools', /Successful/);
   await run(shares, '--delete --group workers', /successful/);
 

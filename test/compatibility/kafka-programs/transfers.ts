@@ -15,11 +15,11 @@ export async function transferOn(cluster: Cluster, step: (text: string) => void)
   const args = [kafka, TOPIC, `${TRANSACTIONS}`];
   const program = new JavaProgram('Transfers', args, path.join(directory, 'transfers.log'));
   try {
-    await program.says('=10');
+    await program.waitForLine('=10');
     await cluster.restartServers();
     await cluster.restartServers();
     step(`${TOPIC}: its servers have restarted`);
-    await program.says(/^(DONE|#)/);
+    await program.waitForLine(/^(DONE|#)/);
   } finally {
     await program.end('SIGTERM');
   }

@@ -7,7 +7,7 @@ export const GROUP = 'billing';
 export const PARTITIONS = [0, 1, 2];
 /** For each partition: the log start offset and the group's committed offset. */
 export const [OLDEST, COMMITTED] = [2, 4];
-const RECORDS_A_STAGE = 5;
+const RECORDS_PER_STAGE = 5;
 const KILLED = 3;
 
 export interface Stage {
@@ -19,7 +19,7 @@ export interface Stage {
 
 export interface Monitor {
   /** Resolves with the errors in the tool's output. */
-  readonly judge: (stage: Stage) => Promise<readonly string[]>;
+  readonly checkOutput: (stage: Stage) => Promise<readonly string[]>;
   readonly close: () => Promise<void>;
 }
 
@@ -39,7 +39,7 @@ export async function watchOutage(
   let end = 0;
   const write = async (): Promise<void> => {
     const producer = client.producer();
-    for (const last = end + RECORDS_A_STAGE; end < last; end += 1) {
+    for (const last = end + RECORDS_PER_STAGE; end < last; end += 1) {
       for (const partition of PARTITIONS)
         await producer.send({ topic: TOPIC, partition, value: valueAt(partition, end) });
     }
@@ -55,22 +55,22 @@ export async function watchOutage(
 
   const monitor = monitorOf(cluster);
   const problems: string[] = [];
-  const look = async (stage: string, brokers: readonly number[]): Promise<void> => {
+  const poll = async (stage: string, brokers: readonly number[]): Promise<void> => {
     await cluster.untilInSync(brokers.length);
     await write();
-    const wrong = await monitor.judge({ brokers, end });
+    const wrong = await monitor.checkOutput({ brokers, end });
     problems.push(...wrong.map((problem) => `${name}, ${stage}: ${problem}`));
     step(`${name}: looked at ${stage}`);
   };
   try {
-    await look('all brokers', all);
+    await poll('all brokers', all);
     await cluster.killBroker(KILLED);
-    await look(
+    await poll(
       `the cluster without broker ${KILLED}`,
       all.filter((id) => id !== KILLED),
     );
     await cluster.startBroker(KILLED);
-    await look(`the cluster with broker ${KILLED} back`, all);
+    await poll(`the cluster with broker ${KILLED} back`, all);
   } finally {
     await monitor.close();
   }

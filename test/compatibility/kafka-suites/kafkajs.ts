@@ -90,24 +90,24 @@ function outcomesOf({ testResults }: Report): readonly Outcome[] {
 const [ADMIN, BROKER, CONSUMER] = ['admin', 'broker', 'consumer'].map((name) => `src/${name}/__tests__`);
 const EVENTS = `${CONSUMER}/instrumentationEvents.spec.js: Consumer > Instrumentation Events`;
 /** Excluded by name, because they need certificates and users. */
-const WITHOUT_LOGINS = '^((?!SSL|SASL|SCRAM|PLAIN is|mechanism).)*$';
+const WITHOUT_AUTHENTICATION = '^((?!SSL|SASL|SCRAM|PLAIN is|mechanism).)*$';
 
 export const kafkajs: Suite = {
   variable: VARIABLE,
   install,
   run: async ({ kafka, directory, only }) => {
     for (const name of ['here.cjs', 'helpers.cjs']) fs.copyFileSync(path.join(plugins, name), path.join(folder, name));
-    const told = path.join(directory, 'kafkajs.json');
-    const chosen = only ?? WITHOUT_LOGINS;
-    const args = [...['--json', `--outputFile=${told}`, '--forceExit', '--maxWorkers=2'], '-t', chosen, ...testFiles()];
+    const resultFile = path.join(directory, 'kafkajs.json');
+    const chosen = only ?? WITHOUT_AUTHENTICATION;
+    const args = [...['--json', `--outputFile=${resultFile}`, '--forceExit', '--maxWorkers=2'], '-t', chosen, ...testFiles()];
     const log = path.join(directory, 'kafkajs.log');
     await runProgram(process.execPath, ['node_modules/jest/bin/jest.js', ...args], {
       cwd: folder,
       env: { KAFKA: kafka, KAFKA_VERSION: '2.4', NODE_ENV: 'test', NODE_OPTIONS: `--require=${folder}/here.cjs` },
       log,
     });
-    if (!fs.existsSync(told)) return [{ test: 'jest', result: 'failed', message: `it told nothing: see ${log}` }];
-    return outcomesOf(JSON.parse(fs.readFileSync(told, 'utf8')) as Report);
+    if (!fs.existsSync(resultFile)) return [{ test: 'jest', result: 'failed', message: `it told nothing: see ${log}` }];
+    return outcomesOf(JSON.parse(fs.readFileSync(resultFile, 'utf8')) as Report);
   },
   advertised: [9092, 9095, 9098].map((port) => `localhost:${port}`),
   config: { 'num.partitions': 2, 'group.initial.rebalance.delay.ms': 0 },

@@ -16,7 +16,7 @@ const program = path.join(tests, 'test-runner');
 const LIBRARIES = ['src', 'src-cpp'].map((name) => path.join(folder, name)).join(':');
 /** The time limit for one test. */
 const LIMIT_MS = 600_000;
-const AT_ONCE = 2;
+const CONCURRENCY = 2;
 
 function install(): void {
   if (fs.existsSync(program)) return;
@@ -81,7 +81,7 @@ export const librdkafka: Suite = {
         outcomes.push(...outcomesOf(number, fs.readFileSync(log, 'utf8')));
       }
     };
-    await Promise.all(Array.from({ length: AT_ONCE }, work));
+    await Promise.all(Array.from({ length: CONCURRENCY }, work));
     return outcomes;
   },
   config: { 'num.partitions': 4 },

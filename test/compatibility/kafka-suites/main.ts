@@ -16,7 +16,7 @@ import { kafkajs } from './kafkajs.js';
 import { kafkaPython } from './kafka-python.js';
 import { librdkafka } from './librdkafka.js';
 import { sarama } from './sarama.js';
-import { judge } from './suite.js';
+import { evaluate } from './suite.js';
 import type { Suite } from './suite.js';
 
 const SUITES: Readonly<Record<string, Suite>> = {
@@ -46,10 +46,10 @@ async function runSuite(name: string, suite: Suite, only: string | undefined): P
   await cluster.start();
   const { kafka, schemas, directory } = cluster;
   const outcomes = await suite.run({ kafka, advertised: layout.advertised, schemas, directory, only });
-  const { problems, known, mended } = judge(outcomes, differences);
+  const { problems, known, nowPassing } = evaluate(outcomes, differences);
   const passed = outcomes.filter(({ result }) => result === 'passed').length;
   for (const { outcome, reason } of known) console.log(`known  ${outcome.test}: ${reason}`);
-  for (const test of mended) console.log(`passes ${test}: take it off the list if it always does`);
+  for (const test of nowPassing) console.log(`passes ${test}: take it off the list if it always does`);
   for (const { test, message } of problems) console.log(`BAD    ${test}: ${message.slice(0, 1_000)}`);
   const skipped = outcomes.length - passed - problems.length - known.length;
   const seconds = ((performance.now() - began) / 1_000).toFixed(0);

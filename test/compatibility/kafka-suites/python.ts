@@ -63,16 +63,16 @@ export async function runPytest(
   { args, environment }: { readonly args: readonly string[]; readonly environment: Readonly<Record<string, string>> },
 ): Promise<readonly Outcome[]> {
   const { python, sources } = placeOf(suite);
-  const [told, log] = ['outcomes', 'log'].map((kind) => path.join(directory, `${suite.name}.${kind}`)) as [
+  const [resultFile, log] = ['outcomes', 'log'].map((kind) => path.join(directory, `${suite.name}.${kind}`)) as [
     string,
     string,
   ];
   const chosen = only === undefined ? [] : ['-k', only];
   const all = ['-m', 'pytest', '-p', 'outcomes', '-p', 'no:cacheprovider', ...args, ...chosen];
-  const env = { ...environment, OUTCOMES: told, PYTHONPATH: plugins, PYTHONDONTWRITEBYTECODE: '1' };
+  const env = { ...environment, OUTCOMES: resultFile, PYTHONPATH: plugins, PYTHONDONTWRITEBYTECODE: '1' };
   const code = await runProgram(python, all, { cwd: sources, env, log });
   const lines = fs
-    .readFileSync(told, 'utf8')
+    .readFileSync(resultFile, 'utf8')
     .split('\n')
     .filter((line) => line !== '')
     .map((line) => JSON.parse(line) as Line);

@@ -1,4 +1,4 @@
-import { judge } from './suite.js';
+import { evaluate } from './suite.js';
 import type { Outcome } from './suite.js';
 
 const outcome = (test: string, result: Outcome['result']): Outcome => ({ test, result, message: '' });
@@ -8,7 +8,7 @@ test('a failure is reported unless it is listed as expected, with a reason', () 
     ...[outcome('groups::join', 'failed'), outcome('groups::leave', 'failed'), outcome('groups::beat', 'passed')],
     ...[outcome('tls::login', 'failed'), outcome('tls::logout', 'skipped')],
   ];
-  const { problems, known, mended } = judge(outcomes, [
+  const { problems, known, nowPassing } = evaluate(outcomes, [
     { tests: ['groups::join', 'groups::beat'], reason: 'three brokers' },
     { tests: ['tls::*'], reason: 'no certificates' },
   ]);
@@ -17,13 +17,13 @@ test('a failure is reported unless it is listed as expected, with a reason', () 
     ['groups::join', 'three brokers'],
     ['tls::login', 'no certificates'],
   ]);
-  expect(mended).toEqual(['groups::beat']);
+  expect(nowPassing).toEqual(['groups::beat']);
 });
 
 test('a known flaky failure is matched by its message, and need not occur', () => {
   const differences = [{ tests: ['read'], reason: 'slow', message: /^nothing/, isRare: true }];
   const failed = (message: string): Outcome => ({ ...outcome('read', 'failed'), message });
-  expect(judge([outcome('read', 'passed')], differences)).toEqual({ problems: [], known: [], mended: [] });
-  expect(judge([failed('nothing came')], differences)).toMatchObject({ problems: [], known: [{ reason: 'slow' }] });
-  expect(judge([failed('twice')], differences)).toMatchObject({ problems: [{ message: 'twice' }], known: [] });
+  expect(evaluate([outcome('read', 'passed')], differences)).toEqual({ problems: [], known: [], nowPassing: [] });
+  expect(evaluate([failed('nothing came')], differences)).toMatchObject({ problems: [], known: [{ reason: 'slow' }] });
+  expect(evaluate([failed('twice')], differences)).toMatchObject({ problems: [{ message: 'twice' }], known: [] });
 });

@@ -48,28 +48,28 @@ export interface Suite {
   readonly differences: readonly Difference[];
 }
 
-export interface Verdict {
+export interface Evaluation {
   /** Failures that are not listed as known. */
   readonly problems: readonly Outcome[];
   readonly known: readonly { readonly outcome: Outcome; readonly reason: string }[];
   /** Listed as known failures but passing, so they should be removed from the list. */
-  readonly mended: readonly string[];
+  readonly nowPassing: readonly string[];
 }
 
-export function judge(outcomes: readonly Outcome[], differences: readonly Difference[]): Verdict {
+export function evaluate(outcomes: readonly Outcome[], differences: readonly Difference[]): Evaluation {
   const problems: Outcome[] = [];
   const known: { readonly outcome: Outcome; readonly reason: string }[] = [];
-  const mended: string[] = [];
+  const nowPassing: string[] = [];
   for (const outcome of outcomes) {
-    const own = differences.filter(({ tests }) => tests.some((name) => isMeant(name, outcome.test)));
+    const own = differences.filter(({ tests }) => tests.some((name) => matches(name, outcome.test)));
     if (outcome.result === 'failed') {
       const difference = own.find(({ message }) => message?.test(outcome.message) !== false);
       if (difference === undefined) problems.push(outcome);
       else known.push({ outcome, reason: difference.reason });
-    } else if (outcome.result === 'passed' && own.some(({ isRare }) => isRare !== true)) mended.push(outcome.test);
+    } else if (outcome.result === 'passed' && own.some(({ isRare }) => isRare !== true)) nowPassing.push(outcome.test);
   }
-  return { problems, known, mended };
+  return { problems, known, nowPassing };
 }
 
-const isMeant = (name: string, test: string): boolean =>
+const matches = (name: string, test: string): boolean =>
   name.endsWith('*') ? test.startsWith(name.slice(0, -1)) : test === name;

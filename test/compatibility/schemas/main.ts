@@ -43,9 +43,9 @@ async function main(): Promise<number> {
   };
   const problems: string[] = [];
   const compare = (what: string, found: readonly unknown[]) => {
-    const isRight = JSON.stringify(found) === JSON.stringify(ORDERS);
-    console.log(`${isRight ? 'good' : 'BAD '} ${what}`);
-    if (!isRight) problems.push(`${what}: ${JSON.stringify(found)}`);
+    const isEqual = JSON.stringify(found) === JSON.stringify(ORDERS);
+    console.log(`${isEqual ? 'good' : 'BAD '} ${what}`);
+    if (!isEqual) problems.push(`${what}: ${JSON.stringify(found)}`);
   };
   try {
     peer('write', 'python');

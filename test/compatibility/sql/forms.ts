@@ -34,12 +34,12 @@ export const LITERALS: Readonly<Record<Kind, readonly string[]>> = {
 const COMPARED: readonly Kind[] = ['whole', 'double', 'exact', 'text', 'time', 'date'];
 const ANY: readonly Kind[] = ['whole', 'double', 'exact', 'text', 'boolean', 'time', 'date', 'json', 'list'];
 
-const ofAll = (kinds: readonly Kind[], ...forms: readonly string[]): readonly string[] =>
+const forEachKind = (kinds: readonly Kind[], ...forms: readonly string[]): readonly string[] =>
   kinds.flatMap((kind) => forms.map((form) => form.replaceAll('{any}', `{${kind}}`)));
 
 /** Forms whose result has the same type as their operands. */
 const same = (kind: Kind): readonly string[] =>
-  ofAll(
+  forEachKind(
     [kind],
     'coalesce({any}, {any})',
     'nullif({any}, {any})',
@@ -47,7 +47,7 @@ const same = (kind: Kind): readonly string[] =>
     'CASE {whole} WHEN 1 THEN {any} WHEN 2 THEN {any} END',
   );
 const extremes = (kind: Kind): readonly string[] =>
-  ofAll([kind], 'greatest({any}, {any})', 'least({any}, {any}, {any})');
+  forEachKind([kind], 'greatest({any}, {any})', 'least({any}, {any}, {any})');
 
 export const FORMS: Readonly<Record<Kind, readonly string[]>> = {
   whole: [
@@ -192,9 +192,9 @@ export const FORMS: Readonly<Record<Kind, readonly string[]>> = {
     ...COMPARED.flatMap((kind) =>
       ['=', '<>', '<', '<=', '>', '>='].map((operator) => `({${kind}} ${operator} {${kind}})`),
     ),
-    ...ofAll(ANY, '({any} IS NULL)', '({any} IS NOT NULL)', '({any} IS DISTINCT FROM {any})', '({any} = {any})'),
-    ...ofAll(COMPARED, '({any} BETWEEN {any} AND {any})', '({any} NOT BETWEEN {any} AND {any})'),
-    ...ofAll(
+    ...forEachKind(ANY, '({any} IS NULL)', '({any} IS NOT NULL)', '({any} IS DISTINCT FROM {any})', '({any} = {any})'),
+    ...forEachKind(COMPARED, '({any} BETWEEN {any} AND {any})', '({any} NOT BETWEEN {any} AND {any})'),
+    ...forEachKind(
       COMPARED,
       '({any} IN ({any}, {any}))',
       '({any} NOT IN ({any}, {any}))',
@@ -280,12 +280,12 @@ export const FORMS: Readonly<Record<Kind, readonly string[]>> = {
 /** Aggregate forms by result type, for GROUP BY and OVER. */
 export const AGGREGATES: readonly string[] = [
   'count(*)',
-  ...ofAll(ANY, 'count({any})'),
-  ...ofAll(['whole', 'text', 'boolean', 'time'], 'count(DISTINCT {any})'),
-  ...ofAll(['whole', 'double', 'exact'], 'sum({any})', 'avg({any})', 'stddev({any})', 'var_pop({any})'),
-  ...ofAll(['whole', 'double', 'exact', 'text', 'time'], 'min({any})', 'max({any})'),
-  ...ofAll(['whole', 'double', 'exact'], 'percentile_cont(0.95) WITHIN GROUP (ORDER BY {any})'),
-  ...ofAll(['whole', 'double', 'text', 'time'], 'percentile_disc(0.5) WITHIN GROUP (ORDER BY {any})'),
+  ...forEachKind(ANY, 'count({any})'),
+  ...forEachKind(['whole', 'text', 'boolean', 'time'], 'count(DISTINCT {any})'),
+  ...forEachKind(['whole', 'double', 'exact'], 'sum({any})', 'avg({any})', 'stddev({any})', 'var_pop({any})'),
+  ...forEachKind(['whole', 'double', 'exact', 'text', 'time'], 'min({any})', 'max({any})'),
+  ...forEachKind(['whole', 'double', 'exact'], 'percentile_cont(0.95) WITHIN GROUP (ORDER BY {any})'),
+  ...forEachKind(['whole', 'double', 'text', 'time'], 'percentile_disc(0.5) WITHIN GROUP (ORDER BY {any})'),
   'percentile_cont(0.25) WITHIN GROUP (ORDER BY {double} DESC) FILTER (WHERE {boolean})',
   'percentile_cont(ARRAY[0, 0.5, 1]) WITHIN GROUP (ORDER BY b)',
   'percentile_disc(ARRAY[0, 0.3, 1]) WITHIN GROUP (ORDER BY b DESC)',

@@ -99,13 +99,13 @@ async function rowsOf(client: Client, text: string): Promise<readonly string[] |
   }
 }
 
-export interface Asked {
+export interface QuerySet {
   readonly seed: number;
   readonly queries: number;
 }
 
 export async function compareWithPostgres(
-  { seed, queries }: Asked,
+  { seed, queries }: QuerySet,
   clients: { readonly barnabas: BarnabasClient; readonly own: Client; readonly postgres: Client },
 ): Promise<Comparison> {
   const { own, postgres } = clients;

@@ -44,7 +44,7 @@ async function rowsOf(client: BarnabasClient, sql: string): Promise<readonly Row
 
 const sorted = (rows: readonly Row[]): readonly string[] => rows.map((row) => JSON.stringify(row)).sort();
 
-async function keptUnderKills(directory: string): Promise<readonly string[]> {
+async function checkTableAcrossKills(directory: string): Promise<readonly string[]> {
   const dataDir = path.join(directory, 'kept');
   let server = await Server.start({ dataDir });
   const { ports } = server;
@@ -104,7 +104,7 @@ async function main(): Promise<number> {
   console.log(`${compared} statements (seed ${seed}): ${differences.length} differ from PostgreSQL`);
   for (const difference of differences.slice(0, shown)) console.log(difference);
   if (kills === 0) return differences.length === 0 && doToolsWork ? 0 : 1;
-  const kept = await keptUnderKills(directory);
+  const kept = await checkTableAcrossKills(directory);
   console.log(`${kept.length === 0 ? 'good' : 'BAD '} a kept table after ${kills} kills of its node`);
   for (const problem of kept) console.log(problem);
   fs.rmSync(directory, { recursive: true });

@@ -48,7 +48,7 @@ export interface Case {
   readonly describe?: boolean;
 }
 
-export interface Answer {
+export interface CaseResult {
   readonly outputs?: Readonly<Record<string, readonly OutputRow[]>>;
   /** For each read its entries: key, or key@start of a window or session, and value. */
   readonly reads?: readonly (readonly (readonly [key: string, value: string])[])[];
@@ -67,7 +67,7 @@ const first = (value: string | null) => (value === null || value === '' ? null :
 const isEven = (value: string | null) => value !== null && value.length % 2 === 0;
 const add = (sum: string, value: string | null) => `${sum}${value}`.slice(-40);
 
-export async function runOurs(test: Case): Promise<Answer> {
+export async function runWithBarnabas(test: Case): Promise<CaseResult> {
   const builder = new StreamsBuilder(test.isOptimized === true ? { topologyOptimization: 'all' } : {});
   const made: unknown[] = [];
   const given = test.isByDefault === true ? {} : TEXT;
@@ -400,9 +400,9 @@ export function randomCase(seed: number): Case {
       ),
     () => {
       const from = pick(tables.filter((at) => steps[at]?.history === undefined));
-      const most = random.below(2) === 0 ? {} : { most: 1 + random.below(3) };
+      const max = random.below(2) === 0 ? {} : { most: 1 + random.below(3) };
       const wait = pick([0, 5, 20, 100]);
-      add({ op: 'suppress', from, wait, ...most }, wait === 0 ? tables : held);
+      add({ op: 'suppress', from, wait, ...max }, wait === 0 ? tables : held);
     },
     () => add({ op: 'regroup', from: pick(tables), how: pick(['count', 'reduce']) }, tables),
     () => {
@@ -437,8 +437,8 @@ export function randomCase(seed: number): Case {
       ),
   ];
   // Windows need many records of one stream before they differ.
-  const isOfWindows = random.below(3) === 0;
-  if (isOfWindows) makeWindows(0);
+  const isWindowed = random.below(3) === 0;
+  if (isWindowed) makeWindows(0);
   else for (let count = 1 + random.below(4); count > 0; count--) pick(makers)();
 
   const outputs: string[] = [];
@@ -453,7 +453,7 @@ export function randomCase(seed: number): Case {
     write(steps.length - 1);
   }
 
-  const topics = isOfWindows ? ['a'] : ['a', 'b', 't', 'u', ...(global === undefined ? [] : ['g', 'g'])];
+  const topics = isWindowed ? ['a'] : ['a', 'b', 't', 'u', ...(global === undefined ? [] : ['g', 'g'])];
   let time = random.below(30);
   const records = Array.from({ length: 5 + random.below(20) }, (): InputRow => {
     time += pick([0, 1, 1, 3, 8, 40]);

@@ -11,8 +11,8 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { isDeepStrictEqual, parseArgs } from 'node:util';
-import { randomCase, runOurs } from './cases.js';
-import type { Answer, Case } from './cases.js';
+import { randomCase, runWithBarnabas } from './cases.js';
+import type { CaseResult, Case } from './cases.js';
 
 const root = path.resolve(__dirname, '../../../..');
 const oracle = path.join(root, 'test/compatibility/streams/oracle');
@@ -44,15 +44,15 @@ async function main(): Promise<number> {
   });
   const [count, seed] = [Number(values.cases), Number(values.seed)];
   const java = spawn('java', ['-cp', compileOracle(), 'Oracle'], { stdio: ['pipe', 'pipe', 'ignore'] });
-  const answers = createInterface({ input: java.stdout })[Symbol.asyncIterator]();
-  const recorded: { readonly test: Case; readonly answer: Answer }[] = [];
+  const responses = createInterface({ input: java.stdout })[Symbol.asyncIterator]();
+  const recorded: { readonly test: Case; readonly answer: CaseResult }[] = [];
   let differences = 0;
   let refused = 0;
   for (let at = seed; at < seed + count; at++) {
     const test = randomCase(at);
     java.stdin.write(`${JSON.stringify(test)}\n`);
-    const { value: line } = await answers.next();
-    const theirs = JSON.parse(String(line)) as Answer;
+    const { value: line } = await responses.next();
+    const theirs = JSON.parse(String(line)) as CaseResult;
     if (theirs.error !== undefined) {
       refused += 1;
       if (process.env.SHOW_REFUSED !== undefined) console.log(at, theirs.error);
@@ -74,9 +74,9 @@ async function main(): Promise<number> {
   return differences === 0 ? 0 : 1;
 }
 
-async function attempt(test: Case): Promise<Answer> {
+async function attempt(test: Case): Promise<CaseResult> {
   try {
-    return await runOurs(test);
+    return await runWithBarnabas(test);
   } catch (error) {
     return { error: error instanceof Error ? (error.stack ?? error.message) : String(error) };
   }

@@ -25,10 +25,10 @@ export class Load {
   }
 
   /** Resolves with the problems found, once every written record has been read. */
-  async finish(patienceMs: number): Promise<readonly string[]> {
+  async finish(timeoutMs: number): Promise<readonly string[]> {
     this.#isWriting = false;
     await this.#writing;
-    const deadlineMs = performance.now() + patienceMs;
+    const deadlineMs = performance.now() + timeoutMs;
     while (this.#read.length < this.#acknowledged.length && performance.now() < deadlineMs) await pause(50);
     await this.client.close();
     await this.#reading;

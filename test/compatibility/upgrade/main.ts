@@ -18,7 +18,7 @@ import { oldRelease } from './old-release.js';
 const SHAPE = { controllers: 3, brokers: 3, gateways: 1 };
 const TRANSACTIONS = { name: 'transaction.version', level: 2 };
 /** How long the load may stall after a node has restarted. */
-const PATIENCE_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 const PROGRESS = 20;
 
 async function main(): Promise<number> {
@@ -38,7 +38,7 @@ async function main(): Promise<number> {
   });
   const { bootstrap } = cluster;
   const client = new BarnabasClient({ bootstrap, clientId: 'new' });
-  const turnOn = () => client.admin().updateFeatures([TRANSACTIONS]);
+  const enableTransactions = () => client.admin().updateFeatures([TRANSACTIONS]);
   try {
     const before = new old.BarnabasClient({ bootstrap, clientId: 'old' });
     const configs = { 'min.insync.replicas': '2' };
@@ -47,17 +47,17 @@ async function main(): Promise<number> {
     load.begin();
     const nodes = [...cluster.of('gateway'), ...cluster.of('controller'), ...cluster.of('broker')];
     for (const node of nodes) {
-      if (node === nodes.at(-1)) await refused('turning transactions on too early', turnOn, problems);
+      if (node === nodes.at(-1)) await refused('turning transactions on too early', enableTransactions, problems);
       await cluster.stop(node);
       upgraded.add(node.name);
       await cluster.startNode(node);
-      await goesOn(load, node.name, problems);
+      await waitForProgress(load, node.name, problems);
     }
     await refused('a transaction before they are on', () => transact(client), problems, 'UNSUPPORTED_VERSION');
-    await turnOn();
+    await enableTransactions();
     await transact(client);
     console.log('transactions are on, and work');
-    problems.push(...(await load.finish(PATIENCE_MS)));
+    problems.push(...(await load.finish(TIMEOUT_MS)));
     console.log(`${load.acknowledged} records of the old client`);
     await client.close();
     await cluster.stopAll();
@@ -72,7 +72,7 @@ async function main(): Promise<number> {
 }
 
 async function transact(client: BarnabasClient): Promise<void> {
-  const producer = client.producer({ transactionalId: 'upgrade', maxBlockMs: PATIENCE_MS });
+  const producer = client.producer({ transactionalId: 'upgrade', maxBlockMs: TIMEOUT_MS });
   try {
     await producer.transaction((open) => open.send({ topic: `${TOPIC}-after`, value: 'in a transaction' }));
   } finally {
@@ -94,9 +94,9 @@ async function refused(
   if (error?.errorName !== by) problems.push(`${what}: ${error?.message ?? 'nothing refuses it'}`);
 }
 
-async function goesOn(load: Load, node: string, problems: string[]): Promise<void> {
-  const [wanted, begunMs] = [load.acknowledged + PROGRESS, performance.now()];
-  while (load.acknowledged < wanted && performance.now() - begunMs < PATIENCE_MS)
+async function waitForProgress(load: Load, node: string, problems: string[]): Promise<void> {
+  const [wanted, startMs] = [load.acknowledged + PROGRESS, performance.now()];
+  while (load.acknowledged < wanted && performance.now() - startMs < TIMEOUT_MS)
     await new Promise((resolve) => setTimeout(resolve, 20));
   console.log(`${node} is upgraded: ${load.acknowledged} records so far`);
   if (load.acknowledged < wanted) problems.push(`nothing is written after the upgrade of ${node}`);

@@ -6,15 +6,15 @@ import { once } from 'node:events';
 import { statfsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Drill } from './drill.js';
-import type { Stage } from './stage.js';
+import type { DrillCluster } from './stage.js';
 
-const noMount = ({ disks }: Stage) =>
+const noMount = ({ disks }: DrillCluster) =>
   disks === undefined ? 'mounting a small file system needs root and mkfs.ext4' : undefined;
 const VALUE_BYTES = 900_000;
 const MERGE_MS = 1_000;
 /** Below the 5 % of BarnabasDiskFull. */
 const FREE_SHARE = 0.045;
-const SYNC_TAKES_MS = 700;
+const SYNC_DELAY_MS = 700;
 
 function freeShare(directory: string): number {
   const { bavail, bfree, blocks } = statfsSync(directory);
@@ -28,62 +28,62 @@ export const diskDrills: readonly Drill[] = [
     alerts: ['BarnabasDiskFilling', 'BarnabasDiskFull'],
     fault: 'a topic grows until 4 % of the disk are left',
     problem: noMount,
-    breakIt: async (stage) => {
-      await stage.client.admin().createTopics([
+    inject: async (drillCluster) => {
+      await drillCluster.client.admin().createTopics([
         {
           name: 'large',
           assignments: [[3]],
           configs: { 'min.insync.replicas': '1', 'compression.type': 'uncompressed' },
         },
       ]);
-      const producer = stage.client.producer();
-      const isFull = () => freeShare(stage.dataDir('b3')) <= FREE_SHARE;
+      const producer = drillCluster.client.producer();
+      const isFull = () => freeShare(drillCluster.dataDir('b3')) <= FREE_SHARE;
       while (!isFull()) {
         await producer.send({ topic: 'large', partition: 0, value: randomBytes(VALUE_BYTES) });
         // For a moment the database has its latest writes twice, in a file that it is about to remove.
         if (isFull()) await sleep(MERGE_MS);
       }
     },
-    cure: async (stage, page) => {
+    remedy: async (drillCluster, runbookPage) => {
       const names = { TOPIC: 'large', '=N': '=20000000' };
-      await page.run('barnabas configs alter --topic TOPIC --set retention.bytes=N', names);
+      await runbookPage.run('barnabas configs alter --topic TOPIC --set retention.bytes=N', names);
     },
   },
   {
     alerts: ['BarnabasReplicasOffline'],
     fault: 'a disk is full to the last byte',
     problem: noMount,
-    breakIt: (stage) => {
-      stage.disks?.fill({ dataDir: stage.dataDir('b3'), pid: undefined });
-      stage.write('clicks');
+    inject: (drillCluster) => {
+      drillCluster.disks?.fill({ dataDir: drillCluster.dataDir('b3'), pid: undefined });
+      drillCluster.write('clicks');
       return Promise.resolve();
     },
-    cure: async (stage) => {
-      stage.disks?.makeRoom({ dataDir: stage.dataDir('b3'), pid: undefined });
-      await stage.restart('b3');
-      await stage.inSync('clicks', [1, 2, 3]);
+    remedy: async (drillCluster) => {
+      drillCluster.disks?.freeDisk({ dataDir: drillCluster.dataDir('b3'), pid: undefined });
+      await drillCluster.restart('b3');
+      await drillCluster.inSync('clicks', [1, 2, 3]);
     },
   },
   {
     alerts: ['BarnabasDiskSlow'],
-    fault: `each sync of a broker takes ${SYNC_TAKES_MS} ms`,
+    fault: `each sync of a broker takes ${SYNC_DELAY_MS} ms`,
     problem: () => (spawnSync('strace', ['-V']).status === 0 ? undefined : 'delaying calls of a process needs strace'),
-    breakIt: (stage) => {
+    inject: (drillCluster) => {
       const calls = 'fsync,fdatasync';
       tracer = spawn(
         'strace',
         [
-          ...['-f', '-p', `${stage.pid('b1')}`, '-o', '/dev/null', '-e', `trace=${calls}`],
-          ...['-e', `inject=${calls}:delay_exit=${SYNC_TAKES_MS * 1_000}`],
+          ...['-f', '-p', `${drillCluster.pid('b1')}`, '-o', '/dev/null', '-e', `trace=${calls}`],
+          ...['-e', `inject=${calls}:delay_exit=${SYNC_DELAY_MS * 1_000}`],
         ],
         { stdio: 'ignore' },
       );
-      stage.afterwards(() => tracer?.kill('SIGINT'));
-      stage.write('clicks');
+      drillCluster.afterwards(() => tracer?.kill('SIGINT'));
+      drillCluster.write('clicks');
       return Promise.resolve();
     },
     // As the runbook says: stop whatever else uses the disk.
-    cure: async () => {
+    remedy: async () => {
       if (tracer === undefined || tracer.exitCode !== null) throw new Error('strace could not slow the disk down');
       tracer.kill('SIGINT');
       await once(tracer, 'exit');

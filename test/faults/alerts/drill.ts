@@ -9,44 +9,44 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { repository } from '../../support/node-process.js';
 import type { Prometheus } from './prometheus.js';
-import type { Stage } from './stage.js';
+import type { DrillCluster } from './stage.js';
 
 export interface Drill {
   readonly alerts: readonly string[];
   /** A short description of the fault. */
   readonly fault: string;
   /** Why the drill cannot run on this machine, or undefined if it can. */
-  readonly problem?: (stage: Stage) => string | undefined;
-  readonly breakIt: (stage: Stage) => Promise<void>;
+  readonly problem?: (drillCluster: DrillCluster) => string | undefined;
+  readonly inject: (drillCluster: DrillCluster) => Promise<void>;
   /** Follows the runbook. */
-  readonly cure: (stage: Stage, page: Page) => Promise<void>;
+  readonly remedy: (drillCluster: DrillCluster, runbookPage: Runbook) => Promise<void>;
 }
 
-const readPage = (name: string) => fs.readFileSync(path.join(repository, 'docs', name), 'utf8');
+const readDoc = (name: string) => fs.readFileSync(path.join(repository, 'docs', name), 'utf8');
 
-export class Page {
+export class Runbook {
   readonly #text: string;
 
   /** The runbook sections, and the operations guide that they link to. */
   constructor(
-    private readonly stage: Stage,
+    private readonly drillCluster: DrillCluster,
     alerts: readonly string[],
   ) {
-    const sections = readPage('runbooks.md').split(/^#{2,3} /m);
+    const sections = readDoc('runbooks.md').split(/^#{2,3} /m);
     const own = alerts.map((alert) => sections.find((section) => section.startsWith(`${alert}\n`)));
     const missing = alerts.filter((_, at) => own[at] === undefined);
     if (missing.length > 0) throw new Error(`docs/runbooks.md has no ${missing.join(', ')}`);
-    this.#text = [...own, readPage('operations.md')].join('\n');
+    this.#text = [...own, readDoc('operations.md')].join('\n');
   }
 
   /** Runs a runbook command, substituting names for its upper-case placeholders or example values. */
   async run(command: string, names: Readonly<Record<string, string>> = {}, isExpectedToFail = false): Promise<string> {
-    return this.stage.run(this.#filled(command, names), isExpectedToFail);
+    return this.drillCluster.run(this.#filled(command, names), isExpectedToFail);
   }
 
   /** The same for a command that reads standard input. */
   async runWith(input: string, command: string, names: Readonly<Record<string, string>>): Promise<string> {
-    return this.stage.run(this.#filled(command, names), false, input);
+    return this.drillCluster.run(this.#filled(command, names), false, input);
   }
 
   /** The same for a system command. */
@@ -70,28 +70,28 @@ export interface DrillTimes {
 /** Resolves with the time from fault to alert, and from remedy to resolution. Rejects on failure. */
 export async function play(
   drill: Drill,
-  stage: Stage,
+  drillCluster: DrillCluster,
   prometheus: Prometheus,
-  patienceMs: number,
+  timeoutMs: number,
 ): Promise<DrillTimes> {
   const { alerts } = drill;
-  const page = new Page(stage, alerts);
+  const runbookPage = new Runbook(drillCluster, alerts);
   const waitFor = async (what: string, holds: (firing: ReadonlySet<string>) => boolean): Promise<number> => {
-    const begunMs = performance.now();
+    const startMs = performance.now();
     for (;;) {
       const firing = await prometheus.firing();
-      const tookMs = performance.now() - begunMs;
+      const tookMs = performance.now() - startMs;
       if (holds(firing)) return tookMs;
-      if (tookMs > patienceMs)
+      if (tookMs > timeoutMs)
         throw new Error(`${what} after ${Math.round(tookMs / 1_000)} s; firing: ${[...firing].join(', ') || 'none'}`);
       await sleep(200);
     }
   };
   await waitFor('an alert fires before the fault', (firing) => alerts.every((alert) => !firing.has(alert)));
-  await drill.breakIt(stage);
+  await drill.inject(drillCluster);
   const fireMs = await waitFor('an alert has not fired', (firing) => alerts.every((alert) => firing.has(alert)));
-  await drill.cure(stage, page);
+  await drill.remedy(drillCluster, runbookPage);
   const clearMs = await waitFor('an alert still fires', (firing) => alerts.every((alert) => !firing.has(alert)));
-  stage.rest();
+  drillCluster.rest();
   return { fireMs, clearMs };
 }

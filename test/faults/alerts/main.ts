@@ -18,7 +18,7 @@ import { edgeDrills } from './edge-drills.js';
 import { play } from './drill.js';
 import { processDrills } from './process-drills.js';
 import { alertNames, Prometheus, prometheusProgram } from './prometheus.js';
-import { Stage } from './stage.js';
+import { DrillCluster } from './stage.js';
 
 const HELP = `npm run suite -- alerts [options]
 
@@ -51,19 +51,19 @@ async function main(): Promise<number> {
   const drills = all.filter(({ alerts }) => only === undefined || alerts.some((alert) => only.includes(alert)));
   const directory = mkdtempSync(path.join(os.tmpdir(), 'barnabas-alerts-'));
   const [port = 0] = await reservePorts(1);
-  let stage: Stage | undefined;
+  let drillCluster: DrillCluster | undefined;
   let prometheus: Prometheus | undefined;
   const seen = new Set<string>();
   let failures = 0;
   const close = async () => {
     await prometheus?.close();
-    await stage?.close();
+    await drillCluster?.close();
   };
   for (const signal of ['SIGINT', 'SIGTERM'] as const)
     process.once(signal, () => void close().then(() => process.exit(1)));
   try {
-    stage = await Stage.open(directory);
-    const { targets } = stage;
+    drillCluster = await DrillCluster.open(directory);
+    const { targets } = drillCluster;
     prometheus = await Prometheus.start({
       directory: path.join(directory, 'prometheus'),
       port,
@@ -72,19 +72,19 @@ async function main(): Promise<number> {
     });
     for (const drill of drills) {
       const name = `${drill.alerts.join(', ')}: ${drill.fault}`;
-      const problem = drill.problem?.(stage);
+      const problem = drill.problem?.(drillCluster);
       if (problem !== undefined) {
         console.log(`left out  ${name} (${problem})`);
         continue;
       }
       try {
-        const { fireMs, clearMs } = await play(drill, stage, prometheus, Number(values.patience) * 1_000);
+        const { fireMs, clearMs } = await play(drill, drillCluster, prometheus, Number(values.patience) * 1_000);
         for (const alert of drill.alerts) seen.add(alert);
         console.log(`good      ${name}; fired after ${seconds(fireMs)}, ended ${seconds(clearMs)} after the cure`);
       } catch (error) {
         failures++;
         console.log(`FAILED    ${name}: ${error instanceof Error ? error.message : String(error)}`);
-        await stage.heal().catch((again: unknown) => console.log('the cluster could not be healed:', again));
+        await drillCluster.heal().catch((again: unknown) => console.log('the cluster could not be healed:', again));
       }
     }
   } finally {

@@ -7,7 +7,7 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expectText } from './cluster-drills.js';
 import type { Drill } from './drill.js';
-import type { Stage } from './stage.js';
+import type { DrillCluster } from './stage.js';
 
 const CALLERS = 12;
 const FILES = 150;
@@ -19,105 +19,105 @@ let sockets: readonly Socket[] = [];
 
 /** Sends requests that are cheap to parse and expensive to serve, which keeps the gateway busy on any machine. */
 function keepBusy(address: string): () => Promise<void> {
-  const isOver = new AbortController();
-  const ask = async (): Promise<void> => {
-    while (!isOver.signal.aborted)
+  const isDone = new AbortController();
+  const request = async (): Promise<void> => {
+    while (!isDone.signal.aborted)
       await fetch(`http://${address}/metrics`).then(
-        (answer) => answer.arrayBuffer(),
+        (response) => response.arrayBuffer(),
         () => sleep(100),
       );
   };
-  const asking = Promise.all(Array.from({ length: CALLERS }, ask));
+  const callers = Promise.all(Array.from({ length: CALLERS }, request));
   return async () => {
-    isOver.abort();
-    await asking;
+    isDone.abort();
+    await callers;
   };
 }
 
 /** Kills gateway 2 each time its metrics have been scraped. */
-function keepRestarting(stage: Stage): () => Promise<void> {
-  let isOver = false;
+function keepRestarting(drillCluster: DrillCluster): () => Promise<void> {
+  let isDone = false;
   const restarting = (async () => {
-    while (!isOver) {
-      await stage.scraped('g2');
-      await stage.kill('g2');
-      await stage.start('g2');
+    while (!isDone) {
+      await drillCluster.scraped('g2');
+      await drillCluster.kill('g2');
+      await drillCluster.start('g2');
     }
   })();
   restarting.catch(() => undefined);
   return () => {
-    isOver = true;
+    isDone = true;
     return restarting;
   };
 }
 
-async function fillFiles(stage: Stage): Promise<void> {
-  const open = readdirSync(`/proc/${stage.pid('g2')}/fd`).length;
+async function fillFiles(drillCluster: DrillCluster): Promise<void> {
+  const open = readdirSync(`/proc/${drillCluster.pid('g2')}/fd`).length;
   const more = Math.max(0, Math.ceil(FILES * 0.9) - open);
-  sockets = Array.from({ length: more }, () => connect(stage.grpcPort('g2'), '127.0.0.1').on('error', () => {}));
+  sockets = Array.from({ length: more }, () => connect(drillCluster.grpcPort('g2'), '127.0.0.1').on('error', () => {}));
   await Promise.all(sockets.map((socket) => once(socket, 'connect')));
 }
 
-const certificates = (stage: Stage, days: number) =>
-  stage.run(`barnabas certs dev --directory ${path.join(stage.directory, 'certs')} --days ${days}`);
+const certificates = (drillCluster: DrillCluster, days: number) =>
+  drillCluster.run(`barnabas certs dev --directory ${path.join(drillCluster.directory, 'certs')} --days ${days}`);
 
 export const processDrills: readonly Drill[] = [
   {
     alerts: ['BarnabasProcessBusy'],
     fault: 'clients ask one gateway as fast as it answers',
-    breakIt: async (stage) => {
-      await stage.start('g2');
-      endCallers = keepBusy(stage.targets['g2'] ?? '');
-      stage.afterwards(() => endCallers());
+    inject: async (drillCluster) => {
+      await drillCluster.start('g2');
+      endCallers = keepBusy(drillCluster.targets['g2'] ?? '');
+      drillCluster.afterwards(() => endCallers());
     },
-    cure: async (stage) => {
+    remedy: async (drillCluster) => {
       await endCallers();
-      await stage.stop('g2');
+      await drillCluster.stop('g2');
     },
   },
   {
     alerts: ['BarnabasOpenFiles'],
     fault: 'connections take the files that a gateway may open',
     problem: onLinux,
-    breakIt: async (stage) => {
-      await stage.start('g2', { launcher: ['prlimit', `--nofile=${FILES}:${FILES}`] });
-      await fillFiles(stage);
+    inject: async (drillCluster) => {
+      await drillCluster.start('g2', { launcher: ['prlimit', `--nofile=${FILES}:${FILES}`] });
+      await fillFiles(drillCluster);
     },
-    cure: async (stage) => {
+    remedy: async (drillCluster) => {
       for (const socket of sockets) socket.destroy();
-      await stage.restart('g2', { launcher: ['prlimit', '--nofile=10000:10000'] });
-      await fillFiles(stage);
-      for (const socket of sockets) stage.afterwards(() => socket.destroy());
+      await drillCluster.restart('g2', { launcher: ['prlimit', '--nofile=10000:10000'] });
+      await fillFiles(drillCluster);
+      for (const socket of sockets) drillCluster.afterwards(() => socket.destroy());
     },
   },
   {
     alerts: ['BarnabasRestarts'],
     fault: 'a gateway ends again and again',
-    breakIt: async (stage) => {
-      await stage.restart('g2');
-      endRestarts = keepRestarting(stage);
-      stage.afterwards(() => endRestarts().catch(() => undefined));
+    inject: async (drillCluster) => {
+      await drillCluster.restart('g2');
+      endRestarts = keepRestarting(drillCluster);
+      drillCluster.afterwards(() => endRestarts().catch(() => undefined));
     },
-    cure: () => endRestarts(),
+    remedy: () => endRestarts(),
   },
   {
     alerts: ['BarnabasCertificateExpires'],
     fault: 'a certificate ends in five days',
-    breakIt: async (stage) => {
-      await certificates(stage, 5);
-      const certs = path.join(stage.directory, 'certs');
-      await stage.restart('g2', {
+    inject: async (drillCluster) => {
+      await certificates(drillCluster, 5);
+      const certs = path.join(drillCluster.directory, 'certs');
+      await drillCluster.restart('g2', {
         set: {
-          'gateway.listeners': `SSL://127.0.0.1:${stage.grpcPort('g2')}`,
+          'gateway.listeners': `SSL://127.0.0.1:${drillCluster.grpcPort('g2')}`,
           'ssl.keystore.location': path.join(certs, 'node.pem'),
           'ssl.truststore.location': path.join(certs, 'ca.pem'),
         },
       });
     },
-    cure: async (stage, page) => {
-      const file = path.join(stage.directory, 'certs', 'node.pem');
-      expectText(await page.shell('openssl x509 -enddate -noout -in FILE', { FILE: file }), 'notAfter');
-      await certificates(stage, 90);
+    remedy: async (drillCluster, runbookPage) => {
+      const file = path.join(drillCluster.directory, 'certs', 'node.pem');
+      expectText(await runbookPage.shell('openssl x509 -enddate -noout -in FILE', { FILE: file }), 'notAfter');
+      await certificates(drillCluster, 90);
     },
   },
 ];

@@ -89,8 +89,8 @@ export class Prometheus {
 
   /** Names of the alerts that fire now. */
   async firing(): Promise<ReadonlySet<string>> {
-    const answer = await fetch(`${this.url}/api/v1/alerts`);
-    const { data } = (await answer.json()) as {
+    const response = await fetch(`${this.url}/api/v1/alerts`);
+    const { data } = (await response.json()) as {
       readonly data: { readonly alerts: readonly { readonly state: string; readonly labels: { alertname: string } }[] };
     };
     return new Set(data.alerts.filter(({ state }) => state === 'firing').map(({ labels }) => labels.alertname));
@@ -98,8 +98,8 @@ export class Prometheus {
 
   /** The current value of an expression, for error messages. */
   async value(expression: string): Promise<string> {
-    const answer = await fetch(`${this.url}/api/v1/query?query=${encodeURIComponent(expression)}`);
-    const { data } = (await answer.json()) as { readonly data: { readonly result: readonly unknown[] } };
+    const response = await fetch(`${this.url}/api/v1/query?query=${encodeURIComponent(expression)}`);
+    const { data } = (await response.json()) as { readonly data: { readonly result: readonly unknown[] } };
     return JSON.stringify(data.result).slice(0, 500);
   }
 
@@ -110,7 +110,7 @@ export class Prometheus {
   }
 
   async #isReady(): Promise<boolean> {
-    const answer = await fetch(`${this.url}/-/ready`).catch(() => undefined);
-    return answer?.ok === true;
+    const response = await fetch(`${this.url}/-/ready`).catch(() => undefined);
+    return response?.ok === true;
   }
 }

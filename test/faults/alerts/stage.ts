@@ -37,7 +37,7 @@ const WAIT = { timeoutMs: 300_000, intervalMs: 200 };
 const WRITTEN = 24;
 const WRITE_EVERY_MS = 250;
 
-export class Stage {
+export class DrillCluster {
   readonly client: BarnabasClient;
   readonly #writers: (() => void)[] = [];
 
@@ -51,7 +51,7 @@ export class Stage {
     this.client = new BarnabasClient({ bootstrap: this.bootstrap, clientId: 'alerts' });
   }
 
-  static async open(directory: string): Promise<Stage> {
+  static async open(directory: string): Promise<DrillCluster> {
     const disks = smallDisk(path.join(directory, 'broker-3'));
     try {
       const cluster = await ProcessCluster.start({
@@ -62,7 +62,7 @@ export class Stage {
         isDirect: true,
         isDeferred: ({ name }) => name === 'gateway-2',
       });
-      return new Stage(directory, cluster, disks, await reservePort());
+      return new DrillCluster(directory, cluster, disks, await reservePort());
     } catch (error) {
       disks?.close();
       throw error;
@@ -188,7 +188,7 @@ export class Stage {
   /** After a failed drill: restarts all nodes, frees the disks, and resets gateway 2. */
   async heal(): Promise<void> {
     this.rest();
-    this.disks?.makeRoom({ dataDir: this.dataDir('b3'), pid: undefined });
+    this.disks?.freeDisk({ dataDir: this.dataDir('b3'), pid: undefined });
     for (const node of this.cluster.nodes) node.process?.signal('SIGCONT');
     await this.#node('g2').process?.kill();
     await Promise.all(FIRST.map((name) => this.start(name)));

@@ -38,7 +38,7 @@ export interface Anomaly {
   readonly detail: string;
 }
 
-export interface Verdict {
+export interface CheckResult {
   readonly anomalies: readonly Anomaly[];
   /** Apparent anomalies that the API documents as allowed. */
   readonly declared: readonly Anomaly[];
@@ -54,7 +54,7 @@ interface PartitionLog {
   readonly seen: Set<number>;
 }
 
-export function check(history: History): Verdict {
+export function check(history: History): CheckResult {
   return new Check(history).run();
 }
 
@@ -69,12 +69,12 @@ class Check {
     this.#history = history;
   }
 
-  run(): Verdict {
+  run(): CheckResult {
     for (const operation of this.#history) if (operation.kind === 'send') this.#index(operation);
     for (const operation of this.#history) if (operation.kind === 'poll') this.#observe(operation);
-    this.#judgeSends();
-    this.#judgeValues();
-    this.#judgePolls();
+    this.#checkSends();
+    this.#checkValues();
+    this.#checkPolls();
     return { anomalies: this.#anomalies, declared: this.#declared };
   }
 
@@ -125,7 +125,7 @@ class Check {
     }
   }
 
-  #judgeSends(): void {
+  #checkSends(): void {
     const last = new Map<string, { readonly offset: number; readonly value: number }>();
     for (const send of this.#history) {
       if (send.kind !== 'send') continue;
@@ -142,7 +142,7 @@ class Check {
         }
         last.set(stream, { offset, value });
       });
-      this.#judgeContiguity(send, places);
+      this.#checkContiguity(send, places);
     }
   }
 
@@ -154,7 +154,7 @@ class Check {
     return this.#log(send.partition).finalOffsets.get(value)?.[0];
   }
 
-  #judgeContiguity(send: Send, places: readonly (number | undefined)[]): void {
+  #checkContiguity(send: Send, places: readonly (number | undefined)[]): void {
     for (let index = 1; index < places.length; index++) {
       const [previous, offset] = [places[index - 1], places[index]];
       if (previous === undefined || offset === undefined || offset <= previous + 1) continue;
@@ -163,7 +163,7 @@ class Check {
     }
   }
 
-  #judgeValues(): void {
+  #checkValues(): void {
     const hasReaders = this.#history.some((operation) => operation.kind === 'poll' && operation.process !== FINAL);
     for (const [value, send] of this.#sendOf) {
       const { partition, process } = send;
@@ -200,7 +200,7 @@ class Check {
     }
   }
 
-  #judgePolls(): void {
+  #checkPolls(): void {
     const last = new Map<string, number>();
     const known = new Map(
       [...this.#logs].map(([partition, { valueAt }]) => [partition, Float64Array.from(valueAt.keys()).sort()]),

@@ -134,7 +134,7 @@ class Failover {
 
   /** All replicas in sync, and one broker leading everything. */
   async #ready(): Promise<ClusterNode> {
-    const begunMs = performance.now();
+    const startMs = performance.now();
     const admin = this.#client.admin();
     for (;;) {
       const partitions = this.#client.router.view.topic(TOPIC)?.partitions ?? [];
@@ -144,7 +144,7 @@ class Failover {
       const [id = -1, led = 0] = [...leaders].sort(([, a], [, b]) => b - a)[0] ?? [];
       const node = this.cluster.broker(id);
       if (outOfSync === 0 && led === partitions.length && node?.isRunning === true) return node;
-      if (performance.now() - begunMs > READY_MS) {
+      if (performance.now() - startMs > READY_MS) {
         throw new Error(
           `after ${READY_MS} ms ${outOfSync} partitions are out of sync; leaders: ${JSON.stringify([...leaders])}`,
         );
@@ -170,9 +170,9 @@ class Failover {
 
   async #shutdown(leader: ClusterNode): Promise<string> {
     const latencies = this.#load.collect();
-    const begunMs = performance.now();
+    const startMs = performance.now();
     await this.cluster.stop(leader);
-    const stoppedMs = performance.now() - begunMs;
+    const stoppedMs = performance.now() - startMs;
     // The new leader acknowledges the records that were sent just before the end.
     await sleep(1_000);
     this.#load.endCollecting();

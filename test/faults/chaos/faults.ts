@@ -130,7 +130,7 @@ export function cutOff(
   { network }: ProcessCluster,
   victim: string,
   others: readonly string[],
-  fromWhom: string,
+  peersLabel: string,
 ): RunningFault {
   const links = others.flatMap((other) =>
     linksOf(direction, victim, other).map(([one, two]) => network.link(one, two)),
@@ -138,10 +138,10 @@ export function cutOff(
   for (const link of links) link.cut();
   const way = direction === 'both' ? '' : `, one way (${direction} it)`;
   return {
-    victim: `${victim} from ${fromWhom}${way}`,
+    victim: `${victim} from ${peersLabel}${way}`,
     undo: () => {
       if (withReset) for (const other of others) network.reset(victim, other);
-      for (const link of links) link.mend();
+      for (const link of links) link.restore();
       network.dialPending();
       return Promise.resolve();
     },
@@ -183,7 +183,7 @@ async function fillDisk(
     victim: node.name,
     undo: async () => {
       const isTheSame = node.process === process && !process.hasExited;
-      disks.makeRoom({ dataDir, pid: isTheSame ? process.pid : undefined });
+      disks.freeDisk({ dataDir, pid: isTheSame ? process.pid : undefined });
       await cluster.stop(node);
       await cluster.startNode(node);
     },

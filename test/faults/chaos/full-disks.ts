@@ -23,7 +23,7 @@ export interface FullDisks {
   /** Before the broker starts for the first time. */
   prepare(dataDir: string): void;
   fill(owner: DiskOwner): void;
-  makeRoom(owner: DiskOwner): void;
+  freeDisk(owner: DiskOwner): void;
   /** Called after all processes have exited. */
   close(): void;
 }
@@ -75,7 +75,7 @@ export class SmallFileSystems implements FullDisks {
     }
   }
 
-  makeRoom({ dataDir }: DiskOwner): void {
+  freeDisk({ dataDir }: DiskOwner): void {
     rmSync(ballastOf(dataDir), { force: true });
   }
 
@@ -96,7 +96,7 @@ class FileSizeLimits implements FullDisks {
     limit(pid, String(FULL_DISK_BYTES));
   }
 
-  makeRoom({ pid }: DiskOwner): void {
+  freeDisk({ pid }: DiskOwner): void {
     limit(pid, 'unlimited');
   }
 

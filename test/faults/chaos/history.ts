@@ -26,7 +26,7 @@ export interface Begin {
 }
 
 /** The client is about to request the commit. From now on, the transaction's records may be read. */
-export interface Ask {
+export interface CommitRequest {
   readonly kind: 'ask';
   readonly transaction: number;
 }
@@ -46,7 +46,7 @@ export interface Assign {
   readonly process: string;
 }
 
-export type Operation = Send | Poll | Assign | Begin | Ask;
+export type Operation = Send | Poll | Assign | Begin | CommitRequest;
 
 /** The reader that reads every partition from the beginning at the end of the run. */
 export const FINAL = 'final';

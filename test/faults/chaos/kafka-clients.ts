@@ -40,7 +40,7 @@ function named(thrown: unknown): BarnabasError {
 /** Sends one batch at a time, because a kafkajs retry can give two in-flight batches the same sequence number. */
 export class KafkaWriter implements Writer {
   readonly #pace: Pace;
-  #lives = 1;
+  #incarnations = 1;
 
   constructor(private readonly options: WriterOptions) {
     this.#pace = new Pace(options.recordsPerSecond);
@@ -62,7 +62,7 @@ export class KafkaWriter implements Writer {
       // A failed send may still have been appended.
       await producer.disconnect().catch(() => undefined);
       await pause(PAUSE_AFTER_ERROR_MS);
-      this.#lives += 1;
+      this.#incarnations += 1;
       producer = await this.#open();
     }
     await producer.disconnect().catch(() => undefined);
@@ -82,12 +82,12 @@ export class KafkaWriter implements Writer {
   /** Returns false if the producer cannot continue. */
   async #write(producer: Producer, partition: number, count: number): Promise<boolean> {
     const { name, recorder, topic } = this.options;
-    const process = `${name}.${this.#lives}`;
+    const process = `${name}.${this.#incarnations}`;
     const send = recorder.send({ process, partition, mayDuplicate: false, isContiguous: true }, count);
     const messages = send.values.map((value) => ({ partition, value: encodeValue(value) }));
     try {
-      const [answer] = await producer.send({ topic, messages, timeout: REQUEST_TIMEOUT_MS });
-      recorder.acknowledge(send, Number(answer?.baseOffset ?? -1));
+      const [response] = await producer.send({ topic, messages, timeout: REQUEST_TIMEOUT_MS });
+      recorder.acknowledge(send, Number(response?.baseOffset ?? -1));
       return true;
     } catch (error) {
       recorder.fail(send, named(error));
@@ -101,12 +101,12 @@ export class KafkaGroupReader implements Reader {
   readonly #consumers = new Set<Consumer>();
   readonly #next: number[];
   readonly #given = new Set<number>();
-  readonly #givenAtMs = new Map<number, number>();
+  readonly #deliveredAtMs = new Map<number, number>();
   /** The longest time in which no member received a partition's records while it was being written. */
   longestPauseMs = 0;
   #ends: readonly number[] | undefined;
   #finish: () => void = () => undefined;
-  #isOver = false;
+  #isDone = false;
 
   constructor(
     private readonly options: ReaderOptions,
@@ -122,13 +122,13 @@ export class KafkaGroupReader implements Reader {
     const names = Array.from({ length: this.members }, (_, index) => `${this.options.name}-${index + 1}`);
     await Promise.all(names.map((name) => this.#join(name)));
     await finished;
-    this.#isOver = true;
+    this.#isDone = true;
     await Promise.all([...this.#consumers].map((consumer) => consumer.disconnect().catch(() => undefined)));
   }
 
   drain(ends: readonly number[]): void {
     this.#ends = ends;
-    this.#look();
+    this.#poll();
   }
 
   stop(): void {
@@ -143,7 +143,7 @@ export class KafkaGroupReader implements Reader {
     return acknowledged.filter((value) => !this.#given.has(value));
   }
 
-  #look(): void {
+  #poll(): void {
     if (this.#ends?.every((end, partition) => (this.#next[partition] ?? 0) >= end) === true) this.#finish();
   }
 
@@ -159,25 +159,25 @@ export class KafkaGroupReader implements Reader {
     consumer.on(consumer.events.GROUP_JOIN, () => recorder.assign(name));
     consumer.on(consumer.events.CRASH, ({ payload: { error } }) => {
       recorder.error(name, named(error));
-      if (this.#isOver) return;
+      if (this.#isDone) return;
       // Replaces the consumer, like a restarted service.
       this.#consumers.delete(consumer);
       void consumer.disconnect().catch(() => undefined);
       const next = pause(PAUSE_AFTER_ERROR_MS).then(() => this.#join(name));
       next.catch((error: unknown) => recorder.problem(`${name} cannot join again: ${String(error)}`));
     });
-    for (let isThere = false; !isThere && !this.#isOver; ) {
+    for (let exists = false; !exists && !this.#isDone; ) {
       try {
         await consumer.connect();
         await consumer.subscribe({ topic, fromBeginning: true });
-        isThere = true;
+        exists = true;
       } catch {
         // kafkajs keeps a connection whose first request has timed out, and cannot use it.
         await consumer.disconnect().catch(() => undefined);
         await pause(PAUSE_AFTER_ERROR_MS);
       }
     }
-    if (this.#isOver) return;
+    if (this.#isDone) return;
     await consumer.run({
       eachBatch: async ({ batch: { partition, messages } }) => {
         const offsets = messages.map(({ offset }) => Number(offset));
@@ -185,10 +185,10 @@ export class KafkaGroupReader implements Reader {
         recorder.poll({ process: name, partition, offsets, values });
         for (const value of values) this.#given.add(value);
         const nowMs = performance.now();
-        this.longestPauseMs = Math.max(this.longestPauseMs, nowMs - (this.#givenAtMs.get(partition) ?? nowMs));
-        this.#givenAtMs.set(partition, nowMs);
+        this.longestPauseMs = Math.max(this.longestPauseMs, nowMs - (this.#deliveredAtMs.get(partition) ?? nowMs));
+        this.#deliveredAtMs.set(partition, nowMs);
         this.#next[partition] = Math.max(this.#next[partition] ?? 0, (offsets.at(-1) ?? -1) + 1);
-        this.#look();
+        this.#poll();
       },
     });
   }

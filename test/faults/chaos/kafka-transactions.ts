@@ -15,16 +15,16 @@ import { SeededRandom } from '@barnabas/common';
 import { CONSUMER_OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC } from '@barnabas/protocol';
 import { chosen, endWith, helpOf, runOptions, settingsOf, withDataDirectory } from '../../support/long-run.js';
 import { ProcessCluster } from '../../support/process-cluster.js';
-import { canTellOwners } from '../../support/socket-owner.js';
-import { bringFaults, clock } from './bring-faults.js';
+import { canFindSocketOwners } from '../../support/socket-owner.js';
+import { injectFaults, clock } from './bring-faults.js';
 import { KAFKA_CLIENTS, producersOf } from './kafka-producers.js';
 import { KafkaTransactionalWriter } from './kafka-transactional-writer.js';
 import { describe, planFaults } from './plan.js';
 import type { Recorder } from './recorder.js';
-import { tally, told } from './tally.js';
+import { tally, formatCounts } from './tally.js';
 import { createTopics } from './topics.js';
 import {
-  beginTransactionFault,
+  startTransactionFault,
   DEFAULT_TRANSACTION_FAULTS,
   durationOf,
   TRANSACTION_FAULTS,
@@ -53,10 +53,10 @@ const SETTINGS = {
   'offsets.topic.num.partitions': 3,
 };
 /** How long the cluster may take to recover, and producers and readers to finish. */
-const PATIENCE_MS = 180_000;
-const CALM_MS = 60_000;
+const TIMEOUT_MS = 180_000;
+const RECOVERY_TIMEOUT_MS = 60_000;
 const OFFSET_POLL_MS = 500;
-const SHOWN_ANOMALIES = 20;
+const MAX_SHOWN_ANOMALIES = 20;
 
 const { values } = parseArgs({
   options: {
@@ -76,7 +76,7 @@ async function main(): Promise<number> {
     console.log(values.help ? HELP : plan.map(describe).join('\n'));
     return 0;
   }
-  if (!canTellOwners) {
+  if (!canFindSocketOwners) {
     console.log('This suite needs Linux, where /proc shows which process owns a connection. Nothing was run.');
     return 0;
   }
@@ -138,17 +138,17 @@ async function main(): Promise<number> {
         client,
         topics: [TRANSACTIONS_TOPIC, TRANSACTION_STATE_TOPIC, CONSUMER_OFFSETS_TOPIC],
       };
-      const faults = await bringFaults({
+      const faults = await injectFaults({
         plan,
         startedMs,
         totalMs,
-        calmMs: CALM_MS,
-        begin: (fault) => beginTransactionFault(fault, context),
+        recoveryTimeoutMs: RECOVERY_TIMEOUT_MS,
+        begin: (fault) => startTransactionFault(fault, context),
         watch: watchCommits,
         figures: () => `${writers.map(({ counts }) => counts.committed).join(', ')} committed`,
         onProblem: (text) => recorder.problem(`${clock(startedMs)} ${text}`),
       });
-      console.log(`faults: ${told(faults)}`);
+      console.log(`faults: ${formatCounts(faults)}`);
       for (const node of cluster.nodes) node.process?.signal('SIGCONT');
       await cluster.startAll();
       await eventually(watchCommits(), 'all producers commit again');
@@ -227,9 +227,9 @@ class OffsetChecker {
 }
 
 async function eventually(holds: () => boolean, condition: string): Promise<void> {
-  for (const deadlineMs = performance.now() + PATIENCE_MS; !holds(); await sleep(50)) {
+  for (const deadlineMs = performance.now() + TIMEOUT_MS; !holds(); await sleep(50)) {
     if (performance.now() > deadlineMs)
-      throw new Error(`Timed out after ${PATIENCE_MS / 1000} s waiting until ${condition}`);
+      throw new Error(`Timed out after ${TIMEOUT_MS / 1000} s waiting until ${condition}`);
   }
 }
 
@@ -241,16 +241,16 @@ async function finished(work: Promise<void>, condition: string): Promise<void> {
 
 function report(load: TransactionsLoad, writers: readonly KafkaTransactionalWriter[], dataDir: string): number {
   const { history, problems, sent, totalAcknowledged } = load.recorder;
-  const { anomalies } = load.judge();
+  const { anomalies } = load.checkResults();
   for (const { name, counts, errors } of writers) {
     console.log(
-      `${name}: ${counts.committed} committed, ${counts.aborted} aborted, ${counts.producers} producers, errors: ${told(errors)}`,
+      `${name}: ${counts.committed} committed, ${counts.aborted} aborted, ${counts.producers} producers, errors: ${formatCounts(errors)}`,
     );
   }
   console.log(
     `${sent} records sent, ${totalAcknowledged} committed, anomalies: ${tally(anomalies.map(({ kind }) => kind))}`,
   );
-  for (const { kind, detail } of anomalies.slice(0, SHOWN_ANOMALIES)) console.log(`  ${kind}: ${detail}`);
+  for (const { kind, detail } of anomalies.slice(0, MAX_SHOWN_ANOMALIES)) console.log(`  ${kind}: ${detail}`);
   for (const problem of problems) console.log(`  problem: ${problem}`);
   if (anomalies.length + problems.length === 0) {
     console.log('GOOD');

@@ -17,7 +17,7 @@ export class Latencies {
   }
 
   toString(): string {
-    const [least, p50, p90, p99, most] = [0, 0.5, 0.9, 0.99, 1].map((share) => Math.round(this.percentile(share)));
-    return `min ${least}, p50 ${p50}, p90 ${p90}, p99 ${p99}, max ${most} ms (${this.count})`;
+    const [min, p50, p90, p99, max] = [0, 0.5, 0.9, 0.99, 1].map((share) => Math.round(this.percentile(share)));
+    return `min ${min}, p50 ${p50}, p90 ${p90}, p99 ${p99}, max ${max} ms (${this.count})`;
   }
 }

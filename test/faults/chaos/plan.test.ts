@@ -26,15 +26,15 @@ it('schedules only the requested kinds of fault', () =>
   ));
 
 it('applies a custom duration to one kind of fault without changing the others', () => {
-  const most = 40_000;
-  const durationOf = (kind: string) => (kind === 'pause-broker' ? { least: most - 1_000, most } : undefined);
+  const max = 40_000;
+  const durationOf = (kind: string) => (kind === 'pause-broker' ? { min: max - 1_000, max } : undefined);
   const kinds = FAULT_KINDS.slice();
   const stretched = planFaults({ random: new SeededRandom(1), totalMs: 600_000, kinds, durationOf });
   const pauses = stretched.filter(({ kind }) => kind === 'pause-broker');
   expect(pauses.length).toBeGreaterThan(0);
   for (const { durationMs } of pauses) {
-    expect(durationMs).toBeGreaterThanOrEqual(most - 1_000);
-    expect(durationMs).toBeLessThanOrEqual(most);
+    expect(durationMs).toBeGreaterThanOrEqual(max - 1_000);
+    expect(durationMs).toBeLessThanOrEqual(max);
   }
   const first = stretched.findIndex(({ kind }) => kind === 'pause-broker');
   expect(stretched.slice(0, first)).toEqual(plan(1).slice(0, first));

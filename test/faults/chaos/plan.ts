@@ -77,13 +77,13 @@ export interface PlanOptions<Kind extends string> {
 
 /** In milliseconds. */
 export interface Span {
-  readonly least: number;
-  readonly most: number;
+  readonly min: number;
+  readonly max: number;
 }
 
 const FIRST_AT_MS = 3_000;
-const PAUSE_MS = { least: 2_000, most: 9_000 };
-const DURATION_MS = { least: 300, most: 9_000 };
+const PAUSE_MS = { min: 2_000, max: 9_000 };
+const DURATION_MS = { min: 300, max: 9_000 };
 /** Some faults begin while the one before has not ended. */
 const OVERLAPPING = 0.25;
 
@@ -93,7 +93,7 @@ export function planFaults<Kind extends string = FaultKind>({
   kinds,
   durationOf = () => undefined,
 }: PlanOptions<Kind>): readonly PlannedFault<Kind>[] {
-  const between = ({ least, most }: Span) => least + random.below(most - least);
+  const between = ({ min, max }: Span) => min + random.below(max - min);
   const plan: PlannedFault<Kind>[] = [];
   let overlaps = false;
   for (let atMs = FIRST_AT_MS; atMs < totalMs; ) {
@@ -116,9 +116,9 @@ export function planFaults<Kind extends string = FaultKind>({
   return plan;
 }
 
-function rescale(drawnMs: number, { least, most }: Span): number {
-  const share = (drawnMs - DURATION_MS.least) / (DURATION_MS.most - DURATION_MS.least);
-  return Math.round(least + share * (most - least));
+function rescale(drawnMs: number, { min, max }: Span): number {
+  const share = (drawnMs - DURATION_MS.min) / (DURATION_MS.max - DURATION_MS.min);
+  return Math.round(min + share * (max - min));
 }
 
 /** A readable description of the fault. */

@@ -23,7 +23,7 @@ export interface WriterOptions {
   /** How the TypeScript client routes requests to leaders. */
   readonly route?: Route;
   /** While this returns true, the readers are far behind and no new records are sent. */
-  readonly isFarAhead?: () => boolean;
+  readonly isBacklogged?: () => boolean;
 }
 
 export interface Writer {
@@ -58,7 +58,7 @@ export class DirectWriter implements Writer {
       topic,
       lingerMs = 2,
       route = 'leaders',
-      isFarAhead = () => false,
+      isBacklogged = () => false,
     } = this.options;
     const client = new BarnabasClient({ bootstrap, clientId: name, requestTimeoutMs: REQUEST_TIMEOUT_MS, route });
     const producer = client.producer({
@@ -71,7 +71,7 @@ export class DirectWriter implements Writer {
     let partition = 0;
     while (this.#pace.isRunning) {
       const next = await this.#pace.next();
-      for (let due = isFarAhead() ? 0 : next; due > 0; due--) {
+      for (let due = isBacklogged() ? 0 : next; due > 0; due--) {
         partition = (partition + 1) % recorder.partitions;
         const send = recorder.send({ process: name, partition, mayDuplicate: !this.isIdempotent, isContiguous: true });
         producer.send({ topic, partition, value: encodeValue(send.values[0] ?? -1) }).then(
@@ -112,19 +112,19 @@ export class ThinWriter implements Writer {
   async run(): Promise<void> {
     const { name, recorder, bootstrap, topic } = this.options;
     const connector = createConnector({ clientId: name });
-    let lives = 1;
+    let incarnations = 1;
     for (let n = 0; this.#isRunning; n++) {
       const partition = n % recorder.partitions;
-      const process = `${name}.${lives}`;
+      const process = `${name}.${incarnations}`;
       const send = recorder.send({ process, partition, mayDuplicate: false, isContiguous: false }, RECORDS_PER_ENTRY);
-      const address = bootstrap[lives % bootstrap.length] ?? '';
+      const address = bootstrap[incarnations % bootstrap.length] ?? '';
       try {
         const stub = connector.channel(address).client(v1.LogServiceDefinition);
         const { results } = await stub.produce(thinRequest(topic, send), { timeoutMs: THIN_TIMEOUT_MS + 5_000 });
         recorder.acknowledge(send, offsetOf(results[0]));
       } catch (error) {
         recorder.fail(send, error);
-        lives++;
+        incarnations++;
       }
       for (let due = 0; due === 0 && this.#isRunning; ) due = await this.#pace.next();
     }
@@ -146,7 +146,7 @@ export class ThinStreamWriter implements Writer {
   readonly #connector: Connector;
   readonly #waiting = new Map<number, Send>();
   #stream: MessageStream<v1.ProduceStreamResponse, v1.ProduceStreamRequest> | undefined;
-  #lives = 0;
+  #incarnations = 0;
   #nextId = 1;
   #wake: () => void = () => {};
 
@@ -166,7 +166,7 @@ export class ThinStreamWriter implements Writer {
       for (let due = await this.#pace.next(); due > 0 && this.#waiting.size < MAX_STREAM_IN_FLIGHT; due--) {
         partition = (partition + 1) % recorder.partitions;
         const stream = this.#stream ?? this.#open();
-        const process = `${name}.${this.#lives}`;
+        const process = `${name}.${this.#incarnations}`;
         const send = recorder.send({ process, partition, mayDuplicate: false, isContiguous: false }, RECORDS_PER_ENTRY);
         const correlationId = this.#nextId++;
         this.#waiting.set(correlationId, send);
@@ -186,7 +186,7 @@ export class ThinStreamWriter implements Writer {
 
   #open(): MessageStream<v1.ProduceStreamResponse, v1.ProduceStreamRequest> {
     const { bootstrap } = this.options;
-    const address = bootstrap[++this.#lives % bootstrap.length] ?? '';
+    const address = bootstrap[++this.#incarnations % bootstrap.length] ?? '';
     const stream = this.#connector.channel(address).client(v1.LogServiceDefinition).produceStream();
     this.#stream = stream;
     stream.handle({

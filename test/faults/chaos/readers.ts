@@ -28,7 +28,7 @@ export interface Reader {
   stop(): void;
 }
 
-const MOVE_AFTER_MS = { least: 4_000, most: 20_000 };
+const MOVE_AFTER_MS = { min: 4_000, max: 20_000 };
 const MOVE_BACK_RECORDS = 2_000;
 const PAUSE_AFTER_ERROR_MS = 200;
 
@@ -64,7 +64,7 @@ export class DirectReader implements Reader {
   drain(ends: readonly number[]): void {
     this.#ends = ends;
     // No further record may arrive to trigger this check.
-    if (this.#isThere) this.stop();
+    if (this.#exists) this.stop();
   }
 
   stop(): void {
@@ -74,7 +74,7 @@ export class DirectReader implements Reader {
 
   async run(): Promise<void> {
     await this.#move(() => 0);
-    while (!this.#isStopped && !this.#isThere) {
+    while (!this.#isStopped && !this.#exists) {
       try {
         if (await this.#readUntilMove()) await this.#move((partition) => this.#earlier(partition));
       } catch (thrown) {
@@ -86,7 +86,7 @@ export class DirectReader implements Reader {
     await this.#client.close();
   }
 
-  get #isThere(): boolean {
+  get #exists(): boolean {
     return this.#ends?.every((end, partition) => (this.#next[partition] ?? 0) >= end) ?? false;
   }
 
@@ -105,15 +105,15 @@ export class DirectReader implements Reader {
     await this.#consumer.assign(assignment);
     recorder.assign(name);
     for (const { partition, position } of assignment) this.#next[partition] = position.offset;
-    const { least, most } = MOVE_AFTER_MS;
-    this.#moveAtMs = performance.now() + least + this.random.below(most - least);
+    const { min, max } = MOVE_AFTER_MS;
+    this.#moveAtMs = performance.now() + min + this.random.below(max - min);
   }
 
   /** Returns true when it is time to seek. */
   async #readUntilMove(): Promise<boolean> {
     for await (const batch of this.#consumer.batches()) {
       this.#take(batch);
-      if (this.#isStopped || this.#isThere) return false;
+      if (this.#isStopped || this.#exists) return false;
       if (this.#ends === undefined && performance.now() > this.#moveAtMs) return true;
     }
     return false;
@@ -150,7 +150,7 @@ export class ThinReader implements Reader {
 
   drain(ends: readonly number[]): void {
     this.#ends = ends;
-    this.#next.forEach((_, partition) => this.#isThere(partition) && this.#cancelAll());
+    this.#next.forEach((_, partition) => this.#exists(partition) && this.#cancelAll());
   }
 
   stop(): void {
@@ -167,14 +167,14 @@ export class ThinReader implements Reader {
     for (const cancel of [...this.#cancels]) cancel();
   }
 
-  #isThere(partition: number): boolean {
+  #exists(partition: number): boolean {
     const end = this.#ends?.[partition];
     return end !== undefined && (this.#next[partition] ?? 0) >= end;
   }
 
   async #readPartition(partition: number): Promise<void> {
     const { bootstrap, recorder, name } = this.options;
-    for (let turn = partition; !this.#isStopped && !this.#isThere(partition); turn++) {
+    for (let turn = partition; !this.#isStopped && !this.#exists(partition); turn++) {
       const error = await this.#consume(bootstrap[turn % bootstrap.length] ?? '', partition);
       if (error === undefined || this.#isStopped) continue;
       recorder.error(name, error);
@@ -210,7 +210,7 @@ export class ThinReader implements Reader {
           recorder.poll({ process: name, partition, offsets, values: records.map(({ value }) => decodeValue(value)) });
           // An empty response still shows that the partition is readable.
           this.#next[partition] = (offsets.at(-1) ?? (this.#next[partition] ?? 0) - 1) + 1;
-          if (this.#isThere(partition)) cancel();
+          if (this.#exists(partition)) cancel();
         },
         onClose: (error) => end(error),
       });

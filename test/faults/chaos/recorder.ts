@@ -1,6 +1,6 @@
 /** Records the workload's operations, as a history for the checker and as statistics for the report. */
 import { toBarnabasError } from '@barnabas/protocol';
-import type { Ask, Assign, Begin, Operation, Poll, Send } from './history.js';
+import type { CommitRequest, Assign, Begin, Operation, Poll, Send } from './history.js';
 
 export class Recorder {
   readonly history: Operation[] = [];
@@ -75,7 +75,7 @@ export class Recorder {
   }
 
   ask(transaction: number): void {
-    this.history.push({ kind: 'ask', transaction } satisfies Ask);
+    this.history.push({ kind: 'ask', transaction } satisfies CommitRequest);
   }
 
   poll(poll: Omit<Poll, 'kind'>): void {

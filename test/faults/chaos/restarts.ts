@@ -22,14 +22,14 @@ import type { ClusterNode } from '../../support/process-cluster.js';
 import { DirectWriter } from './producers.js';
 import { endOffsets, readEverything } from './readers.js';
 import { Recorder } from './recorder.js';
-import { told } from './tally.js';
+import { formatCounts } from './tally.js';
 
 const TOPIC = 'restarts';
 const BULK = 'bulk';
 const BULK_VALUE = 100_000;
 const WRITERS = 4;
 /** Time for clients to reach a steady state, and for responses to arrive after the last restart. */
-const CALM_MS = 3_000;
+const SETTLE_MS = 3_000;
 const POLL_MS = 100;
 
 interface Options {
@@ -58,9 +58,9 @@ class Restarts {
       return new DirectWriter({ name, recorder, bootstrap, topic: TOPIC, recordsPerSecond, route: 'bootstrap' }, true);
     });
     const writing = Promise.all(writers.map((writer) => writer.run()));
-    await sleep(CALM_MS);
+    await sleep(SETTLE_MS);
     recorder.takeLongestPauseMs();
-    await this.#watch('nothing happens', () => sleep(CALM_MS));
+    await this.#watch('nothing happens', () => sleep(SETTLE_MS));
     this.#worstMs = 0;
     const [lost, ...brokers] = cluster.of('broker').toReversed();
     if (lost !== undefined) {
@@ -80,7 +80,7 @@ class Restarts {
         await cluster.startNode(gateway);
       });
     }
-    await sleep(CALM_MS);
+    await sleep(SETTLE_MS);
     for (const writer of writers) writer.stop();
     await writing;
   }
@@ -90,11 +90,11 @@ class Restarts {
   }
 
   async #watch(what: string, act: () => Promise<unknown>): Promise<void> {
-    const begunMs = performance.now();
+    const startMs = performance.now();
     await act();
     const pauseMs = this.recorder.takeLongestPauseMs();
     this.#worstMs = Math.max(this.#worstMs, pauseMs);
-    const tookMs = performance.now() - begunMs;
+    const tookMs = performance.now() - startMs;
     console.log(`${what}: ${Math.round(tookMs)} ms, longest pause of a partition ${Math.round(pauseMs)} ms`);
   }
 
@@ -118,7 +118,7 @@ class Restarts {
     for (;;) {
       const quorum = await admin.describeQuorum().catch(() => undefined);
       const own = quorum?.voters.find(({ id }) => id === controller.id);
-      if (own !== undefined && own.lag === 0 && own.lastContactMs < CALM_MS) return;
+      if (own !== undefined && own.lag === 0 && own.lastContactMs < SETTLE_MS) return;
       await sleep(POLL_MS);
     }
   }
@@ -130,8 +130,8 @@ async function isReady({ process, name }: ClusterNode): Promise<void> {
   if (http === undefined) throw new Error(`${name} serves no HTTP`);
   for (;;) {
     if (process?.hasExited !== false) throw new Error(`${name} has ended`);
-    const answer = await fetch(`http://${http}/readyz`).catch(() => undefined);
-    if (answer?.ok === true) return;
+    const response = await fetch(`http://${http}/readyz`).catch(() => undefined);
+    if (response?.ok === true) return;
     await sleep(POLL_MS);
   }
 }
@@ -193,14 +193,14 @@ async function main(): Promise<number> {
   // No reader ran meanwhile, so that only the log counts.
   const wrong = anomalies.filter(({ kind }) => kind !== 'unseen');
   for (const { kind, detail } of wrong.slice(0, 20)) console.log(`  ${kind}: ${detail}`);
-  const isGood =
+  const hasPassed =
     failed === 0 && wrong.length === 0 && recorder.problems.length === 0 && restarts.worstMs <= options.pauseMs;
   console.log(
-    `${isGood ? 'GOOD' : 'BAD'}: ${recorder.totalAcknowledged} records acknowledged, ${failed} failed (${told(recorder.errors)}), ${wrong.length} anomalies, longest pause of a partition ${Math.round(restarts.worstMs)} ms`,
+    `${hasPassed ? 'GOOD' : 'BAD'}: ${recorder.totalAcknowledged} records acknowledged, ${failed} failed (${formatCounts(recorder.errors)}), ${wrong.length} anomalies, longest pause of a partition ${Math.round(restarts.worstMs)} ms`,
   );
-  if (isGood) rmSync(dataDir, { recursive: true, force: true });
+  if (hasPassed) rmSync(dataDir, { recursive: true, force: true });
   else console.log(`data and logs are in ${dataDir}`);
-  return isGood ? 0 : 1;
+  return hasPassed ? 0 : 1;
 }
 
 endWith(main);

@@ -10,11 +10,11 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
 import { SeededRandom } from '@barnabas/common';
-import { canTellOwners } from '../../support/socket-owner.js';
+import { canFindSocketOwners } from '../../support/socket-owner.js';
 import { check } from './checker.js';
 import { ProcessCluster } from '../../support/process-cluster.js';
 import type { Shape } from '../../support/process-cluster.js';
-import { bringFaults, clock } from './bring-faults.js';
+import { injectFaults, clock } from './bring-faults.js';
 import { begin } from './faults.js';
 import type { FaultContext } from './faults.js';
 import { fullDisks } from './full-disks.js';
@@ -28,7 +28,7 @@ import { DirectReader, endOffsets, readEverything, ThinReader } from './readers.
 import type { Reader } from './readers.js';
 import { Recorder } from './recorder.js';
 import { SHORT_TIMES } from '../../support/short-times.js';
-import { tally, told } from './tally.js';
+import { tally, formatCounts } from './tally.js';
 import { createTopics } from './topics.js';
 import { TRANSACTIONS_TOPIC, TransactionsLoad } from './transactions-load.js';
 
@@ -54,7 +54,7 @@ const SETTINGS = {
   'transaction.state.log.num.partitions': 6,
   'offsets.topic.num.partitions': 6,
 };
-interface Judgement {
+interface CheckResult {
   readonly anomalies: readonly { readonly kind: string; readonly detail: string }[];
   readonly declared: readonly { readonly kind: string }[];
 }
@@ -64,9 +64,9 @@ const RECOVERY_MS = 60_000;
 /** Longer than any writer waits for an outcome. */
 const OUTCOMES_MS = 150_000;
 /** How long a fault waits for the one before it. */
-const CALM_MS = 120_000;
+const RECOVERY_TIMEOUT_MS = 120_000;
 const DRAIN_MS = 60_000;
-const SHOWN_ANOMALIES = 20;
+const MAX_SHOWN_ANOMALIES = 20;
 /** The share of records that are written in transactions. */
 const TRANSACTIONAL = 0.3;
 
@@ -78,7 +78,7 @@ export async function run(options: RunOptions): Promise<number> {
     for (const fault of plan) console.log(describe(fault));
     return 0;
   }
-  if (!canTellOwners) {
+  if (!canFindSocketOwners) {
     console.log('chaos needs Linux: it finds out by /proc which process dials. Nothing was run.');
     return 0;
   }
@@ -96,9 +96,9 @@ export async function run(options: RunOptions): Promise<number> {
   if (kinds.includes('disk-full')) {
     console.log(`disk-full: ${disks?.how ?? 'left out, it needs root and mkfs.ext4, or prlimit (util-linux)'}`);
   }
-  const verdict = await new Run(options, dataDir, plan, random, disks).run();
-  if (verdict === 0 && options.dataDir === undefined) rmSync(dataDir, { recursive: true, force: true });
-  return verdict;
+  const result = await new Run(options, dataDir, plan, random, disks).run();
+  if (result === 0 && options.dataDir === undefined) rmSync(dataDir, { recursive: true, force: true });
+  return result;
 }
 
 class Run {
@@ -146,7 +146,7 @@ class Run {
       const reading = Promise.all(readers.map((reader) => reader.run()));
       transactions.begin();
       this.#startedMs = performance.now();
-      await this.#bringFaults(cluster, client);
+      await this.#injectFaults(cluster, client);
       console.log(`${this.#clock()} all is healed`);
       await Promise.all([
         this.#recovered(this.#recorder, TOPIC),
@@ -163,8 +163,8 @@ class Run {
       const final = readEverything({ bootstrap, recorder: this.#recorder, topic: TOPIC }, ends);
       await this.#within(DRAIN_MS + this.#recorder.sent / 100, final, 'the log cannot be read to its end');
       const committed = transactions.readToEnd();
-      const patienceMs = DRAIN_MS + transactions.recorder.sent / 100;
-      await this.#within(patienceMs, committed, 'what is committed cannot be read to its end');
+      const timeoutMs = DRAIN_MS + transactions.recorder.sent / 100;
+      await this.#within(timeoutMs, committed, 'what is committed cannot be read to its end');
       transactions.stop();
       await cluster.stopAll();
     } finally {
@@ -172,7 +172,7 @@ class Run {
       await cluster.close();
       this.disks?.close();
     }
-    return this.#judge();
+    return this.#checkResults();
   }
 
   async #createTopic(client: BarnabasClient): Promise<void> {
@@ -226,7 +226,7 @@ class Run {
     ];
   }
 
-  async #bringFaults(cluster: ProcessCluster, client: BarnabasClient): Promise<void> {
+  async #injectFaults(cluster: ProcessCluster, client: BarnabasClient): Promise<void> {
     const { partitions, faultMs } = this.#options;
     const context: FaultContext = {
       cluster,
@@ -234,11 +234,11 @@ class Run {
       disks: this.disks,
       leaderOf: (partition) => client.router.view.topic(TOPIC)?.partitions[partition]?.leader ?? -1,
     };
-    this.#faultsByKind = await bringFaults({
+    this.#faultsByKind = await injectFaults({
       plan: this.#plan,
       startedMs: this.#startedMs,
       totalMs: faultMs,
-      calmMs: CALM_MS,
+      recoveryTimeoutMs: RECOVERY_TIMEOUT_MS,
       begin: (fault) => {
         this.#recorder.takeLongestPauseMs();
         return begin(fault, context);
@@ -258,10 +258,10 @@ class Run {
 
   /** Waits until every partition accepts writes again. */
   async #recovered({ acknowledged }: Recorder, topic: string): Promise<void> {
-    const begunMs = performance.now();
+    const startMs = performance.now();
     const before = [...acknowledged];
     const stuck = () => before.flatMap((count, partition) => (acknowledged[partition] === count ? [partition] : []));
-    while (stuck().length > 0 && performance.now() - begunMs < RECOVERY_MS) await sleep(50);
+    while (stuck().length > 0 && performance.now() - startMs < RECOVERY_MS) await sleep(50);
     const left = stuck();
     if (left.length > 0)
       this.#recorder.problem(
@@ -269,7 +269,7 @@ class Run {
       );
     else
       console.log(
-        `${this.#clock()} every partition of ${topic} takes writes, ${Math.round(performance.now() - begunMs)} ms after`,
+        `${this.#clock()} every partition of ${topic} takes writes, ${Math.round(performance.now() - startMs)} ms after`,
       );
   }
 
@@ -283,36 +283,36 @@ class Run {
     if (isLate) this.#recorder.problem(`${problem} after ${Math.round(ms / 1000)} s`);
   }
 
-  #judge(): number {
-    console.log(`faults: ${told(this.#faultsByKind)}`);
+  #checkResults(): number {
+    console.log(`faults: ${formatCounts(this.#faultsByKind)}`);
     const { missing = [], longestPauseMs = 0 } = this.#kafkaGroup ?? {};
     console.log(`the group of Kafka clients: longest pause of a partition ${Math.round(longestPauseMs)} ms`);
     if (missing.length > 0) {
       this.#recorder.problem(`the group of Kafka clients was not given ${missing.length} records: ${missing[0]}, …`);
     }
-    const verdicts = [this.#tellOf('records', this.#recorder, check(this.#recorder.history))];
+    const results = [this.#report('records', this.#recorder, check(this.#recorder.history))];
     const transactions = this.#transactions;
     if (transactions !== undefined)
-      verdicts.push(this.#tellOf('transactions', transactions.recorder, transactions.judge()));
-    const isGood = verdicts.every(Boolean);
-    console.log(isGood ? 'GOOD' : `BAD (data, logs and histories in ${this.#dataDir})`);
-    return isGood ? 0 : 1;
+      results.push(this.#report('transactions', transactions.recorder, transactions.checkResults()));
+    const hasPassed = results.every(Boolean);
+    console.log(hasPassed ? 'GOOD' : `BAD (data, logs and histories in ${this.#dataDir})`);
+    return hasPassed ? 0 : 1;
   }
 
   /** Reports on one history. Returns true if it has no anomalies. */
-  #tellOf(name: string, recorder: Recorder, { anomalies, declared }: Judgement): boolean {
+  #report(name: string, recorder: Recorder, { anomalies, declared }: CheckResult): boolean {
     const { problems, errors, sent, totalAcknowledged, polled } = recorder;
     console.log(
       `${name}: ${sent} sent, ${totalAcknowledged} acknowledged, ${polled} read, ${problems.length} problems, anomalies: ${tally(anomalies.map(({ kind }) => kind))}`,
     );
-    console.log(`  errors that clients were given: ${told(errors)}`);
+    console.log(`  errors that clients were given: ${formatCounts(errors)}`);
     if (declared.length > 0) console.log(`  declared by the API: ${tally(declared.map(({ kind }) => kind))}`);
-    for (const { kind, detail } of anomalies.slice(0, SHOWN_ANOMALIES)) console.log(`  ${kind}: ${detail}`);
-    if (anomalies.length > SHOWN_ANOMALIES) console.log(`  and ${anomalies.length - SHOWN_ANOMALIES} more`);
+    for (const { kind, detail } of anomalies.slice(0, MAX_SHOWN_ANOMALIES)) console.log(`  ${kind}: ${detail}`);
+    if (anomalies.length > MAX_SHOWN_ANOMALIES) console.log(`  and ${anomalies.length - MAX_SHOWN_ANOMALIES} more`);
     for (const problem of problems) console.log(`  problem: ${problem}`);
-    const isGood = anomalies.length === 0 && problems.length === 0;
-    if (!isGood) this.#writeHistory(name, recorder);
-    return isGood;
+    const hasPassed = anomalies.length === 0 && problems.length === 0;
+    if (!hasPassed) this.#writeHistory(name, recorder);
+    return hasPassed;
   }
 
   #writeHistory(name: string, { history }: Recorder): void {

@@ -17,7 +17,7 @@ const send = (transaction: number, value: number, partition: number, outcome: Ou
   transaction,
 });
 const begin = (transaction: number, process = 'w'): Operation => ({ kind: 'begin', process, transaction });
-const ask = (transaction: number): Operation => ({ kind: 'ask', transaction });
+const request = (transaction: number): Operation => ({ kind: 'ask', transaction });
 /** `[offset, value]`. */
 const poll = (process: string, partition: number, ...records: readonly (readonly [number, number])[]): Poll => ({
   kind: 'poll',
@@ -28,16 +28,16 @@ const poll = (process: string, partition: number, ...records: readonly (readonly
 });
 const kinds = (...history: Operation[]) => checkTransactions(history).map(({ kind }) => kind);
 
-const first = [begin(1), send(1, 10, 0), send(1, 11, 1), ask(1)];
-const second = [begin(2), send(2, 12, 0), ask(2)];
+const first = [begin(1), send(1, 10, 0), send(1, 11, 1), request(1)];
+const second = [begin(2), send(2, 12, 0), request(2)];
 
 test('accepts transactions that are complete and in order, or entirely absent', () => {
-  const history = [...first, poll('r', 0, [0, 10]), ...second, begin(3), send(3, 13, 1, 'info'), ask(3)];
+  const history = [...first, poll('r', 0, [0, 10]), ...second, begin(3), send(3, 13, 1, 'info'), request(3)];
   expect(kinds(...history, poll(FINAL, 0, [0, 10], [2, 12]), poll(FINAL, 1, [0, 11]))).toEqual([]);
 });
 
 test('reports precommitted-read for a record that was consumed before its commit was requested', () =>
-  expect(kinds(begin(1), send(1, 10, 0), poll('r', 0, [0, 10]), ask(1), poll(FINAL, 0, [0, 10]))).toEqual([
+  expect(kinds(begin(1), send(1, 10, 0), poll('r', 0, [0, 10]), request(1), poll(FINAL, 0, [0, 10]))).toEqual([
     'precommitted-read',
   ]));
 
@@ -48,7 +48,7 @@ test('reports G0 when the transactions of one transactional id are reordered', (
   expect(kinds(...first, ...second, poll(FINAL, 0, [0, 12], [2, 10]), poll(FINAL, 1, [0, 11]))).toEqual(['G0']));
 
 test('reports G1c when a record that was read before a transaction began appears after it', () => {
-  const other = [begin(2, 'v'), send(2, 12, 0), ask(2)];
+  const other = [begin(2, 'v'), send(2, 12, 0), request(2)];
   const final = [poll(FINAL, 0, [0, 12], [2, 10]), poll(FINAL, 1, [0, 11])];
   expect(kinds(...first, poll('r', 1, [0, 11]), ...other, ...final)).toEqual(['G1c']);
   expect(kinds(...first, ...other, poll('r', 1, [0, 11]), ...final)).toEqual([]);
@@ -64,7 +64,7 @@ describe('the history checker also covers transactional records', () => {
   test('reports G1a for a visible record of an aborted transaction', () =>
     expect(found(begin(1), send(1, 10, 0, 'fail'), ...reads([0, 10]))).toEqual(['G1a', 'G1a']));
   test('reports lost-write for a missing record of a committed transaction', () =>
-    expect(found(begin(1), send(1, 10, 0), ask(1), ...second, ...reads([2, 12]))).toEqual(['lost-write']));
+    expect(found(begin(1), send(1, 10, 0), request(1), ...second, ...reads([2, 12]))).toEqual(['lost-write']));
   test('reports a duplicate transactional record', () =>
-    expect(found(begin(1), send(1, 10, 0), ask(1), ...reads([0, 10], [1, 10]))).toEqual(['duplicate']));
+    expect(found(begin(1), send(1, 10, 0), request(1), ...reads([0, 10], [1, 10]))).toEqual(['duplicate']));
 });

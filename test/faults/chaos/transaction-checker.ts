@@ -29,15 +29,15 @@ interface Place {
 }
 
 /** The highest offset per partition of a set of transactions. */
-type Furthest = Map<number, Place>;
+type HighestOffsets = Map<number, Place>;
 
 interface Transaction {
   readonly name: string;
   readonly process: string;
   readonly sends: Send[];
   /** The records that readers had received when the transaction began. */
-  readonly seenBefore: Furthest;
-  isAsked: boolean;
+  readonly seenBefore: HighestOffsets;
+  isCommitRequested: boolean;
   isSeen: boolean;
 }
 
@@ -56,14 +56,14 @@ class Check {
       operation.values.forEach((value, index) => this.#found.set(value, operation.offsets[index] ?? -1));
     }
     this.#follow();
-    const written = new Map<string, Furthest>();
+    const written = new Map<string, HighestOffsets>();
     for (const transaction of this.#transactions.values()) {
-      this.#judgeWhole(transaction);
+      this.#checkAtomicity(transaction);
       const before = written.get(transaction.process) ?? new Map<number, Place>();
       written.set(transaction.process, before);
-      this.#judgeOrder('G0', transaction, before);
-      this.#judgeOrder('G1c', transaction, transaction.seenBefore);
-      this.#takeIn(transaction, before);
+      this.#checkOrder('G0', transaction, before);
+      this.#checkOrder('G1c', transaction, transaction.seenBefore);
+      this.#mergeOffsets(transaction, before);
     }
     return this.#anomalies;
   }
@@ -71,7 +71,7 @@ class Check {
   /** Replays the history in order. */
   #follow(): void {
     // Copying for each transaction would be too slow, so a copy is made only when readers have advanced.
-    let seen: Furthest = new Map();
+    let seen: HighestOffsets = new Map();
     let isShared = false;
     for (const operation of this.history) {
       if (operation.kind === 'begin') {
@@ -82,12 +82,12 @@ class Check {
           process,
           sends: [],
           seenBefore: seen,
-          isAsked: false,
+          isCommitRequested: false,
           isSeen: false,
         });
       } else if (operation.kind === 'ask') {
         const transaction = this.#transactions.get(operation.transaction);
-        if (transaction !== undefined) transaction.isAsked = true;
+        if (transaction !== undefined) transaction.isCommitRequested = true;
       } else if (operation.kind === 'send' && operation.transaction !== undefined) {
         const transaction = this.#transactions.get(operation.transaction);
         transaction?.sends.push(operation);
@@ -97,7 +97,7 @@ class Check {
         for (const transaction of this.#given(operation)) {
           if (isShared) seen = new Map(seen);
           isShared = false;
-          this.#takeIn(transaction, seen);
+          this.#mergeOffsets(transaction, seen);
         }
       }
     }
@@ -111,20 +111,20 @@ class Check {
       if (transaction === undefined || transaction.isSeen) continue;
       transaction.isSeen = true;
       firstSeen.push(transaction);
-      if (transaction.isAsked) continue;
+      if (transaction.isCommitRequested) continue;
       const detail = `${process} was given ${value} in partition ${partition} before ${transaction.name} was to commit`;
       this.#anomalies.push({ kind: 'precommitted-read', detail });
     }
     return firstSeen;
   }
 
-  #takeIn(transaction: Transaction, furthest: Furthest): void {
+  #mergeOffsets(transaction: Transaction, highest: HighestOffsets): void {
     for (const { partition, offset } of this.#placesOf(transaction)) {
-      if (offset > (furthest.get(partition)?.offset ?? -1)) furthest.set(partition, { offset, transaction });
+      if (offset > (highest.get(partition)?.offset ?? -1)) highest.set(partition, { offset, transaction });
     }
   }
 
-  #judgeWhole(transaction: Transaction): void {
+  #checkAtomicity(transaction: Transaction): void {
     const values = transaction.sends.flatMap((send) => send.values);
     const there = values.filter((value) => this.#found.has(value));
     if (there.length === 0 || there.length === values.length) return;
@@ -133,7 +133,7 @@ class Check {
     this.#anomalies.push({ kind: 'torn', detail });
   }
 
-  #judgeOrder(kind: 'G0' | 'G1c', transaction: Transaction, earlier: Furthest): void {
+  #checkOrder(kind: 'G0' | 'G1c', transaction: Transaction, earlier: HighestOffsets): void {
     for (const { partition, offset } of this.#placesOf(transaction)) {
       const before = earlier.get(partition);
       if (before === undefined || before.offset < offset || before.transaction === transaction) continue;

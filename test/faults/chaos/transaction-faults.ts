@@ -33,12 +33,12 @@ export const DEFAULT_TRANSACTION_FAULTS: readonly string[] = [
 
 /** A delay lasts for several transactions. */
 export const durationOf = (kind: TransactionFault): Span | undefined =>
-  kind.startsWith('delay') ? { least: 12_000, most: 25_000 } : undefined;
+  kind.startsWith('delay') ? { min: 12_000, max: 25_000 } : undefined;
 
 /** Longer than a coordinator waits for markers before it responds. */
-const DELAY_MS = { least: 1_500, most: 4_000 };
+const DELAY_MS = { min: 1_500, max: 4_000 };
 
-export async function beginTransactionFault(
+export async function startTransactionFault(
   fault: PlannedFault<TransactionFault>,
   context: TransactionFaultContext,
 ): Promise<RunningFault | undefined> {
@@ -73,7 +73,7 @@ function delay(
   peers: readonly ClusterNode[],
 ): RunningFault | undefined {
   if (victim === undefined) return undefined;
-  const delayMs = DELAY_MS.least + (durationMs % (DELAY_MS.most - DELAY_MS.least));
+  const delayMs = DELAY_MS.min + (durationMs % (DELAY_MS.max - DELAY_MS.min));
   const others = peers.filter((peer) => peer !== victim);
   const links = [
     ...(direction === 'from' ? [] : others.map(({ name }) => network.link(name, victim.name))),

@@ -69,7 +69,7 @@ export class TransactionalWriter implements Writer {
     const { name, random, recorder, topic } = this.options;
     const transaction = recorder.begin(name);
     const sends: { readonly send: Send; offset?: number }[] = [];
-    let isAsked = false;
+    let isCommitRequested = false;
     try {
       await producer.transaction(async (open) => {
         for (let left = 1 + random.below(MAX_RECORDS); left > 0; left--) {
@@ -85,13 +85,13 @@ export class TransactionalWriter implements Writer {
         await replace();
         if (random.float() < FAILING) throw new WorkFailed();
         recorder.ask(transaction);
-        isAsked = true;
+        isCommitRequested = true;
       });
       for (const { send, offset } of sends) recorder.acknowledge(send, offset ?? -1);
       return undefined;
     } catch (thrown) {
       // A transaction is aborted unless its commit was requested. In that case its outcome is unknown.
-      if (!isAsked) for (const { send } of sends) send.outcome = 'fail';
+      if (!isCommitRequested) for (const { send } of sends) send.outcome = 'fail';
       if (thrown instanceof WorkFailed) return undefined;
       recorder.error(name, thrown);
       await pause(PAUSE_AFTER_ERROR_MS);

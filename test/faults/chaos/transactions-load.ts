@@ -77,7 +77,7 @@ export class TransactionsLoad {
     for (const reader of this.#readers) reader.stop();
   }
 
-  judge() {
+  checkResults() {
     const { history } = this.recorder;
     const { anomalies, declared } = check(history);
     return { anomalies: [...anomalies, ...checkTransactions(history)], declared };

@@ -15,9 +15,9 @@ const countSource: Connector = {
     { name: 'topic', type: 'string', importance: 'high', documentation: 'Where to write.' },
     { name: 'parts', type: 'int', importance: 'high', documentation: 'Counters, shared by the tasks.' },
   ],
-  taskConfigs: (config, most) => {
+  taskConfigs: (config, max) => {
     const parts = Array.from({ length: Number(config['parts']) }, (_, part) => part);
-    const groups = Array.from({ length: most }, (_, task) => parts.filter((part) => part % most === task));
+    const groups = Array.from({ length: max }, (_, task) => parts.filter((part) => part % max === task));
     return Promise.resolve(groups.filter((own) => own.length > 0).map((own) => ({ ...config, own: own.join(',') })));
   },
   createTask: (): SourceTask => {
@@ -47,7 +47,7 @@ const fileSink: Connector = {
   type: 'sink',
   version: '1',
   config: [{ name: 'folder', type: 'string', importance: 'high', documentation: 'Where files go.' }],
-  taskConfigs: (config, most) => Promise.resolve(Array.from({ length: most }, () => config)),
+  taskConfigs: (config, max) => Promise.resolve(Array.from({ length: max }, () => config)),
   createTask: (): SinkTask => {
     let file: number | undefined;
     return {

@@ -57,9 +57,9 @@ async function startWorker(bootstrap: string): Promise<RunningWorker> {
     ],
     logFile: path.join(root, 'workers.log'),
   });
-  const beganMs = performance.now();
+  const startMs = performance.now();
   const { url } = (await process.ready) as unknown as { readonly url: string };
-  log(`${url} started in ${Math.round(performance.now() - beganMs)} ms`);
+  log(`${url} started in ${Math.round(performance.now() - startMs)} ms`);
   return { process, url };
 }
 
@@ -75,7 +75,7 @@ async function call(url: string, method: string, where: string, body?: object): 
 const COUNT = { 'connector.class': 'CountSource', topic: 'numbers', parts: `${parts}` };
 
 /** Injects one fault, and returns its repair. */
-async function hurt(workers: RunningWorker[], random: () => number, bootstrap: string): Promise<void> {
+async function injectFault(workers: RunningWorker[], random: () => number, bootstrap: string): Promise<void> {
   const at = Math.floor(random() * workers.length);
   const victim = workers[at];
   if (victim === undefined) return;
@@ -130,7 +130,7 @@ async function main(): Promise<number> {
     const endMs = Date.now() + Number(values.seconds) * 1_000;
     await sleep(3_000);
     while (Date.now() < endMs) {
-      await hurt(workers, random, bootstrap);
+      await injectFault(workers, random, bootstrap);
       await sleep(500 + random() * 4_000);
     }
     log('calm');

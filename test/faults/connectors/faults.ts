@@ -36,9 +36,9 @@ export class Faults {
     private readonly targets: FaultTargets,
   ) {
     const { crashing, store } = targets;
-    const isThere = (name: Fault): boolean =>
+    const exists = (name: Fault): boolean =>
       (name !== 'crash' || crashing.length > 0) && (name !== 'freeze' || store !== undefined);
-    this.#all = FAULTS.filter((name) => names.includes(name) && isThere(name));
+    this.#all = FAULTS.filter((name) => names.includes(name) && exists(name));
     if (this.#all.length === 0) throw new Error(`--faults takes ${FAULTS.join(', ')}`);
   }
 

@@ -55,8 +55,8 @@ export class IcebergCatalog {
 
   /** The newest snapshot of the table; undefined while there is none. */
   async snapshot(): Promise<string | undefined> {
-    const answer = await fetch(`${this.url}/v1/namespaces/lake/tables/lines`);
-    return /"current-snapshot-id":(\d+)/.exec((await answer.text()).replaceAll(' ', ''))?.[1];
+    const response = await fetch(`${this.url}/v1/namespaces/lake/tables/lines`);
+    return /"current-snapshot-id":(\d+)/.exec((await response.text()).replaceAll(' ', ''))?.[1];
   }
 
   async lines(): Promise<string[]> {

@@ -23,7 +23,7 @@ import { MosquittoServer, RabbitServer } from './brokers.js';
 import { Faults, FAULTS } from './faults.js';
 import { IcebergCatalog, Lake } from './lake.js';
 import { Devices, Jobs } from './messages.js';
-import { Misfits, toleranceOf } from './misfits.js';
+import { PoisonRecords, toleranceOf } from './misfits.js';
 import { MysqlTables } from './mysql.js';
 import { MysqlServer } from './mysql-server.js';
 import { PostgresServer } from './postgres-server.js';
@@ -41,22 +41,22 @@ const SETTINGS = {
 };
 
 /** How often the remaining differences are printed. */
-const TELL_MS = 10_000;
+const REPORT_INTERVAL_MS = 10_000;
 
 const sleep = (durationMs: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, durationMs));
 
-const MOST_PATIENCE = 10;
+const MAX_SLOWDOWN = 10;
 
 /** The slowdown factor of a loaded machine: runnable processes per CPU. */
-const patience = (): number =>
-  Math.min(MOST_PATIENCE, Math.max(1, (os.loadavg()[0] ?? 0) / Math.max(1, os.cpus().length)));
+const slowdown = (): number =>
+  Math.min(MAX_SLOWDOWN, Math.max(1, (os.loadavg()[0] ?? 0) / Math.max(1, os.cpus().length)));
 
 /** Returns the scenarios that make no progress within the time limit. */
-async function whoIsStuck(scenarios: readonly Scenario[], timeoutMs: number): Promise<string[]> {
-  const beganMs = Date.now();
+async function stalledScenarios(scenarios: readonly Scenario[], timeoutMs: number): Promise<string[]> {
+  const startMs = Date.now();
   const movesOn = async (scenario: Scenario): Promise<string[]> => {
     const before = await scenario.arrived();
-    while (Date.now() - beganMs < timeoutMs * patience()) {
+    while (Date.now() - startMs < timeoutMs * slowdown()) {
       await sleep(250);
       const now = await scenario.arrived();
       if (now !== undefined && now !== before) return [];
@@ -105,7 +105,7 @@ async function main(): Promise<number> {
   const startWorker = (): Promise<WorkerProcess> => WorkerProcess.start(server.bootstrap, log);
   const workers = [await startWorker(), await startWorker()];
 
-  const ask = async (method: string, place: string, body?: unknown): Promise<unknown> => {
+  const request = async (method: string, place: string, body?: unknown): Promise<unknown> => {
     const init =
       body === undefined ? {} : { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } };
     const response = await fetch(`${workers[0]?.url}${place}`, { method, ...init });
@@ -118,7 +118,7 @@ async function main(): Promise<number> {
   for (const scenario of scenarios) {
     await scenario.prepare();
     for (const [name, config] of Object.entries(scenario.connectors())) {
-      await ask('PUT', `/connectors/${name}/config`, { ...config, ...toleranceOf(scenario, name) });
+      await request('PUT', `/connectors/${name}/config`, { ...config, ...toleranceOf(scenario, name) });
       connectors.push(name);
     }
   }
@@ -133,14 +133,14 @@ async function main(): Promise<number> {
     restartTask: async () => {
       const name = connectors[random.below(connectors.length)];
       // A task that moves at this moment cannot be restarted.
-      await ask('POST', `/connectors/${name}/tasks/0/restart`).catch(() => undefined);
+      await request('POST', `/connectors/${name}/tasks/0/restart`).catch(() => undefined);
     },
   });
-  const misfits = new Misfits(server.bootstrap, scenarios);
-  const beganMs = Date.now();
-  const endMs = beganMs + Number(values.minutes) * 60_000;
+  const poisonRecords = new PoisonRecords(server.bootstrap, scenarios);
+  const startMs = Date.now();
+  const endMs = startMs + Number(values.minutes) * 60_000;
   const settleMs = Number(values.settle) * 1_000;
-  const seconds = (): string => ((Date.now() - beganMs) / 1_000).toFixed(1);
+  const seconds = (): string => ((Date.now() - startMs) / 1_000).toFixed(1);
   let isWriting = true;
   const writers = scenarios.map(async (scenario) => {
     const own = new SeededRandom(Number(values.seed) + scenario.name.length);
@@ -156,16 +156,16 @@ async function main(): Promise<number> {
     const fault = faults.next();
     console.log(`${seconds()} s: ${fault}`);
     await faults.inject(fault);
-    if (random.below(4) > 0) stuck = await whoIsStuck(scenarios, settleMs);
+    if (random.below(4) > 0) stuck = await stalledScenarios(scenarios, settleMs);
   }
-  await misfits.write();
+  await poisonRecords.write();
   isWriting = false;
   await Promise.all(writers);
 
   for (const name of stuck) console.log(`${seconds()} s: ${name}: nothing has arrived for ${values.settle} s or more`);
   let differences: string[] = [];
   let changedMs = Date.now();
-  let tellMs = 0;
+  let nextReportMs = 0;
   do {
     await sleep(1_000);
     const found = await Promise.all(
@@ -174,21 +174,21 @@ async function main(): Promise<number> {
         return difference === undefined ? [] : [`${scenario.name}: ${difference}`];
       }),
     );
-    found.push(await misfits.missing());
+    found.push(await poisonRecords.missing());
     if (JSON.stringify(found.flat()) !== JSON.stringify(differences)) {
       changedMs = Date.now();
-      if (Date.now() > tellMs) {
+      if (Date.now() > nextReportMs) {
         for (const difference of found.flat()) console.log(`${seconds()} s: ${difference}`);
-        tellMs = Date.now() + TELL_MS;
+        nextReportMs = Date.now() + REPORT_INTERVAL_MS;
       }
     }
     differences = found.flat();
-  } while (differences.length > 0 && Date.now() - changedMs < settleMs * patience());
+  } while (differences.length > 0 && Date.now() - changedMs < settleMs * slowdown());
   if (differences.length + stuck.length > 0) {
     for (const difference of differences) console.log(difference);
-    for (const name of connectors) console.log(JSON.stringify(await ask('GET', `/connectors/${name}/status`)));
+    for (const name of connectors) console.log(JSON.stringify(await request('GET', `/connectors/${name}/status`)));
   }
-  await misfits.close();
+  await poisonRecords.close();
   for (const scenario of scenarios) await scenario.close();
   for (const worker of workers) await worker.end('SIGTERM');
   await server.stop();

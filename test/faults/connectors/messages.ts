@@ -11,12 +11,12 @@ import type { Channel, ChannelModel } from 'amqplib';
 import type { Random } from '@barnabas/common';
 import { Archive, compare } from './archive.js';
 import type { MosquittoServer, RabbitServer } from './brokers.js';
-import type { Misfit } from './misfits.js';
+import type { PoisonRecord } from './misfits.js';
 import type { Scenario } from './scenarios.js';
 
 abstract class Messages implements Scenario {
   abstract readonly name: string;
-  abstract readonly misfit: Misfit;
+  abstract readonly poisonRecord: PoisonRecord;
   readonly #archive: Archive;
   readonly #written: string[] = [];
   readonly #returned = new Set<string>();
@@ -26,7 +26,7 @@ abstract class Messages implements Scenario {
   }
 
   /** Whether the files must contain each message exactly once. */
-  protected abstract readonly isOnce: boolean;
+  protected abstract readonly isExactlyOnce: boolean;
   abstract prepare(): Promise<void>;
   abstract close(): Promise<void>;
   protected abstract publish(text: string, random: Random): void;
@@ -62,7 +62,7 @@ abstract class Messages implements Scenario {
 
   difference(): Promise<string | undefined> {
     const filed = this.#archive.values(this.name).map((value) => JSON.stringify(value));
-    const difference = compare(this.#written, this.isOnce ? filed : [...new Set(filed)]);
+    const difference = compare(this.#written, this.isExactlyOnce ? filed : [...new Set(filed)]);
     return Promise.resolve(difference ?? compare(this.#written, [...this.#returned]));
   }
 }
@@ -73,8 +73,8 @@ const SOURCE = 'plant/+/state';
 export class Devices extends Messages {
   readonly name = 'devices';
   // This character is illegal in an MQTT topic. The record has no value, so it appears in no file.
-  readonly misfit = { sink: 'devices-out', topic: 'devices', key: '"#"', value: null };
-  protected readonly isOnce = false;
+  readonly poisonRecord = { sink: 'devices-out', topic: 'devices', key: '"#"', value: null };
+  protected readonly isExactlyOnce = false;
   readonly #programs: ChildProcess[] = [];
 
   constructor(
@@ -122,13 +122,13 @@ export class Devices extends Messages {
 export class Jobs extends Messages {
   readonly name = 'jobs';
   // Larger than an AMQP frame. The record has no value, so it appears in no file.
-  readonly misfit = {
+  readonly poisonRecord = {
     sink: 'jobs-out',
     topic: 'jobs',
     value: null,
     headers: [{ key: 'large', value: 'x'.repeat(200_000) }],
   };
-  protected readonly isOnce = true;
+  protected readonly isExactlyOnce = true;
   #connection: ChannelModel | undefined;
   #channel: Channel | undefined;
   #next = 0;

@@ -5,7 +5,7 @@
 import { BarnabasClient } from '@barnabas/client';
 import type { Scenario } from './scenarios.js';
 
-export interface Misfit {
+export interface PoisonRecord {
   readonly sink: string;
   readonly topic: string;
   readonly key?: string;
@@ -17,7 +17,7 @@ const deadLettersOf = (sink: string): string => `dead-${sink}`;
 
 /** The sink configuration that sends a rejected record to the dead-letter topic and continues. */
 export function toleranceOf(scenario: Scenario, connector: string): Readonly<Record<string, string>> {
-  if (scenario.misfit?.sink !== connector) return {};
+  if (scenario.poisonRecord?.sink !== connector) return {};
   return {
     'errors.tolerance': 'all',
     'errors.deadletterqueue.topic.name': deadLettersOf(connector),
@@ -25,13 +25,13 @@ export function toleranceOf(scenario: Scenario, connector: string): Readonly<Rec
   };
 }
 
-export class Misfits {
+export class PoisonRecords {
   readonly #client: BarnabasClient;
-  readonly #all: readonly Misfit[];
+  readonly #all: readonly PoisonRecord[];
 
   constructor(bootstrap: string, scenarios: readonly Scenario[]) {
     this.#client = new BarnabasClient({ bootstrap });
-    this.#all = scenarios.flatMap(({ misfit }) => misfit ?? []);
+    this.#all = scenarios.flatMap(({ poisonRecord }) => poisonRecord ?? []);
   }
 
   async write(): Promise<void> {

@@ -68,12 +68,12 @@ export class S3Server {
     const port = await reservePort();
     const child = spawn(program, ['-H', '127.0.0.1', '-p', String(port)], { stdio: 'ignore' });
     const server = new S3Server(child, `http://127.0.0.1:${port}`);
-    const answers = (): Promise<boolean> =>
+    const responses = (): Promise<boolean> =>
       fetch(server.url).then(
         () => true,
         () => false,
       );
-    while (!(await answers())) await new Promise((resolve) => setTimeout(resolve, 100));
+    while (!(await responses())) await new Promise((resolve) => setTimeout(resolve, 100));
     return server;
   }
 

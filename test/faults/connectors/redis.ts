@@ -34,7 +34,7 @@ export class RedisServer {
   }
 
   /** The JSON reply to a command, or undefined while the server is down or loading. */
-  async ask(...command: readonly string[]): Promise<unknown> {
+  async request(...command: readonly string[]): Promise<unknown> {
     const options = ['-h', '127.0.0.1', '-p', String(this.port), '--json', ...command];
     const { stdout } = await promisify(execFile)('redis-cli', options, { maxBuffer: 2 ** 30 }).catch(() => ({
       stdout: '',
@@ -46,7 +46,7 @@ export class RedisServer {
     const place = ['--bind', '127.0.0.1', '--port', String(this.port), '--dir', this.folder];
     const child = spawn(PROGRAM, [...place, '--save', '', '--appendonly', 'yes'], { stdio: 'ignore' });
     this.#process = child;
-    while ((await this.ask('PING')) !== 'PONG') {
+    while ((await this.request('PING')) !== 'PONG') {
       if (child.exitCode !== null) throw new Error(`Redis ended with ${child.exitCode}`);
       await new Promise((resolve) => setTimeout(resolve, 50));
     }
@@ -74,7 +74,7 @@ type Entry = readonly [string, readonly string[]];
 export class Entries implements Scenario {
   readonly name = 'entries';
   // An entry needs a field.
-  readonly misfit = { sink: 'entries-out', topic: 'alone', value: '{}' };
+  readonly poisonRecord = { sink: 'entries-out', topic: 'alone', value: '{}' };
   #count = 0;
 
   constructor(private readonly server: RedisServer) {}
@@ -112,7 +112,7 @@ export class Entries implements Scenario {
   }
 
   async arrived(): Promise<string | undefined> {
-    const lengths = await Promise.all(SOURCES.map((source) => this.server.ask('XLEN', `copy-${source}`)));
+    const lengths = await Promise.all(SOURCES.map((source) => this.server.request('XLEN', `copy-${source}`)));
     return lengths.includes(undefined) ? undefined : lengths.join(' ');
   }
 
@@ -134,6 +134,6 @@ export class Entries implements Scenario {
   }
 
   async #entries(stream: string): Promise<readonly Entry[]> {
-    return ((await this.server.ask('XRANGE', stream, '-', '+')) ?? []) as readonly Entry[];
+    return ((await this.server.request('XRANGE', stream, '-', '+')) ?? []) as readonly Entry[];
   }
 }

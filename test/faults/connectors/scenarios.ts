@@ -9,14 +9,14 @@ import path from 'node:path';
 import type { Random } from '@barnabas/common';
 import { Client } from 'pg';
 import { Archive, compare } from './archive.js';
-import type { Misfit } from './misfits.js';
+import type { PoisonRecord } from './misfits.js';
 import type { PostgresServer } from './postgres-server.js';
 import type { S3Server } from './processes.js';
 
 export interface Scenario {
   readonly name: string;
   /** A record that the target of one of the sinks rejects. */
-  readonly misfit?: Misfit;
+  readonly poisonRecord?: PoisonRecord;
   /** Configurations by connector, made after `prepare`. */
   connectors(): Readonly<Record<string, Readonly<Record<string, string>>>>;
   prepare(): Promise<void>;
@@ -118,7 +118,7 @@ export class Tables implements Scenario {
   #next = 1;
   #writes = 0;
   /** Application writes that failed because of the connector. */
-  #harm: string | undefined;
+  #applicationError: string | undefined;
 
   constructor(private readonly server: PostgresServer) {}
 
@@ -158,7 +158,7 @@ export class Tables implements Scenario {
   async write(random: Random): Promise<void> {
     if (++this.#writes === 50) await this.#addTable();
     await this.#query('UPDATE orders_seen SET count = count + 1').catch((error: Error) => {
-      if (error.message.includes('replica identity')) this.#harm = error.message;
+      if (error.message.includes('replica identity')) this.#applicationError = error.message;
     });
     if (random.below(20) === 0) {
       await this.#query(`INSERT INTO orders VALUES (${-1000 - this.#writes}, '${REFUSED}')`).catch(() => undefined);
@@ -200,7 +200,7 @@ export class Tables implements Scenario {
   }
 
   async difference(): Promise<string | undefined> {
-    const found: string[] = this.#harm === undefined ? [] : [this.#harm];
+    const found: string[] = this.#applicationError === undefined ? [] : [this.#applicationError];
     for (const table of this.#writes >= 50 ? ['orders', LATER] : ['orders']) {
       const [source, copy] = [await this.#digest(table), await this.#digest(`copy."db.${table}"`)];
       if (source !== copy) found.push(`${table} has ${source}, its copy ${copy}`);
@@ -336,16 +336,16 @@ export class Bucket implements Scenario {
   }
 }
 
-const MOST_BEHIND = 200;
+const MAX_LAG = 200;
 
 /** Copies a growing list from one HTTP server to another, which often fails and deduplicates requests by key. */
 export class Web implements Scenario {
   readonly name = 'web';
-  readonly misfit = { sink: 'web-out', topic: 'web', value: '"refused"' };
+  readonly poisonRecord = { sink: 'web-out', topic: 'web', value: '"refused"' };
   readonly #items: { readonly id: number; readonly text: string }[] = [];
   readonly #received = new Map<string, string>();
   #failures = 0;
-  readonly #server = http.createServer((request, response) => this.#answer(request, response));
+  readonly #server = http.createServer((request, response) => this.#response(request, response));
 
   async prepare(): Promise<void> {
     await new Promise<void>((resolve) => this.#server.listen(0, '127.0.0.1', resolve));
@@ -378,12 +378,12 @@ export class Web implements Scenario {
 
   write(random: Random): Promise<void> {
     // The sink sends records one by one, and retries one in seven after a pause.
-    if (this.#items.length - this.#received.size > MOST_BEHIND) return Promise.resolve();
+    if (this.#items.length - this.#received.size > MAX_LAG) return Promise.resolve();
     for (let left = random.below(5); left > 0; left--) this.#items.push({ id: this.#items.length, text: `é ${left}` });
     return Promise.resolve();
   }
 
-  #answer(request: http.IncomingMessage, response: http.ServerResponse): void {
+  #response(request: http.IncomingMessage, response: http.ServerResponse): void {
     const body: Buffer[] = [];
     request.on('data', (chunk: Buffer) => body.push(chunk));
     request.on('end', () => {
@@ -393,7 +393,7 @@ export class Web implements Scenario {
       }
       if (request.method === 'POST') {
         const text = Buffer.concat(body).toString();
-        if (text === this.misfit.value) response.writeHead(422);
+        if (text === this.poisonRecord.value) response.writeHead(422);
         else this.#received.set(String(request.headers['idempotency-key']), text);
         response.end();
         return;

@@ -43,14 +43,14 @@ async function main(): Promise<number> {
     const started = Date.now();
     server = await Server.start({ dataDir, ports, set });
     const restartMs = Date.now() - started;
-    const anomalies = await judge(workload, acknowledged);
+    const anomalies = await checkResults(workload, acknowledged);
     console.log(
       `kill ${kill}: ${acknowledged} acknowledged before, serving again after ${restartMs} ms, ${anomalies} anomalies`,
     );
     if (anomalies > 0) return 1;
   }
   await workload.finish();
-  const anomalies = await judge(workload, workload.acknowledged.length);
+  const anomalies = await checkResults(workload, workload.acknowledged.length);
   for (const failure of workload.failures.slice(0, 5)) console.log(`not delivered: ${failure}`);
   const code = await server.stop();
   console.log(
@@ -61,7 +61,7 @@ async function main(): Promise<number> {
   return 0;
 
   /** Checks the records acknowledged before the kill against the current log. */
-  async function judge(history: Workload, before: number): Promise<number> {
+  async function checkResults(history: Workload, before: number): Promise<number> {
     const acknowledged = history.acknowledged.slice(0, before);
     const found = await readAll(options);
     const anomalies = check({ sent: history.sent, acknowledged, found });

@@ -8,22 +8,22 @@ import { FAULT_KINDS, FAULTS } from '../chaos/plan.js';
 import type { FaultKind, PlannedFault, Span } from '../chaos/plan.js';
 import type { Workers } from './workers.js';
 
-const OWN = {
+const PIPELINE_ONLY_FAULTS = {
   'kill-worker': 'kill -9 of a process of the pipeline; another takes its transactional id',
   'pause-worker': 'SIGSTOP and SIGCONT of one, also beyond its session and the time-out of its transaction',
   'kill-coordinator': 'kill -9 of the broker that coordinates the group or a transactional id',
   'pause-coordinator': 'SIGSTOP and SIGCONT of that broker',
 } as const;
 
-export type PipelineFaultKind = FaultKind | keyof typeof OWN;
-export const PIPELINE_FAULTS: Readonly<Record<PipelineFaultKind, string>> = { ...OWN, ...FAULTS };
+export type PipelineFaultKind = FaultKind | keyof typeof PIPELINE_ONLY_FAULTS;
+export const PIPELINE_FAULTS: Readonly<Record<PipelineFaultKind, string>> = { ...PIPELINE_ONLY_FAULTS, ...FAULTS };
 /** Full disks are covered by the chaos suite. */
 export const PIPELINE_FAULT_KINDS: readonly PipelineFaultKind[] = [
-  ...(Object.keys(OWN) as (keyof typeof OWN)[]),
+  ...(Object.keys(PIPELINE_ONLY_FAULTS) as (keyof typeof PIPELINE_ONLY_FAULTS)[]),
   ...FAULT_KINDS.filter((kind) => kind !== 'disk-full'),
 ];
 
-const AROUND_TIMEOUTS: Span = { least: 500, most: 16_000 };
+const AROUND_TIMEOUTS: Span = { min: 500, max: 16_000 };
 export const durationOf = (kind: PipelineFaultKind): Span | undefined =>
   kind === 'pause-worker' ? AROUND_TIMEOUTS : undefined;
 
@@ -34,7 +34,7 @@ export interface PipelineFaultContext extends FaultContext {
   readonly leaderOfInternal: (topic: string, partition: (partitions: number) => number) => number;
 }
 
-export async function beginPipelineFault(
+export async function startPipelineFault(
   fault: PlannedFault<PipelineFaultKind>,
   context: PipelineFaultContext,
 ): Promise<RunningFault | undefined> {
@@ -63,7 +63,7 @@ export async function beginPipelineFault(
 /** The coordinator of the group, or of one of the transactional ids. */
 function coordinator(fault: PlannedFault<PipelineFaultKind>, context: PipelineFaultContext): number {
   const { group, leaderOfInternal, workers } = context;
-  const id = choose(fault, [group, ...workers.seats.map(({ name }) => name)]) ?? group;
+  const id = choose(fault, [group, ...workers.slots.map(({ name }) => name)]) ?? group;
   const topic = id === group ? CONSUMER_OFFSETS_TOPIC : TRANSACTION_STATE_TOPIC;
   return leaderOfInternal(topic, (partitions) => coordinatorPartition(id, partitions));
 }

@@ -1,7 +1,7 @@
-import { judge } from './judge';
+import { checkResults } from './judge';
 
 const kinds = (inputs: number[], outputs: number[], seen: number[] = outputs) =>
-  judge({ inputs, outputs, seen }).map(({ kind }) => kind);
+  checkResults({ inputs, outputs, seen }).map(({ kind }) => kind);
 
 test('accepts one output for each input, in any order', () => expect(kinds([1, 2, 3], [2, 1, 3], [1])).toEqual([]));
 

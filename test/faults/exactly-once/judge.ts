@@ -21,7 +21,7 @@ export interface Anomaly {
   readonly detail: string;
 }
 
-export function judge({ inputs, outputs, seen }: Outcome): readonly Anomaly[] {
+export function checkResults({ inputs, outputs, seen }: Outcome): readonly Anomaly[] {
   const sent = new Set(inputs);
   const times = new Map<number, number>();
   for (const output of outputs) times.set(output, (times.get(output) ?? 0) + 1);

@@ -7,7 +7,7 @@
 import { parseArgs } from 'node:util';
 import { describe } from '../chaos/plan.js';
 import { chosen, endWith, helpOf, runOptions, settingsOf, withDataDirectory } from '../../support/long-run.js';
-import { canTellOwners } from '../../support/socket-owner.js';
+import { canFindSocketOwners } from '../../support/socket-owner.js';
 import { PIPELINE_FAULT_KINDS, PIPELINE_FAULTS } from './faults.js';
 import { plan, run } from './run.js';
 import { KNOWN_WORKERS } from './workers.js';
@@ -15,7 +15,7 @@ import { KNOWN_WORKERS } from './workers.js';
 const HELP = helpOf(
   'exactly-once',
   `  --workers a,b,c       in turn (default ${KNOWN_WORKERS.join(',')}: the TypeScript client, and examples/clients)
-  --seats N             how many of them (default 4)
+  --seats N             the number of worker processes (default 4)
   --controllers N       (default 3)
   --gateways N          (default 2)
   --partitions N        of each of the two topics (default 6)
@@ -48,7 +48,7 @@ async function main(): Promise<number> {
     for (const fault of plan(planned)) console.log(describe(fault));
     return 0;
   }
-  if (!canTellOwners) {
+  if (!canFindSocketOwners) {
     console.log('this needs Linux: it finds out by /proc which process dials. Nothing was run.');
     return 0;
   }
@@ -57,7 +57,7 @@ async function main(): Promise<number> {
       ...planned,
       workers: chosen(values.workers, KNOWN_WORKERS, 'worker'),
       shape: { controllers: Number(values.controllers), brokers: 3, gateways: Number(values.gateways) },
-      seats: Number(values.seats),
+      slots: Number(values.seats),
       partitions: Number(values.partitions),
       recordsPerSecond: Number(values.rate),
       set: settingsOf(values.set),

@@ -10,7 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
 import { SeededRandom } from '@barnabas/common';
 import { CONSUMER_OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC } from '@barnabas/protocol';
-import { bringFaults, clock } from '../chaos/bring-faults.js';
+import { injectFaults, clock } from '../chaos/bring-faults.js';
 import { check } from '../chaos/checker.js';
 import { ProcessCluster } from '../../support/process-cluster.js';
 import type { Shape } from '../../support/process-cluster.js';
@@ -22,12 +22,12 @@ import { DirectWriter } from '../chaos/producers.js';
 import { DirectReader, endOffsets, readEverything } from '../chaos/readers.js';
 import { Recorder } from '../chaos/recorder.js';
 import { SHORT_TIMES } from '../../support/short-times.js';
-import { tally, told } from '../chaos/tally.js';
+import { tally, formatCounts } from '../chaos/tally.js';
 import { createTopics } from '../chaos/topics.js';
-import { beginPipelineFault, durationOf } from './faults.js';
+import { startPipelineFault, durationOf } from './faults.js';
 import type { PipelineFaultKind } from './faults.js';
-import { judge } from './judge.js';
-import { look } from './look.js';
+import { checkResults } from './judge.js';
+import { printDiagnostics } from './look.js';
 import { buildWorkers, Workers } from './workers.js';
 import type { WorkerKind } from './workers.js';
 
@@ -37,7 +37,7 @@ export interface RunOptions {
   readonly faultMs: number;
   readonly kinds: readonly PipelineFaultKind[];
   readonly workers: readonly WorkerKind[];
-  readonly seats: number;
+  readonly slots: number;
   readonly partitions: number;
   readonly recordsPerSecond: number;
   readonly set: Readonly<Record<string, string>>;
@@ -54,7 +54,7 @@ const SETTINGS = {
   'transaction.state.log.num.partitions': 6,
   'offsets.topic.num.partitions': 6,
 };
-const CALM_MS = 60_000;
+const RECOVERY_TIMEOUT_MS = 60_000;
 /** The number of new outputs after which the pipeline counts as recovered. */
 const PROGRESS = 100;
 /** The programs process one batch per transaction, so this gives each transaction several records. */
@@ -62,11 +62,11 @@ const LINGER_MS = 300;
 /** The maximum time without a new output while inputs remain. */
 const SETTLE_MS = 60_000;
 /** Diagnostics are printed after this long without a new output. */
-const LOOK_AFTER_MS = 20_000;
+const DIAGNOSE_AFTER_MS = 20_000;
 /** Writing pauses at this backlog, so that a busy machine can still finish. */
-const MOST_AHEAD = 2_000;
-const BEGIN_MS = 180_000;
-const SHOWN_ANOMALIES = 20;
+const MAX_BACKLOG = 2_000;
+const START_TIMEOUT_MS = 180_000;
+const MAX_SHOWN_ANOMALIES = 20;
 
 export function plan({ seed, kinds, faultMs }: Pick<RunOptions, 'seed' | 'kinds' | 'faultMs'>) {
   if (kinds.length === 0) return [];
@@ -74,11 +74,11 @@ export function plan({ seed, kinds, faultMs }: Pick<RunOptions, 'seed' | 'kinds'
 }
 
 export async function run(options: RunOptions): Promise<number> {
-  const { seed, seats, faultMs, dataDir, set, logLevel } = options;
+  const { seed, slots, faultMs, dataDir, set, logLevel } = options;
   const programs = await buildWorkers(options.workers);
   const faults = plan(options);
   console.log(
-    `exactly once, seed ${seed}: ${seats} workers (${[...programs.keys()].join(', ')}), ${faults.length} faults in ${faultMs / 60_000} minutes, data in ${dataDir}`,
+    `exactly once, seed ${seed}: ${slots} workers (${[...programs.keys()].join(', ')}), ${faults.length} faults in ${faultMs / 60_000} minutes, data in ${dataDir}`,
   );
   const logs = path.join(dataDir, 'logs');
   mkdirSync(logs, { recursive: true });
@@ -91,14 +91,14 @@ export async function run(options: RunOptions): Promise<number> {
     onUnexpectedExit: (node, how) => inputs.problem(`${node.name} ${how}`),
   });
   const { bootstrap } = cluster;
-  const workers = new Workers({ programs, seats, bootstrap, from: FROM, to: TO, logs });
+  const workers = new Workers({ programs, slots, bootstrap, from: FROM, to: TO, logs });
   const theRun = new Run(options, { cluster, workers, inputs, faults });
   try {
     await theRun.run();
   } finally {
     await theRun.close();
   }
-  return theRun.judge();
+  return theRun.checkResults();
 }
 
 /** Tracks the inputs that have an output so far. */
@@ -141,17 +141,17 @@ class Run {
     const { recordsPerSecond } = this.options;
     const { bootstrap } = cluster;
     await this.#createTopics();
-    const isFarAhead = (): boolean => inputs.totalAcknowledged > this.#outputs.seen.size + MOST_AHEAD;
-    const to = { recorder: inputs, bootstrap, topic: FROM, recordsPerSecond, lingerMs: LINGER_MS, isFarAhead };
+    const isBacklogged = (): boolean => inputs.totalAcknowledged > this.#outputs.seen.size + MAX_BACKLOG;
+    const to = { recorder: inputs, bootstrap, topic: FROM, recordsPerSecond, lingerMs: LINGER_MS, isBacklogged };
     const source = new DirectWriter({ ...to, name: 'source' }, true);
     const common = { recorder: this.#outputs, bootstrap, topic: TO, isCommittedOnly: true };
     const reader = new DirectReader({ ...common, name: 'reader' }, new SeededRandom(this.options.seed));
     const writing = source.run();
     const reading = reader.run();
     workers.startAll();
-    await this.#goesOn();
+    await this.#waitForProgress();
     this.#startedMs = performance.now();
-    await this.#bringFaults();
+    await this.#injectFaults();
     console.log(`${this.#clock()} all is healed`);
     source.stop();
     await writing;
@@ -173,29 +173,29 @@ class Run {
     await cluster.close();
   }
 
-  judge(): number {
+  checkResults(): number {
     const { workers, inputs } = this.parts;
     const { seen, history } = this.#outputs;
     const sent = valuesOf(inputs);
     const outputs = valuesOf(this.#outputs).filter((value) => value > 0);
-    const anomalies = [...check(inputs.history).anomalies, ...judge({ inputs: sent, outputs, seen })];
+    const anomalies = [...check(inputs.history).anomalies, ...checkResults({ inputs: sent, outputs, seen })];
     const problems = [...inputs.problems, ...this.#outputs.problems];
-    console.log(`faults: ${told(this.#faultsByKind)}`);
-    const processes = workers.seats.map(
-      ({ name, lives, failures }) => `${name} ${lives} (${failures} ended by an error)`,
+    console.log(`faults: ${formatCounts(this.#faultsByKind)}`);
+    const processes = workers.slots.map(
+      ({ name, incarnations, failures }) => `${name} ${incarnations} (${failures} ended by an error)`,
     );
     console.log(`processes: ${processes.join(', ')}`);
-    for (const { kind, detail } of anomalies.slice(0, SHOWN_ANOMALIES)) console.log(`  ${kind}: ${detail}`);
+    for (const { kind, detail } of anomalies.slice(0, MAX_SHOWN_ANOMALIES)) console.log(`  ${kind}: ${detail}`);
     for (const problem of problems) console.log(`  problem: ${problem}`);
-    const isGood = anomalies.length === 0 && problems.length === 0;
-    if (!isGood) {
+    const hasPassed = anomalies.length === 0 && problems.length === 0;
+    if (!hasPassed) {
       const lines = history.map((operation) => JSON.stringify(operation));
       writeFileSync(path.join(this.options.dataDir, 'outputs.jsonl'), `${lines.join('\n')}\n`);
     }
     console.log(
-      `${isGood ? 'GOOD' : `BAD (data, logs and outputs.jsonl in ${this.options.dataDir})`}: ${sent.length} inputs, ${outputs.length} committed outputs, ${problems.length} problems, anomalies: ${tally(anomalies.map(({ kind }) => kind))}`,
+      `${hasPassed ? 'GOOD' : `BAD (data, logs and outputs.jsonl in ${this.options.dataDir})`}: ${sent.length} inputs, ${outputs.length} committed outputs, ${problems.length} problems, anomalies: ${tally(anomalies.map(({ kind }) => kind))}`,
     );
-    return isGood ? 0 : 1;
+    return hasPassed ? 0 : 1;
   }
 
   async #createTopics(): Promise<void> {
@@ -209,12 +209,12 @@ class Run {
     return endOffsets(this.parts.cluster.bootstrap, topic, this.options.partitions);
   }
 
-  async #bringFaults(): Promise<void> {
+  async #injectFaults(): Promise<void> {
     const { cluster, workers, faults, inputs } = this.parts;
     const { view } = this.#client.router;
     // Their leaders are the coordinators.
     for (const topic of [CONSUMER_OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC])
-      await view.ensureTopic(topic, { timeoutMs: BEGIN_MS, allowAutoTopicCreation: false });
+      await view.ensureTopic(topic, { timeoutMs: START_TIMEOUT_MS, allowAutoTopicCreation: false });
     const leaderOf = (topic: string, partition: number) => view.topic(topic)?.partitions[partition]?.leader ?? -1;
     const context = {
       cluster,
@@ -226,12 +226,12 @@ class Run {
       leaderOfInternal: (topic: string, partition: (partitions: number) => number) =>
         leaderOf(topic, partition(view.topic(topic)?.partitions.length ?? 1)),
     };
-    this.#faultsByKind = await bringFaults({
+    this.#faultsByKind = await injectFaults({
       plan: faults,
       startedMs: this.#startedMs,
       totalMs: this.options.faultMs,
-      calmMs: CALM_MS,
-      begin: (fault) => beginPipelineFault(fault, context),
+      recoveryTimeoutMs: RECOVERY_TIMEOUT_MS,
+      begin: (fault) => startPipelineFault(fault, context),
       watch: () => {
         const before = this.#outputs.seen.size;
         return () => this.#outputs.seen.size >= before + PROGRESS;
@@ -241,20 +241,20 @@ class Run {
     });
     for (const node of cluster.nodes) node.process?.signal('SIGCONT');
     await cluster.startAll();
-    for (const seat of workers.seats) workers.start(seat);
+    for (const slot of workers.slots) workers.start(slot);
   }
 
   /** Waits until the workers have started. */
-  async #goesOn(): Promise<void> {
-    await this.#until(() => this.#outputs.seen.size >= PROGRESS, 'the pipeline does not begin', BEGIN_MS);
+  async #waitForProgress(): Promise<void> {
+    await this.#until(() => this.#outputs.seen.size >= PROGRESS, 'the pipeline does not begin', START_TIMEOUT_MS);
   }
 
   async #allDone(): Promise<void> {
-    const begunMs = performance.now();
+    const startMs = performance.now();
     const inputs = new Set(valuesOf(this.parts.inputs));
     const { seen } = this.#outputs;
     await this.#until(() => seen.size >= inputs.size, 'inputs are left without an output');
-    const seconds = ((performance.now() - begunMs) / 1000).toFixed(1);
+    const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
     console.log(`${this.#clock()} ${seen.size} of ${inputs.size} inputs have an output, ${seconds} s after the last`);
   }
 
@@ -269,33 +269,33 @@ class Run {
       if (open === 0 && behind === 0) return;
       if (performance.now() > deadlineMs) {
         this.parts.inputs.problem(`${open} transactions do not end; ${behind} partitions have no offset at their end`);
-        await this.#look();
+        await this.#printDiagnostics();
         return;
       }
       await sleep(500);
     }
   }
 
-  async #look(): Promise<void> {
+  async #printDiagnostics(): Promise<void> {
     const { cluster, workers } = this.parts;
-    const ids = workers.seats.map(({ name }) => name);
-    await look(cluster.bootstrap[0] ?? '', TO, ids);
+    const ids = workers.slots.map(({ name }) => name);
+    await printDiagnostics(cluster.bootstrap[0] ?? '', TO, ids);
   }
 
   /** Gives up after a long time without new output. */
-  async #until(holds: () => boolean, problem: string, patienceMs = SETTLE_MS): Promise<void> {
+  async #until(holds: () => boolean, problem: string, timeoutMs = SETTLE_MS): Promise<void> {
     const { seen } = this.#outputs;
-    let [before, sinceMs, hasLooked] = [seen.size, performance.now(), false];
+    let [before, sinceMs, hasDiagnosed] = [seen.size, performance.now(), false];
     for (; !holds(); await sleep(50)) {
       const nowMs = performance.now();
-      if (seen.size > before) [before, sinceMs, hasLooked] = [seen.size, nowMs, false];
-      if (!hasLooked && nowMs - sinceMs > LOOK_AFTER_MS) {
-        console.log(`${this.#clock()} no new output for ${LOOK_AFTER_MS / 1000} s`);
-        hasLooked = true;
-        await this.#look();
+      if (seen.size > before) [before, sinceMs, hasDiagnosed] = [seen.size, nowMs, false];
+      if (!hasDiagnosed && nowMs - sinceMs > DIAGNOSE_AFTER_MS) {
+        console.log(`${this.#clock()} no new output for ${DIAGNOSE_AFTER_MS / 1000} s`);
+        hasDiagnosed = true;
+        await this.#printDiagnostics();
       }
-      if (nowMs - sinceMs < patienceMs) continue;
-      this.parts.inputs.problem(`${problem}, and there is no new one for ${patienceMs / 1000} s`);
+      if (nowMs - sinceMs < timeoutMs) continue;
+      this.parts.inputs.problem(`${problem}, and there is no new one for ${timeoutMs / 1000} s`);
       return;
     }
   }

@@ -7,7 +7,7 @@ import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { createWriteStream } from 'node:fs';
 import path from 'node:path';
-import { example, whyNot } from '../../support/examples.js';
+import { example, unavailableReason } from '../../support/examples.js';
 import type { Program } from '../../support/examples.js';
 
 export const KNOWN_WORKERS = ['direct', 'python', 'go'] as const;
@@ -15,20 +15,20 @@ export type WorkerKind = (typeof KNOWN_WORKERS)[number];
 
 export interface WorkersOptions {
   readonly programs: ReadonlyMap<WorkerKind, Program>;
-  readonly seats: number;
+  readonly slots: number;
   readonly bootstrap: readonly string[];
   readonly from: string;
   readonly to: string;
   readonly logs: string;
 }
 
-export interface Seat {
+export interface Slot {
   /** Its transactional id. */
   readonly name: string;
   readonly kind: WorkerKind;
   readonly program: Program;
   process: ChildProcess | undefined;
-  lives: number;
+  incarnations: number;
   /** The number of its processes that exited with an error. */
   failures: number;
 }
@@ -43,7 +43,7 @@ export async function buildWorkers(kinds: readonly WorkerKind[]): Promise<Readon
       const worker = path.join(__dirname, 'worker.js');
       programs.set(kind, { command: process.execPath, args: [worker], environment: {} });
     } else {
-      const problem = whyNot(kind);
+      const problem = unavailableReason(kind);
       if (problem === undefined)
         programs.set(kind, await example(kind, kind === 'python' ? 'exactly_once' : 'exactly-once'));
       else console.log(`${kind} is left out: ${problem}`);
@@ -53,54 +53,54 @@ export async function buildWorkers(kinds: readonly WorkerKind[]): Promise<Readon
 }
 
 export class Workers {
-  readonly seats: readonly Seat[];
+  readonly slots: readonly Slot[];
   #isClosing = false;
 
   constructor(private readonly options: WorkersOptions) {
     const programs = [...options.programs];
-    this.seats = Array.from({ length: options.seats }, (_, index) => {
+    this.slots = Array.from({ length: options.slots }, (_, index) => {
       const [kind, program] = programs[index % programs.length] ?? [];
       if (kind === undefined || program === undefined) throw new Error('there is no program for workers');
-      return { name: `${kind}-${index + 1}`, kind, program, process: undefined, lives: 0, failures: 0 };
+      return { name: `${kind}-${index + 1}`, kind, program, process: undefined, incarnations: 0, failures: 0 };
     });
     for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1));
     process.once('exit', () => {
-      for (const seat of this.running) seat.process?.kill('SIGKILL');
+      for (const slot of this.running) slot.process?.kill('SIGKILL');
     });
   }
 
-  get running(): readonly Seat[] {
-    return this.seats.filter((seat) => seat.process !== undefined);
+  get running(): readonly Slot[] {
+    return this.slots.filter((slot) => slot.process !== undefined);
   }
 
   startAll(): void {
-    for (const seat of this.seats) this.start(seat);
+    for (const slot of this.slots) this.start(slot);
   }
 
   /** Starts a process in the slot, unless one is running. */
-  start(seat: Seat): void {
-    if (this.#isClosing || seat.process !== undefined) return;
+  start(slot: Slot): void {
+    if (this.#isClosing || slot.process !== undefined) return;
     const { bootstrap, from, to, logs } = this.options;
-    const { command, args, environment } = seat.program;
-    const first = seat.lives++ % bootstrap.length;
+    const { command, args, environment } = slot.program;
+    const first = slot.incarnations++ % bootstrap.length;
     // The TypeScript client finds another node by itself.
-    const address = seat.kind === 'direct' ? bootstrap.join(',') : (bootstrap[first] ?? '');
-    const child = spawn(command, [...args, address, seat.name, from, to], {
+    const address = slot.kind === 'direct' ? bootstrap.join(',') : (bootstrap[first] ?? '');
+    const child = spawn(command, [...args, address, slot.name, from, to], {
       env: { ...process.env, ...environment },
       stdio: ['ignore', 'ignore', 'pipe'],
     });
-    child.stderr?.pipe(createWriteStream(path.join(logs, `${seat.name}.log`), { flags: 'a' }));
-    seat.process = child;
+    child.stderr?.pipe(createWriteStream(path.join(logs, `${slot.name}.log`), { flags: 'a' }));
+    slot.process = child;
     child.once('exit', (_, signal) => {
-      seat.process = undefined;
+      slot.process = undefined;
       if (signal === 'SIGKILL') return;
-      seat.failures++;
-      setTimeout(() => this.start(seat), RESTART_AFTER_MS);
+      slot.failures++;
+      setTimeout(() => this.start(slot), RESTART_AFTER_MS);
     });
   }
 
   /** kill -9. */
-  async kill({ process }: Seat): Promise<void> {
+  async kill({ process }: Slot): Promise<void> {
     if (process === undefined) return;
     const exited = once(process, 'exit');
     process.kill('SIGKILL');
@@ -109,6 +109,6 @@ export class Workers {
 
   async close(): Promise<void> {
     this.#isClosing = true;
-    await Promise.all(this.running.map((seat) => this.kill(seat)));
+    await Promise.all(this.running.map((slot) => this.kill(slot)));
   }
 }

@@ -1,11 +1,11 @@
 /** Injects each anomaly once into an otherwise correct history. */
 import { GroupChecker } from './checker';
 import type { AnomalyKind } from './checker';
-import type { HandOver } from './hand-overs';
+import type { Handover } from './hand-overs';
 import type { GroupEvent, Written } from './history';
 
 /** By default, the value at an offset of partition p is 100 p + offset. */
-class Story {
+class HistoryBuilder {
   readonly #checker = new GroupChecker(2);
   readonly #written = new Map<number, Written>();
   #atMs = 0;
@@ -17,46 +17,46 @@ class Story {
 
   assigned(member: string, partition: number, offset: number): this {
     const memberId = `id of ${member}`;
-    return this.#tell({ kind: 'assigned', atMs: this.#atMs, member, memberId, partition, offset });
+    return this.#report({ kind: 'assigned', atMs: this.#atMs, member, memberId, partition, offset });
   }
 
   gone(kind: 'revoked' | 'lost', member: string, partition: number): this {
-    return this.#tell({ kind, atMs: this.#atMs, member, partition });
+    return this.#report({ kind, atMs: this.#atMs, member, partition });
   }
 
   given(member: string, partition: number, ...offsets: number[]): this {
-    for (const offset of offsets) this.givenValue(member, partition, offset, 100 * partition + offset);
+    for (const offset of offsets) this.deliveredValue(member, partition, offset, 100 * partition + offset);
     return this;
   }
 
-  givenValue(member: string, partition: number, offset: number, value: number): this {
+  deliveredValue(member: string, partition: number, offset: number, value: number): this {
     this.sent(partition, value, offset);
-    return this.#tell({ kind: 'record', atMs: this.#atMs, member, partition, offset, value });
+    return this.#report({ kind: 'record', atMs: this.#atMs, member, partition, offset, value });
   }
 
   committed(partition: number, offset: number): this {
-    return this.#tell({ kind: 'committed', atMs: this.#atMs, partition, offset });
+    return this.#report({ kind: 'committed', atMs: this.#atMs, partition, offset });
   }
 
   killed(member: string): this {
-    return this.#tell({ kind: 'kill', atMs: this.#atMs, member });
+    return this.#report({ kind: 'kill', atMs: this.#atMs, member });
   }
 
   fault(kind: 'fault' | 'fault-over'): this {
-    return this.#tell({ kind, atMs: this.#atMs, node: 'broker-1' });
+    return this.#report({ kind, atMs: this.#atMs, node: 'broker-1' });
   }
 
   owners(partition: number, ...memberIds: string[]): this {
     const owners = [[partition, memberIds.map((member) => `id of ${member}`)]] as const;
-    return this.#tell({ kind: 'owners', askedMs: this.#atMs - 1, atMs: this.#atMs, owners });
+    return this.#report({ kind: 'owners', askedMs: this.#atMs - 1, atMs: this.#atMs, owners });
   }
 
   hindered(member: string): this {
-    return this.#tell({ kind: 'hindered', atMs: this.#atMs, member });
+    return this.#report({ kind: 'hindered', atMs: this.#atMs, member });
   }
 
   free(member: string): this {
-    return this.#tell({ kind: 'free', atMs: this.#atMs, member });
+    return this.#report({ kind: 'free', atMs: this.#atMs, member });
   }
 
   sent(partition: number, value: number, offset: number | undefined, isAcknowledged = true): this {
@@ -74,51 +74,51 @@ class Story {
   }
 
   anomalies(): readonly AnomalyKind[] {
-    return this.#verdict().anomalies.map(({ kind }) => kind);
+    return this.#result().anomalies.map(({ kind }) => kind);
   }
 
-  givenToFenced(): number {
-    return this.#verdict().givenToFenced;
+  deliveredToFenced(): number {
+    return this.#result().deliveredToFenced;
   }
 
-  handOvers(): readonly HandOver[] {
-    return this.#verdict().handOvers;
+  handovers(): readonly Handover[] {
+    return this.#result().handovers;
   }
 
-  #verdict() {
+  #result() {
     return this.#checker.finish(this.#written.values());
   }
 
-  #tell(event: GroupEvent): this {
+  #report(event: GroupEvent): this {
     this.#checker.observe(event);
     return this;
   }
 }
 
 /** A member has read 0 to 4 and committed 3. */
-const reading = () => new Story().assigned('a', 0, 0).given('a', 0, 0, 1, 2, 3, 4).committed(0, 3);
+const reading = () => new HistoryBuilder().assigned('a', 0, 0).given('a', 0, 0, 1, 2, 3, 4).committed(0, 3);
 
 describe('consumer group checker', () => {
   it('accepts a graceful handover of a partition between members', () => {
-    const story = reading().committed(0, 5).gone('revoked', 'a', 0).later(10).assigned('b', 0, 5).given('b', 0, 5, 6);
-    expect(story.anomalies()).toEqual([]);
-    expect(story.handOvers()).toEqual([
+    const builder = reading().committed(0, 5).gone('revoked', 'a', 0).later(10).assigned('b', 0, 5).given('b', 0, 5, 6);
+    expect(builder.anomalies()).toEqual([]);
+    expect(builder.handovers()).toEqual([
       { partition: 0, from: 'a', to: 'b', ending: 'orderly', isDisturbed: false, start: 5, repeated: 0, inFlight: 0 },
     ]);
   });
 
   it('counts redeliveries after a kill, and their allowed maximum', () => {
-    const story = reading();
-    expect(story.inFlightOf('a')).toBe(2);
-    story.killed('a').later(6_000).assigned('b', 0, 3).given('b', 0, 3, 4, 5);
-    expect(story.anomalies()).toEqual([]);
-    expect(story.handOvers()).toEqual([
+    const builder = reading();
+    expect(builder.inFlightOf('a')).toBe(2);
+    builder.killed('a').later(6_000).assigned('b', 0, 3).given('b', 0, 3, 4, 5);
+    expect(builder.anomalies()).toEqual([]);
+    expect(builder.handovers()).toEqual([
       { partition: 0, from: 'a', to: 'b', ending: 'killed', isDisturbed: false, start: 3, repeated: 2, inFlight: 2 },
     ]);
   });
 
   it('allows redelivery after a graceful handover only during and shortly after a node outage', () => {
-    const twice = (story: Story) => story.gone('revoked', 'a', 0).assigned('b', 0, 3).given('b', 0, 3, 4);
+    const twice = (builder: HistoryBuilder) => builder.gone('revoked', 'a', 0).assigned('b', 0, 3).given('b', 0, 3, 4);
     expect(twice(reading()).anomalies()).toEqual(['needless-repeat']);
     expect(twice(reading().fault('fault').later(1_000)).anomalies()).toEqual([]);
     expect(twice(reading().fault('fault').fault('fault-over').later(14_000)).anomalies()).toEqual([]);
@@ -126,28 +126,28 @@ describe('consumer group checker', () => {
   });
 
   it('does not allow redelivery because of a member that was killed long after it revoked the partition', () => {
-    const story = reading().gone('revoked', 'a', 0).assigned('b', 0, 3).given('b', 0, 3).later(10).killed('a');
-    expect(story.anomalies()).toEqual(['needless-repeat']);
+    const builder = reading().gone('revoked', 'a', 0).assigned('b', 0, 3).given('b', 0, 3).later(10).killed('a');
+    expect(builder.anomalies()).toEqual(['needless-repeat']);
   });
 
   it('does not attribute redelivery after a kill to an owner that received no records', () => {
-    const story = reading().killed('a').later(6_000).assigned('b', 0, 3).gone('revoked', 'b', 0).later(10);
-    expect(story.assigned('c', 0, 3).given('c', 0, 3, 4, 5).anomalies()).toEqual([]);
-    expect(story.handOvers()).toMatchObject([
+    const builder = reading().killed('a').later(6_000).assigned('b', 0, 3).gone('revoked', 'b', 0).later(10);
+    expect(builder.assigned('c', 0, 3).given('c', 0, 3, 4, 5).anomalies()).toEqual([]);
+    expect(builder.handovers()).toMatchObject([
       { from: 'a', to: 'b', ending: 'killed', repeated: 0 },
       { from: 'a', to: 'c', ending: 'killed', repeated: 2 },
     ]);
   });
 
   it('attributes redelivery to an owner that revoked gracefully, even with another owner in between', () => {
-    const story = reading().gone('revoked', 'a', 0).later(10).assigned('b', 0, 3).killed('b').later(6_000);
-    expect(story.assigned('c', 0, 3).given('c', 0, 3, 4).anomalies()).toEqual(['needless-repeat']);
+    const builder = reading().gone('revoked', 'a', 0).later(10).assigned('b', 0, 3).killed('b').later(6_000);
+    expect(builder.assigned('c', 0, 3).given('c', 0, 3, 4).anomalies()).toEqual(['needless-repeat']);
   });
 
   it('allows redelivery after a member was notified that it lost the partition', () => {
-    const story = reading().gone('lost', 'a', 0).assigned('a', 0, 3).given('a', 0, 3, 4);
-    expect(story.anomalies()).toEqual([]);
-    expect(story.handOvers()).toMatchObject([{ ending: 'lost', repeated: 2 }]);
+    const builder = reading().gone('lost', 'a', 0).assigned('a', 0, 3).given('a', 0, 3, 4);
+    expect(builder.anomalies()).toEqual([]);
+    expect(builder.handovers()).toMatchObject([{ ending: 'lost', repeated: 2 }]);
   });
 
   describe('with a member that was fenced while paused', () => {
@@ -166,23 +166,23 @@ describe('consumer group checker', () => {
         .free('a');
 
     it('counts deliveries before the member learns that it is fenced, and allows their redelivery', () => {
-      const story = woken()
+      const builder = woken()
         .given('a', 0, 5, 6)
         .later(50)
         .gone('lost', 'a', 0)
         .given('b', 0, 4, 5, 6, 7)
         .committed(0, 7);
-      expect(story.anomalies()).toEqual([]);
-      expect(story.givenToFenced()).toBe(2);
-      expect(story.handOvers()).toMatchObject([{ ending: 'lost', repeated: 4, inFlight: 4 }]);
+      expect(builder.anomalies()).toEqual([]);
+      expect(builder.deliveredToFenced()).toBe(2);
+      expect(builder.handovers()).toMatchObject([{ ending: 'lost', repeated: 4, inFlight: 4 }]);
     });
 
     it('allows redelivery if the fenced member is killed first, or reports the revocation late', () => {
       const killed = woken().later(50).killed('a').given('b', 0, 4);
       expect(killed.anomalies()).toEqual([]);
-      expect(killed.handOvers()).toMatchObject([{ ending: 'hindered', repeated: 2 }]);
+      expect(killed.handovers()).toMatchObject([{ ending: 'hindered', repeated: 2 }]);
       const late = woken().later(50).gone('revoked', 'a', 0).given('b', 0, 4);
-      expect(late.handOvers()).toMatchObject([{ ending: 'hindered', repeated: 2 }]);
+      expect(late.handovers()).toMatchObject([{ ending: 'hindered', repeated: 2 }]);
     });
 
     it('does not allow redelivery of partitions revoked before the pause or long after it', () => {
@@ -205,9 +205,9 @@ describe('consumer group checker', () => {
     });
 
     it('does not treat a new owner as fenced because of an older coordinator observation', () => {
-      const story = reading().killed('a').later(10).assigned('b', 0, 3).owners(0, 'a').given('b', 0, 3, 4, 5);
-      expect(story.givenToFenced()).toBe(0);
-      expect(story.committed(0, 6).committed(0, 6).anomalies()).toEqual([]);
+      const builder = reading().killed('a').later(10).assigned('b', 0, 3).owners(0, 'a').given('b', 0, 3, 4, 5);
+      expect(builder.deliveredToFenced()).toBe(0);
+      expect(builder.committed(0, 6).committed(0, 6).anomalies()).toEqual([]);
     });
 
     it('accepts a commit made before the owner changed, even if it is observed later', () => {
@@ -215,13 +215,13 @@ describe('consumer group checker', () => {
     });
   });
 
-  it.each<[AnomalyKind, Story]>([
+  it.each<[AnomalyKind, HistoryBuilder]>([
     ['lost', reading().sent(0, 5, 5)],
     ['lost', reading().sent(0, 7, undefined)],
     ['unsent', reading().given('a', 0, 5).forget(5)],
     ['unsent', reading().sent(1, 5, 0, false).given('a', 0, 5)],
-    ['inconsistent', reading().killed('a').assigned('b', 0, 3).sent(0, 77, undefined, false).givenValue('b', 0, 3, 77)],
-    ['duplicate-write', reading().givenValue('a', 0, 5, 4)],
+    ['inconsistent', reading().killed('a').assigned('b', 0, 3).sent(0, 77, undefined, false).deliveredValue('b', 0, 3, 77)],
+    ['duplicate-write', reading().deliveredValue('a', 0, 5, 4)],
     ['not-owned', reading().given('a', 1, 0)],
     ['not-owned', reading().gone('revoked', 'a', 0).given('a', 0, 5)],
     ['not-owned', reading().gone('lost', 'a', 0).given('a', 0, 5)],
@@ -231,8 +231,8 @@ describe('consumer group checker', () => {
     ['committed-unseen', reading().committed(0, 6)],
     ['begun-behind-commit', reading().killed('a').assigned('b', 0, 2)],
     ['two-owners', reading().owners(0, 'a', 'b')],
-  ])('reports the anomaly %s', (kind, story) => {
-    expect(story.anomalies()).toEqual([kind]);
+  ])('reports the anomaly %s', (kind, builder) => {
+    expect(builder.anomalies()).toEqual([kind]);
   });
 
   it('accepts a record that was sent but not acknowledged', () => {

@@ -28,10 +28,10 @@
  * Assumes that logs start at offset 0 and have no gaps, that a single group starts at the first record, and that
  * members print a record before acknowledging it.
  */
-import { handOversOf } from './hand-overs.js';
-import type { Assignment, HandOver } from './hand-overs.js';
+import { handoversOf } from './hand-overs.js';
+import type { Assignment, Handover } from './hand-overs.js';
 import type { GroupEvent, Written } from './history.js';
-import { Troubles } from './troubles.js';
+import { FaultPeriods } from './troubles.js';
 
 export const ANOMALIES = [
   'lost',
@@ -56,11 +56,11 @@ export interface Anomaly {
   readonly detail: string;
 }
 
-export interface Verdict {
+export interface CheckResult {
   readonly anomalies: readonly Anomaly[];
-  readonly handOvers: readonly HandOver[];
+  readonly handovers: readonly Handover[];
   /** Records that members received after the coordinator had reported another owner of the partition. */
-  readonly givenToFenced: number;
+  readonly deliveredToFenced: number;
 }
 
 interface Partition {
@@ -80,9 +80,9 @@ export class GroupChecker {
   readonly #owned = new Map<string, Map<number, Assignment>>();
   readonly #killedAtMs = new Map<string, number>();
   readonly #offsetOf = new Map<number, readonly [partition: number, offset: number]>();
-  readonly #troubles = new Troubles();
+  readonly #faultPeriods = new FaultPeriods();
   readonly #anomalies: Anomaly[] = [];
-  #givenToFenced = 0;
+  #deliveredToFenced = 0;
 
   constructor(partitions: number) {
     this.#partitions = Array.from({ length: partitions }, () => ({
@@ -134,16 +134,16 @@ export class GroupChecker {
         for (const [partition, memberIds] of event.owners) this.#owners(partition, memberIds, event);
         return;
       case 'fault':
-        this.#troubles.nodeBegins(event.node, event.atMs);
+        this.#faultPeriods.startNodeFault(event.node, event.atMs);
         return;
       case 'fault-over':
-        this.#troubles.nodeEnds(event.node, event.atMs);
+        this.#faultPeriods.endNodeFault(event.node, event.atMs);
         return;
       case 'hindered':
-        this.#troubles.memberBegins(event.member, event.atMs);
+        this.#faultPeriods.startMemberFault(event.member, event.atMs);
         return;
       case 'free':
-        this.#troubles.memberEnds(event.member, event.atMs);
+        this.#faultPeriods.endMemberFault(event.member, event.atMs);
         return;
       case 'acknowledged':
       case 'stop':
@@ -151,7 +151,7 @@ export class GroupChecker {
     }
   }
 
-  finish(written: Iterable<Written>): Verdict {
+  finish(written: Iterable<Written>): CheckResult {
     const partitionOf = new Map<number, number>();
     for (const { value, partition, isAcknowledged, offset } of written) {
       partitionOf.set(value, partition);
@@ -165,8 +165,8 @@ export class GroupChecker {
       const instead = sentTo === undefined ? 'was never sent' : `was sent to partition ${sentTo}`;
       this.#report('unsent', `${at(partition, offset)} has ${value}, which ${instead}`);
     }
-    const handOvers = this.#partitions.flatMap((partition) => this.#handOvers(partition));
-    return { anomalies: this.#anomalies, handOvers, givenToFenced: this.#givenToFenced };
+    const handovers = this.#partitions.flatMap((partition) => this.#handovers(partition));
+    return { anomalies: this.#anomalies, handovers, deliveredToFenced: this.#deliveredToFenced };
   }
 
   #partition(number: number): Partition {
@@ -190,7 +190,7 @@ export class GroupChecker {
       start: offset,
       committed,
       next: offset,
-      goneAtMs: Infinity,
+      releasedAtMs: Infinity,
       wasLost: false,
       deposedAtMs: Infinity,
       wasReported: false,
@@ -207,7 +207,7 @@ export class GroupChecker {
   #gone({ kind, member, partition, atMs }: GroupEvent & { readonly kind: 'revoked' | 'lost' }): void {
     const assignment = this.#owned.get(member)?.get(partition);
     if (assignment === undefined) return;
-    assignment.goneAtMs = atMs;
+    assignment.releasedAtMs = atMs;
     assignment.wasLost = kind === 'lost';
   }
 
@@ -224,7 +224,7 @@ export class GroupChecker {
   #record({ member, partition: number, offset, value, atMs }: GroupEvent & { readonly kind: 'record' }): void {
     this.#place(number, offset, value, member);
     const assignment = this.#owned.get(member)?.get(number);
-    if (assignment === undefined || assignment.goneAtMs < Infinity) {
+    if (assignment === undefined || assignment.releasedAtMs < Infinity) {
       this.#report('not-owned', `${member} was given ${at(number, offset)}, and does not own the partition`);
       return;
     }
@@ -234,13 +234,13 @@ export class GroupChecker {
       this.#report('skipped', `${member} was given ${at(number, offset)}, and before it nothing from ${next}`);
     }
     assignment.next = Math.max(next, offset + 1);
-    if (assignment.deposedAtMs < Infinity) this.#givenToDeposed(assignment, offset, atMs);
+    if (assignment.deposedAtMs < Infinity) this.#deliveredToFormerOwner(assignment, offset, atMs);
   }
 
-  #givenToDeposed(assignment: Assignment, offset: number, atMs: number): void {
+  #deliveredToFormerOwner(assignment: Assignment, offset: number, atMs: number): void {
     const { member, partition, deposedAtMs, wasReported } = assignment;
-    this.#givenToFenced++;
-    if (wasReported || atMs <= this.#troubles.heardBy(member, deposedAtMs)) return;
+    this.#deliveredToFenced++;
+    if (wasReported || atMs <= this.#faultPeriods.mustKnowBy(member, deposedAtMs)) return;
     assignment.wasReported = true;
     const since = Math.round(atMs - deposedAtMs);
     this.#report('fenced-goes-on', `${member} was given ${at(partition, offset)}, ${since} ms after another owned it`);
@@ -279,14 +279,14 @@ export class GroupChecker {
     partition.owning = partition.owning.filter(({ deposedAtMs }) => deposedAtMs === Infinity);
   }
 
-  #handOvers({ assignments }: Partition): readonly HandOver[] {
-    const handOvers = handOversOf(assignments, this.#troubles, this.#killedAtMs);
-    for (const { partition, from, to, start, ending, isDisturbed, repeated } of handOvers) {
+  #handovers({ assignments }: Partition): readonly Handover[] {
+    const handovers = handoversOf(assignments, this.#faultPeriods, this.#killedAtMs);
+    for (const { partition, from, to, start, ending, isDisturbed, repeated } of handovers) {
       if (repeated === 0 || ending !== 'orderly' || isDisturbed) continue;
       const what = `${to} was given ${repeated} records from ${at(partition, start)} once more`;
       this.#report('needless-repeat', `${what}: ${from} had given the partition up in good order`);
     }
-    return handOvers;
+    return handovers;
   }
 }
 

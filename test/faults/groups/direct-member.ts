@@ -24,18 +24,18 @@ let isStopping = false;
 consumer.subscribe([topic], {
   onAssigned: (partitions) => {
     console.log(`joined ${consumer.groupMetadata().memberId} direct`);
-    say(
+    print(
       'assigned',
       partitions.map((one) => `${one.partition}@${positionOf(one)}`),
     );
   },
-  onRevoked: (partitions) => say('revoked', partitions.map(numberOf)),
-  onLost: (partitions) => say('lost', partitions.map(numberOf)),
+  onRevoked: (partitions) => print('revoked', partitions.map(numberOf)),
+  onLost: (partitions) => print('lost', partitions.map(numberOf)),
 });
 
 const numberOf = ({ partition }: TopicPartition) => partition;
 
-function say(what: string, partitions: readonly (string | number)[]): void {
+function print(what: string, partitions: readonly (string | number)[]): void {
   console.log([what, ...partitions].join(' '));
 }
 

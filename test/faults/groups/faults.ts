@@ -7,12 +7,12 @@ import type { FaultContext, RunningFault } from '../chaos/faults.js';
 import type { ProcessCluster, ClusterNode } from '../../support/process-cluster.js';
 import { CLIENTS } from '../../support/process-cluster.js';
 import type { PlannedFault, Span } from '../chaos/plan.js';
-import type { Fleet, Seat } from './fleet.js';
+import type { MemberPool, Slot } from './fleet.js';
 
 /** Faults that affect only members, not nodes. */
-const OF_MEMBERS = ['kill-member', 'stop-member', 'pause-member', 'long-pause-member', 'cut-member'] as const;
+const MEMBER_FAULTS = ['kill-member', 'stop-member', 'pause-member', 'long-pause-member', 'cut-member'] as const;
 /** These faults require the proxy network between the nodes. */
-const OF_LINKS = ['cut-member', 'cut-gateway', 'cut-coordinator', 'slow-gateway', 'slow-link'] as const;
+const LINK_FAULTS = ['cut-member', 'cut-gateway', 'cut-coordinator', 'slow-gateway', 'slow-link'] as const;
 
 export const GROUP_FAULT_KINDS = [
   'kill-member',
@@ -60,57 +60,57 @@ export const GROUP_FAULTS: Readonly<Record<GroupFaultKind, string>> = {
 };
 
 /** The session timeout is 6 s. Some pauses are shorter, and some longer. */
-const AROUND_SESSIONS: Span = { least: 500, most: 12_000 };
+const AROUND_SESSIONS: Span = { min: 500, max: 12_000 };
 /** Covers a gateway's ping interval (20 s), its ping timeout (10 s), and a session. */
-const BEYOND_PINGS: Span = { least: 37_000, most: 42_000 };
+const BEYOND_PINGS: Span = { min: 37_000, max: 42_000 };
 
 export function durationOf(kind: GroupFaultKind): Span | undefined {
   if (kind === 'long-pause-member') return BEYOND_PINGS;
   return kind.startsWith('pause-') || kind.startsWith('cut-') ? AROUND_SESSIONS : undefined;
 }
 
-export const isOfMember = (kind: GroupFaultKind): boolean => OF_MEMBERS.some((one) => one === kind);
-export const isOfLink = (kind: GroupFaultKind): boolean => OF_LINKS.some((one) => one === kind);
+export const isMemberFault = (kind: GroupFaultKind): boolean => MEMBER_FAULTS.some((one) => one === kind);
+export const isLinkFault = (kind: GroupFaultKind): boolean => LINK_FAULTS.some((one) => one === kind);
 
 export interface GroupFaultContext extends FaultContext {
-  readonly fleet: Fleet;
+  readonly pool: MemberPool;
   /** Broker id, or -1. */
   readonly coordinator: () => number;
 }
 
-export async function beginGroupFault(
+export async function startGroupFault(
   fault: PlannedFault<GroupFaultKind>,
   context: GroupFaultContext,
 ): Promise<RunningFault | undefined> {
-  const { cluster, fleet } = context;
+  const { cluster, pool } = context;
   const { kind } = fault;
   const coordinator = () => cluster.broker(context.coordinator());
   const gateway = () => choose(fault, cluster.of('gateway'));
-  const seat = () => choose(fault, fleet.running);
+  const slot = () => choose(fault, pool.running);
   switch (kind) {
     case 'kill-member':
-      return replace(fleet, seat(), (one) => fleet.kill(one));
+      return replace(pool, slot(), (one) => pool.kill(one));
     case 'stop-member':
-      return replace(fleet, seat(), (one) => fleet.stop(one));
+      return replace(pool, slot(), (one) => pool.stop(one));
     case 'stop-gateway':
       return stop(cluster, gateway());
     case 'kill-coordinator':
       return kill(cluster, coordinator());
     case 'pause-member':
-      return hinder(fleet, seat(), (one) => pause([fleet.processOf(one)]));
+      return block(pool, slot(), (one) => pause([pool.processOf(one)]));
     case 'long-pause-member': {
-      const behindGateways = fleet.running.filter(({ address }) => speakerOf(cluster, address) !== undefined);
-      return hinder(fleet, choose(fault, behindGateways), (one) => pause([fleet.processOf(one)]));
+      const behindGateways = pool.running.filter(({ address }) => gatewayOf(cluster, address) !== undefined);
+      return block(pool, choose(fault, behindGateways), (one) => pause([pool.processOf(one)]));
     }
     case 'pause-member-and-gateway':
-      return hinder(fleet, seat(), (one) => {
-        const speaker = speakerOf(cluster, one.address);
-        return pause([fleet.processOf(one), ...(speaker === undefined ? [] : [speaker])]);
+      return block(pool, slot(), (one) => {
+        const memberGateway = gatewayOf(cluster, one.address);
+        return pause([pool.processOf(one), ...(memberGateway === undefined ? [] : [memberGateway])]);
       });
     case 'pause-coordinator':
       return pause([coordinator()]);
     case 'cut-member':
-      return hinder(fleet, seat(), (one) => {
+      return block(pool, slot(), (one) => {
         const nodes = [coordinator(), ...cluster.of('gateway')].flatMap((node) => (node === undefined ? [] : [node]));
         return cutOff(fault, cluster, one.memberName, names(nodes), 'gateways and coordinator');
       });
@@ -126,36 +126,36 @@ export async function beginGroupFault(
 }
 
 /** The gateway of a member's stream, or undefined if it has no stream. */
-function speakerOf(cluster: ProcessCluster, address: string): ClusterNode | undefined {
+function gatewayOf(cluster: ProcessCluster, address: string): ClusterNode | undefined {
   return cluster.of('gateway').find((node) => node.isRunning && node.address === address);
 }
 
 const names = (all: readonly ClusterNode[]) => all.map(({ name }) => name);
 
 async function replace(
-  fleet: Fleet,
-  seat: Seat | undefined,
-  end: (seat: Seat) => Promise<void>,
+  pool: MemberPool,
+  slot: Slot | undefined,
+  end: (slot: Slot) => Promise<void>,
 ): Promise<RunningFault | undefined> {
-  if (seat === undefined) return undefined;
-  const victim = seat.memberName;
-  await end(seat);
+  if (slot === undefined) return undefined;
+  const victim = slot.memberName;
+  await end(slot);
   const undo = () => {
-    fleet.start(seat);
+    pool.start(slot);
     return Promise.resolve();
   };
   return { victim, undo };
 }
 
 /** The member keeps running but cannot make progress. */
-function hinder(
-  fleet: Fleet,
-  seat: Seat | undefined,
-  how: (seat: Seat) => RunningFault | undefined,
+function block(
+  pool: MemberPool,
+  slot: Slot | undefined,
+  how: (slot: Slot) => RunningFault | undefined,
 ): RunningFault | undefined {
-  if (seat === undefined) return undefined;
-  const over = fleet.hinder(seat);
-  const begun = how(seat);
+  if (slot === undefined) return undefined;
+  const over = pool.block(slot);
+  const begun = how(slot);
   if (begun === undefined) {
     over();
     return undefined;
@@ -170,14 +170,14 @@ function hinder(
 /** `withClients` also isolates the node from members, writers and the observer. */
 function isolate(
   fault: PlannedFault<GroupFaultKind>,
-  { cluster, fleet }: GroupFaultContext,
+  { cluster, pool }: GroupFaultContext,
   node: ClusterNode | undefined,
   from: readonly ClusterNode[],
-  fromWhom: string,
+  peersLabel: string,
 ): RunningFault | undefined {
   if (node === undefined) return undefined;
   const others = names(from.filter((other) => other !== node));
-  if (node.role === 'gateway' || !fault.withClients) return cutOff(fault, cluster, node.name, others, fromWhom);
-  const members = fleet.seats.map(({ memberName }) => memberName);
-  return cutOff(fault, cluster, node.name, [...others, ...members, CLIENTS], `${fromWhom}, members and clients`);
+  if (node.role === 'gateway' || !fault.withClients) return cutOff(fault, cluster, node.name, others, peersLabel);
+  const members = pool.slots.map(({ memberName }) => memberName);
+  return cutOff(fault, cluster, node.name, [...others, ...members, CLIENTS], `${peersLabel}, members and clients`);
 }

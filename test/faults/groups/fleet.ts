@@ -9,10 +9,10 @@ import { GroupMember } from '../../support/group-member.js';
 import type { Program } from '../../support/examples.js';
 import type { GroupEvent } from './history.js';
 
-export interface FleetOptions {
+export interface MemberPoolOptions {
   /** The programs by language. Slots are assigned to them round-robin. */
   readonly programs: ReadonlyMap<string, Program>;
-  readonly seats: number;
+  readonly slots: number;
   /** Each slot starts with a different gateway. */
   readonly bootstrap: readonly string[];
   readonly group: string;
@@ -28,20 +28,20 @@ export interface FleetOptions {
 const LEAVE_MS = 30_000;
 const RESTART_AFTER_MS = 500;
 
-export interface Seat {
+export interface Slot {
   /** Language and number. */
   readonly name: string;
   readonly language: string;
   readonly program: Program;
   readonly bootstrap: readonly string[];
-  lives: number;
+  incarnations: number;
   member: GroupMember | undefined;
   memberName: string;
   memberId: string;
   /** The member's gateway. A direct member has none. */
   address: string;
   /** The active faults that block it. */
-  hindrances: number;
+  blockingFaults: number;
   /** The partitions that it reports owning. */
   readonly owned: Set<number>;
   /** When it last received a record. */
@@ -49,15 +49,15 @@ export interface Seat {
   isExpectedToEnd: boolean;
 }
 
-export class Fleet {
-  readonly seats: readonly Seat[];
-  readonly #options: FleetOptions;
+export class MemberPool {
+  readonly slots: readonly Slot[];
+  readonly #options: MemberPoolOptions;
   #isClosing = false;
 
-  constructor(options: FleetOptions) {
+  constructor(options: MemberPoolOptions) {
     this.#options = options;
     const programs = [...options.programs];
-    this.seats = Array.from({ length: options.seats }, (_, index) => {
+    this.slots = Array.from({ length: options.slots }, (_, index) => {
       const [language, program] = programs[index % programs.length] ?? ['', undefined];
       if (program === undefined) throw new Error('there is no program for members');
       const round = Math.floor(index / programs.length);
@@ -68,13 +68,13 @@ export class Fleet {
         language,
         program,
         bootstrap: [...options.bootstrap.slice(first), ...options.bootstrap.slice(0, first)],
-        lives: 0,
+        incarnations: 0,
         member: undefined,
         memberName: '',
         memberId: '',
         address: '',
         owned: new Set<number>(),
-        hindrances: 0,
+        blockingFaults: 0,
         lastRecordMs: 0,
         isExpectedToEnd: false,
       };
@@ -82,37 +82,37 @@ export class Fleet {
   }
 
   /** Starts a process in the slot, unless one is running. */
-  start(seat: Seat): void {
-    if (this.#isClosing || (seat.member !== undefined && !seat.member.hasExited)) return;
+  start(slot: Slot): void {
+    if (this.#isClosing || (slot.member !== undefined && !slot.member.hasExited)) return;
     const { group, topic, areStatic, logs, onEvent, onProblem } = this.#options;
-    const name = `${seat.name}.${++seat.lives}`;
+    const name = `${slot.name}.${++slot.incarnations}`;
     const now = () => performance.now();
-    seat.memberName = name;
-    seat.isExpectedToEnd = false;
-    seat.hindrances = 0;
-    seat.owned.clear();
+    slot.memberName = name;
+    slot.isExpectedToEnd = false;
+    slot.blockingFaults = 0;
+    slot.owned.clear();
     const member = new GroupMember({
-      program: seat.program,
-      bootstrap: seat.bootstrap,
+      program: slot.program,
+      bootstrap: slot.bootstrap,
       group,
       topic,
-      instanceId: areStatic ? seat.name : undefined,
-      logFile: path.join(logs, `${seat.name}.log`),
+      instanceId: areStatic ? slot.name : undefined,
+      logFile: path.join(logs, `${slot.name}.log`),
       listener: {
         onJoined: (memberId, address) => {
-          seat.memberId = memberId;
-          seat.address = address;
+          slot.memberId = memberId;
+          slot.address = address;
         },
         onAssigned: (partition, offset) => {
-          seat.owned.add(partition);
-          onEvent({ kind: 'assigned', atMs: now(), member: name, memberId: seat.memberId, partition, offset });
+          slot.owned.add(partition);
+          onEvent({ kind: 'assigned', atMs: now(), member: name, memberId: slot.memberId, partition, offset });
         },
         onGone: (partition, kind) => {
-          seat.owned.delete(partition);
+          slot.owned.delete(partition);
           onEvent({ kind, atMs: now(), member: name, partition });
         },
         onRecord: (partition, offset, value) => {
-          seat.lastRecordMs = now();
+          slot.lastRecordMs = now();
           onEvent({
             kind: 'record',
             atMs: now(),
@@ -122,70 +122,70 @@ export class Fleet {
             value: Number(value.split(' ', 1)[0]),
           });
         },
-        onNonsense: (line) => onProblem(`${name} has printed: ${line}`),
+        onUnexpectedLine: (line) => onProblem(`${name} has printed: ${line}`),
       },
     });
-    seat.member = member;
+    slot.member = member;
     void member.exited.then(async ({ code, signal }) => {
       onEvent({ kind: 'exit', atMs: now(), member: name });
-      if (seat.isExpectedToEnd || this.#isClosing) return;
+      if (slot.isExpectedToEnd || this.#isClosing) return;
       onProblem(`${name} has ended by itself with ${signal ?? `code ${code}`}`);
       await sleep(RESTART_AFTER_MS);
-      if (seat.member === member) this.start(seat);
+      if (slot.member === member) this.start(slot);
     });
   }
 
   /** The slots whose process is running and not blocked by a fault. */
-  get running(): readonly Seat[] {
-    return this.seats.filter(({ member, hindrances }) => member?.hasExited === false && hindrances === 0);
+  get running(): readonly Slot[] {
+    return this.slots.filter(({ member, blockingFaults }) => member?.hasExited === false && blockingFaults === 0);
   }
 
   /** Whether a member that believes it owns the partition is blocked by a fault. */
-  isHindered(partition: number): boolean {
-    return this.seats.some(({ owned, hindrances }) => hindrances > 0 && owned.has(partition));
+  isBlocked(partition: number): boolean {
+    return this.slots.some(({ owned, blockingFaults }) => blockingFaults > 0 && owned.has(partition));
   }
 
   /** The slot's name and process, as a fault target. */
-  processOf({ memberName: name, member }: Seat): { readonly name: string; readonly process: GroupMember | undefined } {
+  processOf({ memberName: name, member }: Slot): { readonly name: string; readonly process: GroupMember | undefined } {
     return { name, process: member };
   }
 
   /** The member name of each running process. */
   *names(): Iterable<readonly [pid: number, name: string]> {
-    for (const { member, memberName } of this.seats) {
+    for (const { member, memberName } of this.slots) {
       if (member?.hasExited !== false) continue;
       for (const pid of member.pids) yield [pid, memberName];
     }
   }
 
   /** Marks the member's process as blocked until the returned function is called. */
-  hinder(seat: Seat): () => void {
-    const { member, memberName } = seat;
+  block(slot: Slot): () => void {
+    const { member, memberName } = slot;
     const { onEvent } = this.#options;
-    seat.hindrances++;
+    slot.blockingFaults++;
     onEvent({ kind: 'hindered', atMs: performance.now(), member: memberName });
     return () => {
       onEvent({ kind: 'free', atMs: performance.now(), member: memberName });
-      if (seat.member === member) seat.hindrances--;
+      if (slot.member === member) slot.blockingFaults--;
     };
   }
 
   /** kill -9. */
-  async kill(seat: Seat): Promise<void> {
-    const { member } = seat;
+  async kill(slot: Slot): Promise<void> {
+    const { member } = slot;
     if (member === undefined || member.hasExited) return;
-    seat.isExpectedToEnd = true;
-    this.#options.onEvent({ kind: 'kill', atMs: performance.now(), member: seat.memberName });
+    slot.isExpectedToEnd = true;
+    this.#options.onEvent({ kind: 'kill', atMs: performance.now(), member: slot.memberName });
     member.signal('SIGKILL');
     await member.exited;
-    seat.owned.clear();
+    slot.owned.clear();
   }
 
   /** Sends SIGTERM, so that the member leaves gracefully. */
-  async stop(seat: Seat): Promise<void> {
-    const { member, memberName } = seat;
+  async stop(slot: Slot): Promise<void> {
+    const { member, memberName } = slot;
     if (member === undefined || member.hasExited) return;
-    seat.isExpectedToEnd = true;
+    slot.isExpectedToEnd = true;
     this.#options.onEvent({ kind: 'stop', atMs: performance.now(), member: memberName });
     member.signal('SIGTERM');
     const timer = setTimeout(() => {
@@ -196,18 +196,18 @@ export class Fleet {
     const { code } = await member.exited;
     clearTimeout(timer);
     if (code !== 0 && code !== null) this.#options.onProblem(`${memberName} has left with code ${code}`);
-    seat.owned.clear();
+    slot.owned.clear();
   }
 
   async stopAll(): Promise<void> {
-    await Promise.all(this.seats.map((seat) => this.stop(seat)));
+    await Promise.all(this.slots.map((slot) => this.stop(slot)));
   }
 
   /** Stops every process, regardless of its state. */
   async close(): Promise<void> {
     this.#isClosing = true;
-    for (const { member } of this.seats) member?.signal('SIGKILL');
-    await Promise.all(this.seats.flatMap(({ member }) => (member === undefined ? [] : [member.exited])));
+    for (const { member } of this.slots) member?.signal('SIGKILL');
+    await Promise.all(this.slots.flatMap(({ member }) => (member === undefined ? [] : [member.exited])));
   }
 }
 

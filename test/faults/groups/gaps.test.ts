@@ -16,7 +16,7 @@ describe('delivery gaps', () => {
     for (const event of [record('a', 0, 150), record('a', 1, 160), record('a', 0, 200)]) gaps.observe(event);
     gaps.observe(record('c', 1, 210)); // is not watched
     gaps.observe({ kind: 'exit', member: 'a', atMs: 220 });
-    expect(gaps.ofMembers(250)).toEqual([50, 150]);
-    expect(gaps.ofPartitions([0, 1], 250)).toEqual([50, 90]);
+    expect(gaps.memberGaps(250)).toEqual([50, 150]);
+    expect(gaps.partitionGaps([0, 1], 250)).toEqual([50, 90]);
   });
 });

@@ -17,20 +17,20 @@ export class Gaps {
 
   observe(event: GroupEvent): void {
     if (event.kind !== 'record' || !this.members.has(event.member)) return;
-    this.#heard(event.member, event.atMs);
-    this.#heard(nameOf(event.partition), event.atMs);
+    this.#recordDelivery(event.member, event.atMs);
+    this.#recordDelivery(nameOf(event.partition), event.atMs);
   }
 
   /** The longest gap of each given member. */
-  ofMembers(nowMs: number): readonly number[] {
+  memberGaps(nowMs: number): readonly number[] {
     return [...this.members].map((member) => this.#longest(member, nowMs));
   }
 
-  ofPartitions(partitions: Iterable<number>, nowMs: number): readonly number[] {
+  partitionGaps(partitions: Iterable<number>, nowMs: number): readonly number[] {
     return [...partitions].map((partition) => this.#longest(nameOf(partition), nowMs));
   }
 
-  #heard(name: string, atMs: number): void {
+  #recordDelivery(name: string, atMs: number): void {
     const lastMs = this.#lastMs.get(name);
     if (lastMs === undefined) return;
     this.#longestMs.set(name, Math.max(this.#longestMs.get(name) ?? 0, atMs - lastMs));

@@ -5,7 +5,7 @@
  * Performs no checks. Redelivery is attributed to the member that first printed the records, because an owner that
  * printed nothing may join and leave cleanly between a killed owner and the next one.
  */
-import type { Troubles } from './troubles.js';
+import type { FaultPeriods } from './troubles.js';
 
 /** One period in which a member owns a partition. */
 export interface Assignment {
@@ -19,7 +19,7 @@ export interface Assignment {
   /** The offset after the last record delivered in it. */
   next: number;
   /** When the member reported the end of the assignment. */
-  goneAtMs: number;
+  releasedAtMs: number;
   wasLost: boolean;
   /** When the coordinator first reported another owner of the partition. */
   deposedAtMs: number;
@@ -30,7 +30,7 @@ export interface Assignment {
 export type Ending = 'killed' | 'hindered' | 'lost' | 'orderly';
 
 /** The transfer of a partition from one assignment to the next. */
-export interface HandOver {
+export interface Handover {
   readonly partition: number;
   /** The member that first printed the redelivered records, or the previous owner if there are none. */
   readonly from: string;
@@ -48,12 +48,12 @@ export interface HandOver {
 }
 
 /** `assignments` of one partition, in the order in which they began; `killedAtMs` by member. */
-export function handOversOf(
+export function handoversOf(
   assignments: readonly Assignment[],
-  troubles: Troubles,
+  faultPeriods: FaultPeriods,
   killedAtMs: ReadonlyMap<string, number>,
-): readonly HandOver[] {
-  const handOvers: HandOver[] = [];
+): readonly Handover[] {
+  const handovers: Handover[] = [];
   let end = assignments[0]?.next ?? 0;
   for (const [index, to] of assignments.entries()) {
     if (index === 0) continue;
@@ -62,29 +62,29 @@ export function handOversOf(
     const printed = before.findLastIndex((one) => Math.min(one.next, next) > Math.max(one.start, start));
     const at = printed === -1 ? index - 1 : printed;
     const [from = to, successor = to] = assignments.slice(at, at + 2);
-    handOvers.push({
+    handovers.push({
       partition,
       from: from.member,
       to: to.member,
       start,
-      ending: endingOf(from, successor.atMs, troubles, killedAtMs),
-      isDisturbed: troubles.isDisturbed(successor.atMs),
+      ending: endingOf(from, successor.atMs, faultPeriods, killedAtMs),
+      isDisturbed: faultPeriods.isDisturbed(successor.atMs),
       repeated: Math.max(0, Math.min(end, next) - start),
       inFlight: Math.max(0, end - committed),
     });
     end = Math.max(end, next);
   }
-  return handOvers;
+  return handovers;
 }
 
 function endingOf(
-  { member, atMs, goneAtMs, wasLost }: Assignment,
+  { member, atMs, releasedAtMs, wasLost }: Assignment,
   nextAtMs: number,
-  troubles: Troubles,
+  faultPeriods: FaultPeriods,
   killedAtMs: ReadonlyMap<string, number>,
 ): Ending {
   if (wasLost) return 'lost';
   if ((killedAtMs.get(member) ?? Infinity) <= nextAtMs) return 'killed';
-  if (goneAtMs > nextAtMs && troubles.wasHindered(member, atMs, nextAtMs)) return 'hindered';
+  if (releasedAtMs > nextAtMs && faultPeriods.wasBlocked(member, atMs, nextAtMs)) return 'hindered';
   return 'orderly';
 }

@@ -6,8 +6,8 @@
 import { parseArgs } from 'node:util';
 import { describe } from '../chaos/plan.js';
 import { chosen, endWith, helpOf, runOptions, settingsOf, withDataDirectory } from '../../support/long-run.js';
-import { canTellOwners } from '../../support/socket-owner.js';
-import { GROUP_FAULT_KINDS, GROUP_FAULTS, isOfLink } from './faults.js';
+import { canFindSocketOwners } from '../../support/socket-owner.js';
+import { GROUP_FAULT_KINDS, GROUP_FAULTS, isLinkFault } from './faults.js';
 import type { GroupFaultKind } from './faults.js';
 import { plan, run } from './run.js';
 import { DEFAULT_MEMBERS, KNOWN_MEMBERS } from './stage.js';
@@ -66,16 +66,16 @@ async function main(): Promise<number> {
       set: settingsOf(values.set),
       dataDir,
       logLevel: values['log-level'],
-      isNetworkFaulty: planned.kinds.some(isOfLink),
+      isNetworkFaulty: planned.kinds.some(isLinkFault),
     }),
   );
 }
 
 /** Cutting a member's link requires knowing which process owns each connection. */
 function possible(kinds: readonly GroupFaultKind[]): readonly GroupFaultKind[] {
-  if (canTellOwners || !kinds.some(isOfLink)) return kinds;
+  if (canFindSocketOwners || !kinds.some(isLinkFault)) return kinds;
   console.log('faults of links are left out: they need Linux, where /proc tells which process dials');
-  return kinds.filter((kind) => !isOfLink(kind));
+  return kinds.filter((kind) => !isLinkFault(kind));
 }
 
 endWith(main);

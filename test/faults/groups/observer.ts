@@ -16,7 +16,7 @@ export interface ObserverOptions {
 const EVERY_MS = 250;
 const TIMEOUT_MS = 10_000;
 /** The event loop turns after which all member output from before a response has been read. */
-const TURNS = 5;
+const EVENT_LOOP_TURNS = 5;
 
 export class Observer {
   readonly #options: ObserverOptions;
@@ -32,7 +32,7 @@ export class Observer {
   async run(): Promise<void> {
     while (!this.#isStopped) {
       try {
-        await this.look();
+        await this.poll();
       } catch {
         // The next poll retries.
       }
@@ -45,10 +45,10 @@ export class Observer {
   }
 
   /** Polls once. Polls never overlap, because a late response would look like a commit that moved backwards. */
-  async look(): Promise<GroupDescription> {
+  async poll(): Promise<GroupDescription> {
     const { admin, group, topic, onEvent } = this.#options;
     const offsets = await admin.listGroupOffsets(group, { timeoutMs: TIMEOUT_MS });
-    for (let left = TURNS; left > 0; left--) await turn();
+    for (let left = EVENT_LOOP_TURNS; left > 0; left--) await turn();
     const atMs = performance.now();
     for (const { topic: name, partition, offset } of offsets) {
       if (name === topic && offset >= 0) onEvent({ kind: 'committed', atMs, partition, offset });
@@ -56,14 +56,14 @@ export class Observer {
     const askedMs = performance.now();
     const [description] = await admin.describeGroups([group], { timeoutMs: TIMEOUT_MS });
     if (description === undefined) throw new Error('the group is not described');
-    for (let left = TURNS; left > 0; left--) await turn();
-    this.#tellOfOwners(description, askedMs);
+    for (let left = EVENT_LOOP_TURNS; left > 0; left--) await turn();
+    this.#reportOwners(description, askedMs);
     this.description = description;
     this.asked++;
     return description;
   }
 
-  #tellOfOwners({ members }: GroupDescription, askedMs: number): void {
+  #reportOwners({ members }: GroupDescription, askedMs: number): void {
     const owners = new Map<number, string[]>();
     for (const { memberId, assignment } of members) {
       for (const { partition } of assignment) owners.set(partition, [...(owners.get(partition) ?? []), memberId]);

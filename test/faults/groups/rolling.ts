@@ -19,10 +19,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { Latencies } from '../chaos/latencies.js';
 import { endWith } from '../../support/long-run.js';
-import type { Seat } from './fleet.js';
+import type { Slot } from './fleet.js';
 import { Gaps } from './gaps.js';
-import { buildMembers, DEFAULT_MEMBERS, leftOutOf, Stage } from './stage.js';
-import type { StageOptions } from './stage.js';
+import { buildMembers, DEFAULT_MEMBERS, leftOutOf, Fixture } from './stage.js';
+import type { FixtureOptions } from './stage.js';
 import { Waits } from './waits.js';
 
 const ALLOWED_MS = 200;
@@ -30,7 +30,7 @@ const ALLOWED_MS = 200;
 const WARM_UP_RECORDS = 250;
 const QUIET_MS = 10_000;
 /** The pause between restarts, so that the effects of one are not attributed to the next. */
-const CALM_MS = 1_000;
+const SETTLE_MS = 1_000;
 const MODES = ['static', 'dynamic'] as const;
 type Mode = (typeof MODES)[number];
 
@@ -60,35 +60,35 @@ class Rolling {
 
   constructor(
     private readonly mode: Mode,
-    private readonly stage: Stage,
+    private readonly fixture: Fixture,
   ) {
-    this.#waiting = new Waits(stage.partitions);
-    stage.listen((event) => this.#waiting.observe(event));
+    this.#waiting = new Waits(fixture.partitions);
+    fixture.listen((event) => this.#waiting.observe(event));
   }
 
   async run(): Promise<void> {
-    const { stage, mode } = this;
-    await stage.begin();
+    const { fixture, mode } = this;
+    await fixture.begin();
     await this.#everybodyReads(WARM_UP_RECORDS);
     await this.#quiet();
-    for (const seat of stage.fleet.seats) {
-      await this.#restart(seat);
-      await sleep(CALM_MS);
+    for (const slot of fixture.pool.slots) {
+      await this.#restart(slot);
+      await sleep(SETTLE_MS);
     }
-    await stage.stopWriting();
-    await stage.drained();
-    await stage.end();
-    if (mode === 'static' && this.#moves > 0) stage.problem(`${this.#moves} partitions of static members have moved`);
+    await fixture.stopWriting();
+    await fixture.drained();
+    await fixture.end();
+    if (mode === 'static' && this.#moves > 0) fixture.problem(`${this.#moves} partitions of static members have moved`);
     if (this.#needlessMoves > 0) {
-      stage.problem(`${this.#needlessMoves} partitions have moved between members that were not restarted`);
+      fixture.problem(`${this.#needlessMoves} partitions have moved between members that were not restarted`);
     }
   }
 
   /** Succeeds if no partition moved needlessly and there is no anomaly. */
-  tell(isChecked: boolean): boolean {
-    const { stage, mode } = this;
-    const { anomalies, handOvers } = stage.checker.finish(stage.written());
-    const repeated = handOvers.reduce((sum, one) => sum + one.repeated, 0);
+  report(isChecked: boolean): boolean {
+    const { fixture, mode } = this;
+    const { anomalies, handovers } = fixture.checker.finish(fixture.written());
+    const repeated = handovers.reduce((sum, one) => sum + one.repeated, 0);
     console.log(`${mode} members, longest time without a record, ms:`);
     console.log(`  nothing happens: each member      ${String(this.#quietMembers)}`);
     console.log(`  nothing happens: each partition   ${String(this.#quietPartitions)}`);
@@ -100,59 +100,59 @@ class Rolling {
     console.log(`  restarts: partitions that stay    ${String(this.#waits)}`);
     const silentMs = this.#others.percentile(1);
     if (isChecked && silentMs > ALLOWED_MS) {
-      stage.problem(`one of the others went without a record for ${Math.round(silentMs)} ms`);
+      fixture.problem(`one of the others went without a record for ${Math.round(silentMs)} ms`);
     }
     const waitedMs = this.#waits.percentile(1);
     if (isChecked && waitedMs > ALLOWED_MS) {
-      stage.problem(`one of the others was given a record ${Math.round(waitedMs)} ms after it was there`);
+      fixture.problem(`one of the others was given a record ${Math.round(waitedMs)} ms after it was there`);
     }
     for (const { kind, detail } of anomalies) console.log(`  ${kind}: ${detail}`);
-    const { problems, totalAcknowledged } = stage.recorder;
-    const isGood = anomalies.length === 0 && problems.length === 0;
+    const { problems, totalAcknowledged } = fixture.recorder;
+    const hasPassed = anomalies.length === 0 && problems.length === 0;
     console.log(
-      `${isGood ? 'GOOD' : 'BAD'}: ${mode}, ${stage.fleet.seats.length} restarts, ${this.#moves} partitions moved (${this.#needlessMoves} between others), ${totalAcknowledged} acknowledged, ${stage.records} given, ${repeated} of them twice, ${problems.length} problems, ${anomalies.length} anomalies`,
+      `${hasPassed ? 'GOOD' : 'BAD'}: ${mode}, ${fixture.pool.slots.length} restarts, ${this.#moves} partitions moved (${this.#needlessMoves} between others), ${totalAcknowledged} acknowledged, ${fixture.records} given, ${repeated} of them twice, ${problems.length} problems, ${anomalies.length} anomalies`,
     );
-    return isGood;
+    return hasPassed;
   }
 
   async #quiet(): Promise<void> {
-    const gaps = this.#watch(this.stage.fleet.seats);
+    const gaps = this.#watch(this.fixture.pool.slots);
     await sleep(QUIET_MS);
     gaps.end({ members: this.#quietMembers, staying: this.#quietPartitions, waits: this.#quietWaits }, new Set());
   }
 
-  async #restart(seat: Seat): Promise<void> {
-    const { stage } = this;
-    const { fleet } = stage;
-    const others = fleet.seats.filter((other) => other !== seat);
+  async #restart(slot: Slot): Promise<void> {
+    const { fixture } = this;
+    const { pool } = fixture;
+    const others = pool.slots.filter((other) => other !== slot);
     const before = this.#owners();
-    const own = [...seat.owned];
+    const own = [...slot.owned];
     const pauses = this.#pausesOf(own);
     const gaps = this.#watch(others);
-    const begunMs = performance.now();
-    await fleet.stop(seat);
-    const leftMs = performance.now() - begunMs;
-    fleet.start(seat);
-    await stage.until(() => (seat.owned.size > 0 ? undefined : 'it owns nothing'), `${seat.memberName} is not back`);
-    await stage.settled(`after ${seat.name} was restarted`);
+    const startMs = performance.now();
+    await pool.stop(slot);
+    const leftMs = performance.now() - startMs;
+    pool.start(slot);
+    await fixture.until(() => (slot.owned.size > 0 ? undefined : 'it owns nothing'), `${slot.memberName} is not back`);
+    await fixture.settled(`after ${slot.name} was restarted`);
     await this.#everybodyReads();
-    const tookMs = performance.now() - begunMs;
-    const moved = this.#judgeMoves(before, seat.name);
+    const tookMs = performance.now() - startMs;
+    const moved = this.#checkMoves(before, slot.name);
     for (const ms of pauses.end()) this.#moving.add(ms);
     const worst = gaps.end({ members: this.#others, staying: this.#staying, waits: this.#waits }, moved);
     console.log(
-      `${stage.clock()} ${seat.name} left within ${Math.round(leftMs)} ms and was back with everybody reading after ${Math.round(tookMs)} ms; ${moved.size} partitions moved, longest silence of another member ${Math.round(worst)} ms`,
+      `${fixture.clock()} ${slot.name} left within ${Math.round(leftMs)} ms and was back with everybody reading after ${Math.round(tookMs)} ms; ${moved.size} partitions moved, longest silence of another member ${Math.round(worst)} ms`,
     );
   }
 
   /** Partitions by the slot that owns them. */
   #owners(): ReadonlyMap<number, string> {
-    const { seats } = this.stage.fleet;
-    return new Map(seats.flatMap(({ name, owned }) => [...owned].map((partition) => [partition, name] as const)));
+    const { slots } = this.fixture.pool;
+    return new Map(slots.flatMap(({ name, owned }) => [...owned].map((partition) => [partition, name] as const)));
   }
 
   /** Partitions whose owner has changed. */
-  #judgeMoves(before: ReadonlyMap<number, string>, restarted: string): ReadonlySet<number> {
+  #checkMoves(before: ReadonlyMap<number, string>, restarted: string): ReadonlySet<number> {
     const moved = new Set<number>();
     for (const [partition, owner] of this.#owners()) {
       const previous = before.get(partition);
@@ -165,17 +165,17 @@ class Rolling {
   }
 
   /** The longest delivery gaps of these members, and of the partitions that they keep. */
-  #watch(seats: readonly Seat[]) {
-    const { stage } = this;
+  #watch(slots: readonly Slot[]) {
+    const { fixture } = this;
     const gaps = new Gaps(
-      new Set(seats.map(({ memberName }) => memberName)),
-      seats.flatMap(({ owned }) => [...owned]),
+      new Set(slots.map(({ memberName }) => memberName)),
+      slots.flatMap(({ owned }) => [...owned]),
       performance.now(),
     );
     const touched = new Set<number>();
-    const partitions = new Set(seats.flatMap(({ owned }) => [...owned]));
+    const partitions = new Set(slots.flatMap(({ owned }) => [...owned]));
     this.#waiting.begin();
-    const stop = stage.listen((event) => {
+    const stop = fixture.listen((event) => {
       gaps.observe(event);
       if (event.kind === 'assigned' || event.kind === 'revoked' || event.kind === 'lost') touched.add(event.partition);
     });
@@ -183,12 +183,12 @@ class Rolling {
       end: ({ members, staying, waits }: Watched, moved: ReadonlySet<number>): number => {
         stop();
         const nowMs = performance.now();
-        const ofMembers = gaps.ofMembers(nowMs);
-        for (const ms of ofMembers) members.add(ms);
+        const memberGaps = gaps.memberGaps(nowMs);
+        for (const ms of memberGaps) members.add(ms);
         const left = [...partitions].filter((partition) => !touched.has(partition) && !moved.has(partition));
-        for (const ms of gaps.ofPartitions(left, nowMs)) staying.add(ms);
+        for (const ms of gaps.partitionGaps(left, nowMs)) staying.add(ms);
         for (const ms of this.#waiting.of(left, nowMs)) waits.add(ms);
-        return Math.max(...ofMembers);
+        return Math.max(...memberGaps);
       },
     };
   }
@@ -197,7 +197,7 @@ class Rolling {
   #pausesOf(partitions: readonly number[]) {
     const lastMs = new Map(partitions.map((partition) => [partition, performance.now()]));
     const longest = new Map(partitions.map((partition) => [partition, 0]));
-    const stop = this.stage.listen((event) => {
+    const stop = this.fixture.listen((event) => {
       if (event.kind !== 'record') return;
       const last = lastMs.get(event.partition);
       if (last === undefined) return;
@@ -214,9 +214,9 @@ class Rolling {
 
   /** Waits until every partition has advanced by this many offsets. */
   async #everybodyReads(records = 1): Promise<void> {
-    const { checker } = this.stage;
+    const { checker } = this.fixture;
     const before = [...checker.printedUntil];
-    await this.stage.until(() => {
+    await this.fixture.until(() => {
       const { printedUntil } = checker;
       const stuck = before.flatMap((end, partition) =>
         (printedUntil[partition] ?? 0) < end + records ? [partition] : [],
@@ -238,12 +238,12 @@ async function main(): Promise<number> {
       'log-level': { type: 'string', default: 'info' },
     },
   });
-  const crew = await buildMembers(values.languages.split(','));
-  const { programs } = crew;
-  let isGood = true;
+  const available = await buildMembers(values.languages.split(','));
+  const { programs } = available;
+  let hasPassed = true;
   for (const mode of MODES.filter((known) => values.mode.split(',').includes(known))) {
     const dataDir = mkdtempSync(path.join(os.tmpdir(), 'barnabas-rolling-'));
-    const options: StageOptions = {
+    const options: FixtureOptions = {
       members: Number(values.members),
       areStatic: mode === 'static',
       partitions: Number(values.partitions),
@@ -258,22 +258,22 @@ async function main(): Promise<number> {
       isNetworkFaulty: false,
     };
     console.log(
-      `rolling restart of ${options.members} ${mode} members (${[...programs.keys()].join(', ')}; left out: ${leftOutOf(crew)})`,
+      `rolling restart of ${options.members} ${mode} members (${[...programs.keys()].join(', ')}; left out: ${leftOutOf(available)})`,
     );
-    const stage = await Stage.open(options, programs);
-    const rolling = new Rolling(mode, stage);
+    const fixture = await Fixture.open(options, programs);
+    const rolling = new Rolling(mode, fixture);
     try {
       await rolling.run();
     } finally {
-      await stage.close();
+      await fixture.close();
     }
-    if (rolling.tell(values.check)) rmSync(dataDir, { recursive: true, force: true });
+    if (rolling.report(values.check)) rmSync(dataDir, { recursive: true, force: true });
     else {
-      isGood = false;
+      hasPassed = false;
       console.log(`data, logs and history.jsonl are in ${dataDir}`);
     }
   }
-  return isGood ? 0 : 1;
+  return hasPassed ? 0 : 1;
 }
 
 endWith(main);

@@ -5,26 +5,26 @@
  *   stable -> writers stop -> no lag -> members leave -> check
  */
 import { SeededRandom } from '@barnabas/common';
-import { bringFaults } from '../chaos/bring-faults.js';
+import { injectFaults } from '../chaos/bring-faults.js';
 import type { RunningFault } from '../chaos/faults.js';
 import { planFaults } from '../chaos/plan.js';
 import type { PlannedFault } from '../chaos/plan.js';
-import { tally, told } from '../chaos/tally.js';
-import { beginGroupFault, durationOf, isOfMember } from './faults.js';
+import { tally, formatCounts } from '../chaos/tally.js';
+import { startGroupFault, durationOf, isMemberFault } from './faults.js';
 import type { GroupFaultContext, GroupFaultKind } from './faults.js';
-import type { HandOver } from './hand-overs.js';
-import { buildMembers, leftOutOf, Stage, TOPIC } from './stage.js';
-import type { StageOptions } from './stage.js';
+import type { Handover } from './hand-overs.js';
+import { buildMembers, leftOutOf, Fixture, TOPIC } from './stage.js';
+import type { FixtureOptions } from './stage.js';
 
-export interface RunOptions extends StageOptions {
+export interface RunOptions extends FixtureOptions {
   readonly seed: number;
   readonly faultMs: number;
   readonly kinds: readonly GroupFaultKind[];
 }
 
 /** How long a fault waits for the one before it. */
-const CALM_MS = 60_000;
-const SHOWN_ANOMALIES = 20;
+const RECOVERY_TIMEOUT_MS = 60_000;
+const MAX_SHOWN_ANOMALIES = 20;
 
 export function plan({ seed, kinds, faultMs }: Pick<RunOptions, 'seed' | 'kinds' | 'faultMs'>) {
   if (kinds.length === 0) return [];
@@ -32,22 +32,22 @@ export function plan({ seed, kinds, faultMs }: Pick<RunOptions, 'seed' | 'kinds'
 }
 
 export async function run(options: RunOptions): Promise<number> {
-  const crew = await buildMembers(options.languages);
-  const { programs } = crew;
+  const available = await buildMembers(options.languages);
+  const { programs } = available;
   const faults = plan(options);
   const { seed, members, partitions, brokers, gateways, faultMs } = options;
   console.log(
     `groups, seed ${seed}: ${members} members (${[...programs.keys()].join(', ')}) over ${partitions} partitions, ${options.controllers} controllers, ${brokers} brokers, ${gateways} gateways, ${faults.length} faults in ${faultMs / 60_000} minutes, data in ${options.dataDir}`,
   );
-  console.log(`programs left out: ${leftOutOf(crew)}`);
-  const stage = await Stage.open(options, programs);
-  const theRun = new Run(options, stage, faults);
+  console.log(`programs left out: ${leftOutOf(available)}`);
+  const fixture = await Fixture.open(options, programs);
+  const theRun = new Run(options, fixture, faults);
   try {
     await theRun.run();
   } finally {
-    await stage.close();
+    await fixture.close();
   }
-  return theRun.judge();
+  return theRun.checkResults();
 }
 
 class Run {
@@ -57,140 +57,140 @@ class Run {
 
   constructor(
     private readonly options: RunOptions,
-    private readonly stage: Stage,
+    private readonly fixture: Fixture,
     private readonly faults: readonly PlannedFault<GroupFaultKind>[],
   ) {}
 
   async run(): Promise<void> {
-    const { stage } = this;
-    await stage.begin();
-    console.log(`${stage.clock()} all members share the partitions`);
-    await this.#bringFaults();
-    console.log(`${stage.clock()} all is healed`);
-    await stage.settled('when everything was healed');
+    const { fixture } = this;
+    await fixture.begin();
+    console.log(`${fixture.clock()} all members share the partitions`);
+    await this.#injectFaults();
+    console.log(`${fixture.clock()} all is healed`);
+    await fixture.settled('when everything was healed');
     await this.#progress();
-    await stage.stopWriting();
-    await stage.drained();
-    console.log(`${stage.clock()} nothing is left to read: ${stage.records} records`);
-    await stage.end();
+    await fixture.stopWriting();
+    await fixture.drained();
+    console.log(`${fixture.clock()} nothing is left to read: ${fixture.records} records`);
+    await fixture.end();
   }
 
-  judge(): number {
-    const { stage, options } = this;
-    const { recorder, checker } = stage;
-    const { anomalies, handOvers, givenToFenced } = checker.finish(stage.written());
+  checkResults(): number {
+    const { fixture, options } = this;
+    const { recorder, checker } = fixture;
+    const { anomalies, handovers, deliveredToFenced } = checker.finish(fixture.written());
     const { problems, errors, sent, totalAcknowledged } = recorder;
-    console.log(`faults: ${told(this.#faultsByKind)}`);
-    console.log(`errors that writers were given: ${told(errors)}`);
+    console.log(`faults: ${formatCounts(this.#faultsByKind)}`);
+    console.log(`errors that writers were given: ${formatCounts(errors)}`);
     console.log(`programs that ran: ${this.#programs()}`);
-    this.#tellOfHandOvers(handOvers);
-    console.log(`given to members that had been fenced and had not heard of it: ${givenToFenced} records`);
-    for (const { kind, detail } of anomalies.slice(0, SHOWN_ANOMALIES)) console.log(`  ${kind}: ${detail}`);
-    if (anomalies.length > SHOWN_ANOMALIES) console.log(`  and ${anomalies.length - SHOWN_ANOMALIES} more`);
+    this.#reportHandovers(handovers);
+    console.log(`given to members that had been fenced and had not heard of it: ${deliveredToFenced} records`);
+    for (const { kind, detail } of anomalies.slice(0, MAX_SHOWN_ANOMALIES)) console.log(`  ${kind}: ${detail}`);
+    if (anomalies.length > MAX_SHOWN_ANOMALIES) console.log(`  and ${anomalies.length - MAX_SHOWN_ANOMALIES} more`);
     for (const problem of problems) console.log(`  problem: ${problem}`);
-    const isGood = anomalies.length === 0 && problems.length === 0;
+    const hasPassed = anomalies.length === 0 && problems.length === 0;
     console.log(
-      `${isGood ? 'GOOD' : `BAD (data, logs and history.jsonl in ${options.dataDir})`}: ${sent} sent, ${totalAcknowledged} acknowledged, ${stage.records} given to members, committed offsets asked for ${stage.observer.asked} times, ${problems.length} problems, anomalies: ${tally(anomalies.map(({ kind }) => kind))}`,
+      `${hasPassed ? 'GOOD' : `BAD (data, logs and history.jsonl in ${options.dataDir})`}: ${sent} sent, ${totalAcknowledged} acknowledged, ${fixture.records} given to members, committed offsets asked for ${fixture.observer.asked} times, ${problems.length} problems, anomalies: ${tally(anomalies.map(({ kind }) => kind))}`,
     );
-    return isGood ? 0 : 1;
+    return hasPassed ? 0 : 1;
   }
 
-  #tellOfHandOvers(handOvers: readonly HandOver[]): void {
-    const sum = (of: readonly HandOver[], what: 'repeated' | 'inFlight') =>
+  #reportHandovers(handovers: readonly Handover[]): void {
+    const sum = (of: readonly Handover[], what: 'repeated' | 'inFlight') =>
       of.reduce((total, one) => total + one[what], 0);
-    const tell = (name: string, of: readonly HandOver[]) => {
+    const report = (name: string, of: readonly Handover[]) => {
       const largest = Math.max(0, ...of.map(({ repeated }) => repeated));
       console.log(
         `  ${name}: ${of.length}, ${sum(of, 'repeated')} records given twice of ${sum(of, 'inFlight')} in flight, at most ${largest} at once`,
       );
     };
     console.log('partitions that changed hands:');
-    const ended = (how: HandOver['ending']) => handOvers.filter(({ ending }) => ending === how);
-    tell(
+    const ended = (how: Handover['ending']) => handovers.filter(({ ending }) => ending === how);
+    report(
       'in good order',
       ended('orderly').filter(({ isDisturbed }) => !isDisturbed),
     );
-    tell(
+    report(
       'in good order while a node was in trouble',
       ended('orderly').filter(({ isDisturbed }) => isDisturbed),
     );
-    tell('of members killed', ended('killed'));
-    tell('of members paused or cut off', ended('hindered'));
-    tell('lost', ended('lost'));
+    report('of members killed', ended('killed'));
+    report('of members paused or cut off', ended('hindered'));
+    report('lost', ended('lost'));
     console.log(
-      `duplicates: ${sum(handOvers, 'repeated')}, bound: ${sum(handOvers, 'inFlight')} in flight as partitions changed hands`,
+      `duplicates: ${sum(handovers, 'repeated')}, bound: ${sum(handovers, 'inFlight')} in flight as partitions changed hands`,
     );
-    const [ofMembers, ofNodes] = [true, false].map((which) =>
-      told(new Map([...this.#inFlightAt].filter(([kind]) => isOfMember(kind) === which))),
+    const [forMembers, nodeFaultCount] = [true, false].map((which) =>
+      formatCounts(new Map([...this.#inFlightAt].filter(([kind]) => isMemberFault(kind) === which))),
     );
-    console.log(`in flight as faults began: of the member ${ofMembers}; of all members ${ofNodes}`);
+    console.log(`in flight as faults began: of the member ${forMembers}; of all members ${nodeFaultCount}`);
   }
 
   #programs(): string {
-    const { stage } = this;
-    const seats = new Map<string, number>();
-    const lives = new Map<string, number>();
-    for (const { language, lives: more } of stage.fleet.seats) {
-      seats.set(language, (seats.get(language) ?? 0) + 1);
-      lives.set(language, (lives.get(language) ?? 0) + more);
+    const { fixture } = this;
+    const slots = new Map<string, number>();
+    const incarnations = new Map<string, number>();
+    for (const { language, incarnations: more } of fixture.pool.slots) {
+      slots.set(language, (slots.get(language) ?? 0) + 1);
+      incarnations.set(language, (incarnations.get(language) ?? 0) + more);
     }
     const of = (name: string) =>
-      `${seats.get(name)} seats, ${lives.get(name)} processes, ${stage.recordsOf(name)} records`;
-    return [...seats.keys()].map((name) => `${name} (${of(name)})`).join(', ');
+      `${slots.get(name)} seats, ${incarnations.get(name)} processes, ${fixture.recordsOf(name)} records`;
+    return [...slots.keys()].map((name) => `${name} (${of(name)})`).join(', ');
   }
 
-  async #bringFaults(): Promise<void> {
-    const { stage, options } = this;
-    const { cluster, fleet } = stage;
+  async #injectFaults(): Promise<void> {
+    const { fixture, options } = this;
+    const { cluster, pool } = fixture;
     const context: GroupFaultContext = {
       cluster,
-      fleet,
+      pool,
       partitions: options.partitions,
       disks: undefined,
-      leaderOf: (partition) => stage.client.router.view.topic(TOPIC)?.partitions[partition]?.leader ?? -1,
-      coordinator: () => stage.observer.description?.coordinatorId ?? -1,
+      leaderOf: (partition) => fixture.client.router.view.topic(TOPIC)?.partitions[partition]?.leader ?? -1,
+      coordinator: () => fixture.observer.description?.coordinatorId ?? -1,
     };
-    this.#faultsByKind = await bringFaults({
+    this.#faultsByKind = await injectFaults({
       plan: this.faults,
-      startedMs: stage.startedMs,
+      startedMs: fixture.startedMs,
       totalMs: options.faultMs,
-      calmMs: CALM_MS,
+      recoveryTimeoutMs: RECOVERY_TIMEOUT_MS,
       begin: (fault) => this.#begin(fault, context),
       watch: () => {
-        const before = [...stage.checker.printedUntil];
+        const before = [...fixture.checker.printedUntil];
         return () =>
           before.every(
-            (end, partition) => fleet.isHindered(partition) || end < (stage.checker.printedUntil[partition] ?? 0),
+            (end, partition) => pool.isBlocked(partition) || end < (fixture.checker.printedUntil[partition] ?? 0),
           );
       },
       isLongLived: (kind) => kind === 'long-pause-member',
-      figures: () => `${stage.recorder.totalAcknowledged} acknowledged, ${stage.records} given`,
-      onProblem: (text) => stage.problem(text),
+      figures: () => `${fixture.recorder.totalAcknowledged} acknowledged, ${fixture.records} given`,
+      onProblem: (text) => fixture.problem(text),
     });
     // Repairs anything that overlapping faults have left behind.
     for (const node of cluster.nodes) node.process?.signal('SIGCONT');
     await cluster.startAll();
-    for (const seat of fleet.seats) fleet.start(seat);
+    for (const slot of pool.slots) pool.start(slot);
   }
 
   async #begin(fault: PlannedFault<GroupFaultKind>, context: GroupFaultContext): Promise<RunningFault | undefined> {
-    const { stage } = this;
+    const { fixture } = this;
     const { kind } = fault;
-    if (isOfMember(kind)) {
-      const stopListening = stage.listen((event) => {
+    if (isMemberFault(kind)) {
+      const stopListening = fixture.listen((event) => {
         if (event.kind === 'kill' || event.kind === 'hindered') this.#countInFlight(kind, [event.member]);
       });
-      return beginGroupFault(fault, context).finally(stopListening);
+      return startGroupFault(fault, context).finally(stopListening);
     }
     // The victim is known only once the fault has started, so any node counts as affected until it ends.
     const node = `${kind}@${fault.atMs}`;
-    const over = () => stage.observe({ kind: 'fault-over', atMs: performance.now(), node });
-    stage.observe({ kind: 'fault', atMs: performance.now(), node });
+    const over = () => fixture.observe({ kind: 'fault-over', atMs: performance.now(), node });
+    fixture.observe({ kind: 'fault', atMs: performance.now(), node });
     this.#countInFlight(
       kind,
-      stage.fleet.seats.map(({ memberName }) => memberName),
+      fixture.pool.slots.map(({ memberName }) => memberName),
     );
-    const begun = await beginGroupFault(fault, context).catch((error: unknown) => {
+    const begun = await startGroupFault(fault, context).catch((error: unknown) => {
       over();
       throw error;
     });
@@ -199,20 +199,20 @@ class Run {
   }
 
   #countInFlight(kind: GroupFaultKind, members: readonly string[]): void {
-    const { checker } = this.stage;
+    const { checker } = this.fixture;
     const inFlight = members.reduce((sum, member) => sum + checker.inFlightOf(member), 0);
     this.#inFlightAt.set(kind, (this.#inFlightAt.get(kind) ?? 0) + inFlight);
   }
 
   /** Waits until every partition is written and read again. */
   async #progress(): Promise<void> {
-    const { checker } = this.stage;
+    const { checker } = this.fixture;
     const before = [...checker.printedUntil];
-    const tookMs = await this.stage.until(() => {
+    const tookMs = await this.fixture.until(() => {
       const { printedUntil } = checker;
       const stuck = before.flatMap((end, partition) => (printedUntil[partition] === end ? [partition] : []));
       return stuck.length === 0 ? undefined : `partitions ${stuck.join(', ')}`;
     }, 'partitions are not read on');
-    console.log(`${this.stage.clock()} every partition is read on, ${Math.round(tookMs)} ms after`);
+    console.log(`${this.fixture.clock()} every partition is read on, ${Math.round(tookMs)} ms after`);
   }
 }

@@ -13,14 +13,14 @@ import { DirectWriter } from '../chaos/producers.js';
 import { endOffsets } from '../chaos/readers.js';
 import { Recorder } from '../chaos/recorder.js';
 import { SHORT_TIMES } from '../../support/short-times.js';
-import { example, LANGUAGES, whyNot } from '../../support/examples.js';
+import { example, LANGUAGES, unavailableReason } from '../../support/examples.js';
 import type { Program } from '../../support/examples.js';
 import { GroupChecker } from './checker.js';
-import { Fleet, languageOf } from './fleet.js';
+import { MemberPool, languageOf } from './fleet.js';
 import type { GroupEvent, Written } from './history.js';
 import { Observer } from './observer.js';
 
-export interface StageOptions {
+export interface FixtureOptions {
   readonly members: number;
   readonly areStatic: boolean;
   readonly partitions: number;
@@ -56,7 +56,7 @@ const SETTLE_MS = 120_000;
 const OUTCOMES_MS = 150_000;
 
 /** The member programs that are available on this machine. */
-export interface Crew {
+export interface MemberPrograms {
   /** By name. */
   readonly programs: ReadonlyMap<string, Program>;
   /** The skipped languages, with the reasons. */
@@ -64,7 +64,7 @@ export interface Crew {
 }
 
 /** Builds the named programs whose languages are installed. */
-export async function buildMembers(names: readonly string[]): Promise<Crew> {
+export async function buildMembers(names: readonly string[]): Promise<MemberPrograms> {
   const programs = new Map<string, Program>();
   const leftOut = new Map<string, string>();
   for (const name of names) {
@@ -75,7 +75,7 @@ export async function buildMembers(names: readonly string[]): Promise<Crew> {
     }
     const language = LANGUAGES.find((known) => known === name);
     if (language === undefined) throw new Error(`there is no member ${name}: choose from ${KNOWN_MEMBERS.join(', ')}`);
-    const problem = whyNot(language);
+    const problem = unavailableReason(language);
     if (problem === undefined) programs.set(name, await example(language, 'group'));
     else leftOut.set(name, problem);
   }
@@ -84,18 +84,18 @@ export async function buildMembers(names: readonly string[]): Promise<Crew> {
 }
 
 /** `java (Maven is not installed), rust (not asked for by --languages)`, or `none`. */
-export function leftOutOf({ leftOut }: Crew): string {
+export function leftOutOf({ leftOut }: MemberPrograms): string {
   return [...leftOut].map(([name, why]) => `${name} (${why})`).join(', ') || 'none';
 }
 
-export class Stage {
+export class Fixture {
   readonly recorder: Recorder;
   readonly checker: GroupChecker;
-  readonly fleet: Fleet;
+  readonly pool: MemberPool;
   readonly observer: Observer;
   readonly cluster: ProcessCluster;
   readonly client: BarnabasClient;
-  readonly #options: StageOptions;
+  readonly #options: FixtureOptions;
   readonly #history: WriteStream;
   readonly #writers: readonly DirectWriter[];
   readonly #listeners = new Set<(event: GroupEvent) => void>();
@@ -106,8 +106,8 @@ export class Stage {
   readonly #records = new Map<string, number>();
 
   private constructor(
-    options: StageOptions,
-    parts: { cluster: ProcessCluster; recorder: Recorder; programs: Crew['programs'] },
+    options: FixtureOptions,
+    parts: { cluster: ProcessCluster; recorder: Recorder; programs: MemberPrograms['programs'] },
   ) {
     const { cluster, recorder, programs } = parts;
     const { dataDir, partitions, recordsPerSecond } = options;
@@ -120,9 +120,9 @@ export class Stage {
     this.client = new BarnabasClient({ bootstrap, clientId: 'observer', requestTimeoutMs: 10_000 });
     const onEvent = (event: GroupEvent) => this.observe(event);
     this.observer = new Observer({ admin: this.client.admin(), group: GROUP, topic: TOPIC, onEvent });
-    this.fleet = new Fleet({
+    this.pool = new MemberPool({
       programs,
-      seats: options.members,
+      slots: options.members,
       bootstrap,
       group: GROUP,
       topic: TOPIC,
@@ -131,7 +131,7 @@ export class Stage {
       onEvent,
       onProblem: (text) => this.problem(text),
     });
-    cluster.others = () => this.fleet.names();
+    cluster.others = () => this.pool.names();
     const writer = { recorder, bootstrap, topic: TOPIC, recordsPerSecond: recordsPerSecond / WRITERS };
     this.#writers = Array.from(
       { length: WRITERS },
@@ -140,11 +140,11 @@ export class Stage {
   }
 
   /** A cluster with a topic, without writers and readers yet. */
-  static async open(options: StageOptions, programs: Crew['programs']): Promise<Stage> {
+  static async open(options: FixtureOptions, programs: MemberPrograms['programs']): Promise<Fixture> {
     const { controllers, brokers, gateways, dataDir, partitions } = options;
     mkdirSync(path.join(dataDir, 'logs'), { recursive: true });
     const recorder = new Recorder(partitions, ({ partition, values }, atMs) =>
-      stage.observe({ kind: 'acknowledged', atMs, partition, values }),
+      fixture.observe({ kind: 'acknowledged', atMs, partition, values }),
     );
     const cluster = await ProcessCluster.start({
       shape: { controllers, brokers, gateways },
@@ -154,14 +154,14 @@ export class Stage {
       isDirect: !options.isNetworkFaulty,
       onUnexpectedExit: (node, how) => recorder.problem(`${node.name} ${how}`),
     });
-    const stage = new Stage(options, { cluster, recorder, programs });
+    const fixture = new Fixture(options, { cluster, recorder, programs });
     try {
-      await stage.#createTopic();
+      await fixture.#createTopic();
     } catch (error) {
-      await stage.close();
+      await fixture.close();
       throw error;
     }
-    return stage;
+    return fixture;
   }
 
   async #createTopic(): Promise<void> {
@@ -174,7 +174,7 @@ export class Stage {
 
   /** Starts the members, and starts the writers once all partitions are assigned. */
   async begin(): Promise<void> {
-    for (const seat of this.fleet.seats) this.fleet.start(seat);
+    for (const slot of this.pool.slots) this.pool.start(slot);
     this.#observing = this.observer.run();
     await this.settled('when it began');
     this.#writing = Promise.all(this.#writers.map((writer) => writer.run()));
@@ -202,21 +202,21 @@ export class Stage {
       const { state, members } = description;
       const owned = members.map(({ assignment }) => assignment.length);
       const total = owned.reduce((sum, count) => sum + count, 0);
-      const { members: seats, partitions } = this.#options;
+      const { members: slots, partitions } = this.#options;
       const isEven = Math.max(...owned) - Math.min(...owned) <= 1;
-      const isShared = state === 'Stable' && members.length === seats && total === partitions && isEven;
+      const isShared = state === 'Stable' && members.length === slots && total === partitions && isEven;
       if (!isShared) return `${state}, ${members.length} members with ${owned.join('+')} partitions`;
-      return this.#whoErrs(members);
+      return this.#findMismatchedMember(members);
     };
     await this.until(why, `the group was not stable ${when}`);
   }
 
   /** Finds a member whose assignment differs from the one that the coordinator reports. */
-  #whoErrs(members: GroupDescription['members']): string | undefined {
-    for (const { memberName, memberId, owned } of this.fleet.seats) {
-      const truly = members.find((member) => member.memberId === memberId)?.assignment ?? [];
-      if (truly.length === owned.size && truly.every(({ partition }) => owned.has(partition))) continue;
-      const numbers = truly.map(({ partition }) => partition).join('+');
+  #findMismatchedMember(members: GroupDescription['members']): string | undefined {
+    for (const { memberName, memberId, owned } of this.pool.slots) {
+      const actual = members.find((member) => member.memberId === memberId)?.assignment ?? [];
+      if (actual.length === owned.size && actual.every(({ partition }) => owned.has(partition))) continue;
+      const numbers = actual.map(({ partition }) => partition).join('+');
       return `${memberName} (${memberId}) says it owns ${[...owned].join('+')}, and it owns ${numbers || 'nothing'}`;
     }
     return undefined;
@@ -237,10 +237,10 @@ export class Stage {
 
   /** Waits until no reason to wait remains, or records a problem on timeout. Returns the elapsed time. */
   async until(why: () => string | undefined, problem: string, timeoutMs = SETTLE_MS): Promise<number> {
-    const begunMs = performance.now();
+    const startMs = performance.now();
     for (;;) {
       const reason = why();
-      const tookMs = performance.now() - begunMs;
+      const tookMs = performance.now() - startMs;
       if (reason === undefined) return tookMs;
       if (tookMs > timeoutMs) {
         this.problem(`${problem} after ${Math.round(timeoutMs / 1000)} s: ${reason}`);
@@ -302,11 +302,11 @@ export class Stage {
 
   /** Lets the members leave gracefully, polls the group once more, and stops everything. */
   async end(): Promise<void> {
-    await this.fleet.stopAll();
+    await this.pool.stopAll();
     this.observer.stop();
     await this.#observing;
     await this.observer
-      .look()
+      .poll()
       .catch((error: unknown) => this.problem(`the group cannot be described: ${String(error)}`));
     const { description } = this.observer;
     if (description?.state !== 'Empty' && !this.#options.areStatic) {
@@ -318,7 +318,7 @@ export class Stage {
   /** Stops everything, regardless of its state. */
   async close(): Promise<void> {
     this.observer.stop();
-    await this.fleet.close();
+    await this.pool.close();
     await this.client.close(0);
     await this.cluster.close();
     await new Promise((resolve) => this.#history.end(resolve));

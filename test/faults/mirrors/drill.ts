@@ -10,7 +10,7 @@ import { differences, hiddenLag, wrongCuts, wrongJobs, wrongPositions, wrongRead
 import type { Cut, Delivery, Job, Position, StatedLag } from './judge.js';
 import { Line } from './line.js';
 import { Member, Producers } from './load.js';
-import { fromPage } from './page.js';
+import { documentedCommand } from './page.js';
 import type { Site } from './site.js';
 
 const TOPICS = { orders: 3, clicks: 2 };
@@ -64,8 +64,8 @@ export class Drill {
 
   async run(): Promise<void> {
     await this.#loseTheFirst();
-    await this.#goBack();
-    await this.#bothWays();
+    await this.#failBack();
+    await this.#mirrorBothWays();
   }
 
   async #loseTheFirst(): Promise<void> {
@@ -76,19 +76,19 @@ export class Drill {
     }
     const producers = this.#producers(west);
     const members = this.#members(west);
-    await east.run([...fromPage('mirrors create to-west', this.#names), ...REFRESH]);
+    await east.run([...documentedCommand('mirrors create to-west', this.#names), ...REFRESH]);
     await waitFor('the mirrors have caught up once', async () => {
-      const { lags } = await this.#look(east, 'to-west');
+      const { lags } = await this.#describeLink(east, 'to-west');
       return lags.length === 5 && lags.every(({ lagMs }) => lagMs >= 0);
     });
     const { jobs, done } = await this.#workAtFirst();
     const stated: StatedLag[] = [];
-    let isOver = false;
+    let isFinished = false;
     const watching = (async () => {
-      for (; !isOver; await sleep(500)) stated.push(...(await this.#look(east, 'to-west')).lags);
+      for (; !isFinished; await sleep(500)) stated.push(...(await this.#describeLink(east, 'to-west')).lags);
     })();
     const line = new Line(east, west);
-    await line.trouble(random, seconds * 1_000);
+    await line.injectFaults(random, seconds * 1_000);
     // Builds up lag, so that the failover loses records.
     line.cut();
     const before = producers.sent.length;
@@ -96,20 +96,20 @@ export class Drill {
 
     step('the first cluster is lost');
     await west.cluster.killAll();
-    line.mend();
-    isOver = true;
+    line.restore();
+    isFinished = true;
     await Promise.all([watching, producers.abandon(), ...members.map((member) => member.abandon())]);
-    const last = await this.#look(east, 'to-west');
+    const last = await this.#describeLink(east, 'to-west');
     stated.push(...last.lags);
     const shown = Math.max(...stated.map(({ lagMs }) => lagMs));
-    this.#judge(
+    this.#recordCheck(
       `no lag of ${stated.length} that were shown, up to ${(shown / 1000).toFixed(1)} s, hides a record`,
       hiddenLag(producers.sent, stated),
     );
     await east.run(['mirrors', 'list']);
 
     step('fail over');
-    await east.run(fromPage('mirrors promote to-west'));
+    await east.run(documentedCommand('mirrors promote to-west'));
     const ends = await east.ends(TOPICS);
     const mirrorEnds = new Map(ends.map(({ topic, partition, offset }) => [`${topic}-${partition}`, offset]));
     const positions = await this.#positions(east);
@@ -118,7 +118,7 @@ export class Drill {
       const { fault, commits } = member;
       if (fault !== undefined)
         this.options.onProblem(`group ${member.groupId} failed before the loss: ${String(fault)}`);
-      this.#judge(
+      this.#recordCheck(
         `group ${member.groupId} goes on at its commits of ${((last.askedAt - last.commitsAsOf) / 1000).toFixed(1)} s before`,
         wrongPositions(commits, found, mirrorEnds, last.commitsAsOf),
       );
@@ -132,29 +132,29 @@ export class Drill {
     await west.cluster.startAll();
     await waitFor('the first cluster answers', async () => (await west.ends(TOPICS).catch(() => [])).length === 5);
     const old = await west.dump(TOPICS, 'read_uncommitted');
-    await this.#refuseEarly(west);
-    await west.run([...fromPage('mirrors create to-east', this.#names), ...REFRESH]);
-    await west.run(fromPage('mirrors reverse to-east'));
+    await this.#expectEarlyReverseRejected(west);
+    await west.run([...documentedCommand('mirrors create to-east', this.#names), ...REFRESH]);
+    await west.run(documentedCommand('mirrors reverse to-east'));
     const cuts = await this.#cuts(west, 'to-east');
     await sleep(seconds * 500);
     await eastProducers.stop();
     await this.#untilEqual(west, 'to-east');
-    const [there, here] = await Promise.all([
+    const [mirrored, here] = await Promise.all([
       east.dump(TOPICS, 'read_uncommitted'),
       west.dump(TOPICS, 'read_uncommitted'),
     ]);
-    this.#judge(`${here.length} records are the same in both clusters`, [
-      ...differences(there, here),
-      ...differences(here, there),
+    this.#recordCheck(`${here.length} records are the same in both clusters`, [
+      ...differences(mirrored, here),
+      ...differences(here, mirrored),
     ]);
     const offsets = cuts.reduce((sum, { fromOffset, toOffset }) => sum + toOffset - fromOffset, 0);
-    const lost = producers.sent.filter(({ value }) => !there.some((record) => record.value === value)).length;
-    this.#judge(
+    const lost = producers.sent.filter(({ value }) => !mirrored.some((record) => record.value === value)).length;
+    this.#recordCheck(
       `${lost} of ${producers.sent.length} acknowledged records were lost with the first cluster, in ${offsets} offsets that are reported as cut off`,
-      wrongCuts(old, there, cuts),
+      wrongCuts(old, mirrored, cuts),
     );
-    await this.#judgeReads(east, positions, eastMembers);
-    await this.#judgeJobs(worker, jobs, done);
+    await this.#checkReads(east, positions, eastMembers);
+    await this.#checkJobs(worker, jobs, done);
   }
 
   /** A queue whose state is mirrored before the cluster is lost. Some of its jobs are due only afterwards. */
@@ -169,7 +169,7 @@ export class Drill {
     await worker.stop();
     const quietSince = performance.now();
     await waitFor('the state of the queue is copied', async () => {
-      const { lags, commitsAsOf } = await this.#look(east, 'to-west');
+      const { lags, commitsAsOf } = await this.#describeLink(east, 'to-west');
       const isLevel =
         lags.some(({ topic }) => topic === QUEUE) && lags.every((one) => one.topic !== QUEUE || one.lag === 0);
       return isLevel && commitsAsOf > quietSince;
@@ -177,19 +177,19 @@ export class Drill {
     return { jobs, done: worker.deliveries };
   }
 
-  async #judgeJobs(worker: Worker, jobs: readonly Job[], done: readonly Delivery[]): Promise<void> {
+  async #checkJobs(worker: Worker, jobs: readonly Job[], done: readonly Delivery[]): Promise<void> {
     const isDone = new Set(done.filter((one) => one.isDone).map(({ value }) => value));
     const left = jobs.filter(({ value }) => !isDone.has(value)).length;
     await waitFor('the second cluster has done the other jobs', async () => worker.deliveries.length >= left);
     await worker.stop();
-    this.#judge(
+    this.#recordCheck(
       `${isDone.size} jobs were done in the first cluster, and ${left} others in the second, at their time`,
       wrongJobs(jobs, done, worker.deliveries),
     );
   }
 
   /** Both clusters are running, so no record may be lost or read twice. */
-  async #goBack(): Promise<void> {
+  async #failBack(): Promise<void> {
     const { west, east, seconds, step } = this.options;
     step('fail over to the first cluster, as planned');
     await this.#untilEqual(west, 'to-east');
@@ -203,34 +203,34 @@ export class Drill {
         ? []
         : [`${groupId}: ${sorted(all)} in the second cluster, ${sorted(positions.get(groupId) ?? [])} in the first`];
     });
-    this.#judge('every commit has come along', texts.flat());
-    await west.run(fromPage('mirrors promote to-east'));
+    this.#recordCheck('every commit has come along', texts.flat());
+    await west.run(documentedCommand('mirrors promote to-east'));
     const producers = this.#producers(west);
     const members = this.#members(west);
-    await east.run(fromPage('mirrors reverse to-west'));
+    await east.run(documentedCommand('mirrors reverse to-west'));
     await sleep(seconds * 1_000);
     await producers.stop();
     await this.#untilEqual(east, 'to-west');
-    const [there, here] = await Promise.all([
+    const [mirrored, here] = await Promise.all([
       west.dump(TOPICS, 'read_uncommitted'),
       east.dump(TOPICS, 'read_uncommitted'),
     ]);
-    this.#judge(`${here.length} records are the same in both clusters`, [
-      ...differences(there, here),
-      ...differences(here, there),
+    this.#recordCheck(`${here.length} records are the same in both clusters`, [
+      ...differences(mirrored, here),
+      ...differences(here, mirrored),
     ]);
-    await this.#judgeReads(west, positions, members);
+    await this.#checkReads(west, positions, members);
   }
 
-  async #bothWays(): Promise<void> {
+  async #mirrorBothWays(): Promise<void> {
     const { west, east, step } = this.options;
     step('both directions at once, under prefixes');
     const topics = { sensors: 1 };
     // Starts with the second cluster, whose unprefixed link would otherwise create a mirror with that name.
     for (const site of [east, west]) await site.run(['topics', 'create', 'sensors', '--partitions', '1']);
     const only = ['--topics', String.raw`(east\.|west\.)*sensors`, ...REFRESH];
-    await east.run([...fromPage('mirrors create from-west', this.#names), ...only]);
-    await west.run([...fromPage('mirrors create from-east', this.#names), ...only]);
+    await east.run([...documentedCommand('mirrors create from-west', this.#names), ...only]);
+    await west.run([...documentedCommand('mirrors create from-east', this.#names), ...only]);
     const producers = [west, east].map((site) => this.#producers(site, topics));
     await sleep(2_000);
     await Promise.all(producers.map((one) => one.stop()));
@@ -241,7 +241,7 @@ export class Drill {
     ] as const) {
       const source = await from.dump(topics, 'read_uncommitted');
       const copy = (await to.dump({ [mirror]: 1 }, 'read_uncommitted')).map((one) => ({ ...one, topic: 'sensors' }));
-      this.#judge(`${mirror} has the ${copy.length} records of its source`, [
+      this.#recordCheck(`${mirror} has the ${copy.length} records of its source`, [
         ...differences(source, copy),
         ...differences(copy, source),
       ]);
@@ -249,13 +249,13 @@ export class Drill {
     await this.#keepQuietGroup();
     const names = await Promise.all([west, east].map((site) => site.json<{ name: string }[]>(['topics', 'list'])));
     const round = names.flat().filter(({ name }) => /^(east|west)\.(east|west)\./.test(name));
-    this.#judge(
+    this.#recordCheck(
       'no mirror is mirrored back',
       round.map(({ name }) => `${name} goes round in a circle`),
     );
     await west.run(['mirrors', 'create', 'to-itself', '--source', west.bootstrap, ...REFRESH]);
     await waitFor('a link to its own cluster is refused', async () =>
-      (await this.#look(west, 'to-itself')).problems.some((problem) => problem.includes('this cluster itself')),
+      (await this.#describeLink(west, 'to-itself')).problems.some((problem) => problem.includes('this cluster itself')),
     );
     await west.run(['mirrors', 'delete', 'to-itself']);
   }
@@ -275,21 +275,21 @@ export class Drill {
     await sleep(QUIET_MS);
     const kept = [await offsetIn(west), await offsetIn(east)];
     const isKept = kept.every((offset) => offset === committed);
-    this.#judge(`the group is at offset ${committed} in both clusters still`, isKept ? [] : [`quiet: ${kept.join()}`]);
+    this.#recordCheck(`the group is at offset ${committed} in both clusters still`, isKept ? [] : [`quiet: ${kept.join()}`]);
     await consumer.close();
     await client.admin().deleteGroups(['quiet']);
     await waitFor('a deleted group goes at the mirror', async () => (await offsetIn(east)) === undefined);
-    await west.letGo(client);
+    await west.closeClient(client);
   }
 
   /** Reversing the wrong cluster fails with an explanation, and changes nothing. */
-  async #refuseEarly(west: Site): Promise<void> {
+  async #expectEarlyReverseRejected(west: Site): Promise<void> {
     const { east, onProblem } = this.options;
-    const refusal = await east.run(fromPage('mirrors reverse to-west')).then(
+    const rejection = await east.run(documentedCommand('mirrors reverse to-west')).then(
       () => 'nothing',
       (error: unknown) => String(error),
     );
-    if (!refusal.includes('never a mirror')) onProblem(`the promoted mirror may follow ${west.name}: ${refusal}`);
+    if (!rejection.includes('never a mirror')) onProblem(`the promoted mirror may follow ${west.name}: ${rejection}`);
   }
 
   #producers(site: Site, topics: Readonly<Record<string, number>> = TOPICS): Producers {
@@ -306,7 +306,7 @@ export class Drill {
   }
 
   /** The members read to the end, and stop. */
-  async #judgeReads(site: Site, positions: ReadonlyMap<string, readonly Position[]>, members: readonly Member[]) {
+  async #checkReads(site: Site, positions: ReadonlyMap<string, readonly Position[]>, members: readonly Member[]) {
     const log = await site.dump(TOPICS, 'read_committed');
     for (const member of members) {
       const due = log.filter(({ topic }) => GROUPS[member.groupId]?.includes(topic));
@@ -321,14 +321,14 @@ export class Drill {
         return [...last].every(({ value }) => member.reads.some((read) => read.value === value));
       });
       await member.stop();
-      this.#judge(
+      this.#recordCheck(
         `group ${member.groupId} has read ${member.reads.length} records, none twice and none left out`,
         wrongReads(due, positions.get(member.groupId) ?? [], member.reads),
       );
     }
   }
 
-  async #look(site: Site, link: string) {
+  async #describeLink(site: Site, link: string) {
     const askedAt = performance.now();
     const listed = (await site.json<ListedLink[]>(['mirrors', 'list'])).find(({ name }) => name === link);
     const lags = (listed?.topics ?? []).flatMap(({ topic, state, partitions }) =>
@@ -353,15 +353,15 @@ export class Drill {
 
   /** As the guide says: wait for zero lag, and for commits that are newer than this moment. */
   async #untilEqual(site: Site, link: string): Promise<void> {
-    const beganAt = performance.now();
+    const startedAt = performance.now();
     await waitFor(`link ${link} has no lag`, async () => {
-      const { lags, commitsAsOf } = await this.#look(site, link);
-      const isLevel = lags.length > 0 && lags.every((one) => one.lag === 0 && one.askedAt - one.lagMs > beganAt);
-      return isLevel && commitsAsOf > beganAt;
+      const { lags, commitsAsOf } = await this.#describeLink(site, link);
+      const isLevel = lags.length > 0 && lags.every((one) => one.lag === 0 && one.askedAt - one.lagMs > startedAt);
+      return isLevel && commitsAsOf > startedAt;
     });
   }
 
-  #judge(good: string, problems: readonly string[]): void {
+  #recordCheck(good: string, problems: readonly string[]): void {
     if (problems.length === 0) console.log(`  good: ${good}`);
     for (const problem of problems) this.options.onProblem(problem);
   }

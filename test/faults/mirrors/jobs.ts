@@ -20,7 +20,7 @@ export async function sendJobs(site: Site, count: number, delayMs: number): Prom
     return { value, dueMs: isDelayed ? dueMs : 0, isHard: number % SPECIAL === 1 };
   });
   await Promise.all(jobs.map((job) => queue.send({ value: job.value, ...(job.dueMs > 0 ? { delayMs } : {}) })));
-  await site.letGo(client);
+  await site.closeClient(client);
   return jobs;
 }
 
@@ -45,22 +45,22 @@ export class Worker {
   async stop(): Promise<void> {
     await this.#consumer.close();
     await this.#work;
-    await this.site.letGo(this.#client);
+    await this.site.closeClient(this.#client);
   }
 
   async #run(): Promise<void> {
-    const answers: Promise<void>[] = [];
+    const responses: Promise<void>[] = [];
     for await (const record of this.#consumer) {
       const value = String(record.value);
       const isDone = !this.fails(value);
       const given = { value, deliveryCount: record.deliveryCount, at: Date.now() };
-      const answered = this.#consumer.acknowledge(record, isDone ? 'ACCEPT' : 'RELEASE').then(() => {
+      const responded = this.#consumer.acknowledge(record, isDone ? 'ACCEPT' : 'RELEASE').then(() => {
         this.deliveries.push({ ...given, isDone });
       });
       // `stop` rethrows the error.
-      answered.catch(() => {});
-      answers.push(answered);
+      responded.catch(() => {});
+      responses.push(responded);
     }
-    await Promise.all(answers);
+    await Promise.all(responses);
   }
 }

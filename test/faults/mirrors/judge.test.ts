@@ -29,13 +29,13 @@ test('checks that the reported lag does not understate the real lag', () => {
 
 test('checks that a group resumes at its last commit or at the end of the mirror', () => {
   const commits = [3, 6, 9].map((offset) => ({ ...at, offset, at: offset * 100 }));
-  const judged = (offset: number, end: number, asOf: number) =>
+  const check = (offset: number, end: number, asOf: number) =>
     wrongPositions(commits, [{ ...at, offset }], new Map([['orders-0', end]]), asOf);
-  expect(judged(6, 20, 700)).toEqual([]);
-  expect(judged(9, 20, 700)).toEqual([]);
-  expect(judged(5, 5, 700)).toEqual([]);
-  expect(judged(3, 20, 700)).toHaveLength(1);
-  expect(judged(10, 20, 700)).toHaveLength(1);
+  expect(check(6, 20, 700)).toEqual([]);
+  expect(check(9, 20, 700)).toEqual([]);
+  expect(check(5, 5, 700)).toEqual([]);
+  expect(check(3, 20, 700)).toHaveLength(1);
+  expect(check(10, 20, 700)).toHaveLength(1);
 });
 
 test('checks that a group resumes without duplicating or skipping records', () => {
@@ -64,10 +64,10 @@ test('checks that jobs run once, in one cluster, on time and with the right deli
 
 test('checks that only unmirrored records of the old cluster are truncated', () => {
   const current = [...log(0, 6), record(6, 'new'), record(7, 'new')];
-  const judged = (fromOffset: number, toOffset: number) =>
+  const check = (fromOffset: number, toOffset: number) =>
     wrongCuts(log(0, 8), current, [{ ...at, fromOffset, toOffset }]);
-  expect(judged(6, 8)).toEqual([]);
-  expect(judged(5, 8)).toHaveLength(1);
-  expect(judged(7, 8)).toHaveLength(1);
+  expect(check(6, 8)).toEqual([]);
+  expect(check(5, 8)).toHaveLength(1);
+  expect(check(7, 8)).toHaveLength(1);
   expect(wrongCuts(log(0, 8), current, [])).toHaveLength(2);
 });

@@ -43,14 +43,14 @@ export interface StatedLag extends Place {
   readonly lagMs: number;
 }
 
-const SHOWN = 5;
+const MAX_SHOWN = 5;
 const nameOf = ({ topic, partition }: Place) => `${topic}-${partition}`;
 const placeOf = (one: Place & { readonly offset: number }) => `${nameOf(one)}@${one.offset}`;
 
 /** M1 and M2: every mirrored record is at the same offset in the source, and the mirror has no gaps. */
 export function differences(source: readonly LoggedRecord[], mirror: readonly LoggedRecord[]): string[] {
   const known = new Map(source.map((record) => [placeOf(record), record]));
-  const there = new Set(mirror.map(placeOf));
+  const mirrored = new Set(mirror.map(placeOf));
   const ends = new Map<string, number>();
   for (const record of mirror) ends.set(nameOf(record), Math.max(ends.get(nameOf(record)) ?? 0, record.offset));
   const others = mirror.filter((record) => {
@@ -58,7 +58,7 @@ export function differences(source: readonly LoggedRecord[], mirror: readonly Lo
     return original === undefined || textOf(original) !== textOf(record);
   });
   const holes = source.filter(
-    (record) => record.offset < (ends.get(nameOf(record)) ?? 0) && !there.has(placeOf(record)),
+    (record) => record.offset < (ends.get(nameOf(record)) ?? 0) && !mirrored.has(placeOf(record)),
   );
   return [
     ...some(others, (record) => `${placeOf(record)} is ${textOf(record)} in the mirror and not at its source`),
@@ -193,6 +193,6 @@ export function wrongCuts(
 }
 
 function some<T>(found: readonly T[], text: (one: T) => string): string[] {
-  const shown = found.slice(0, SHOWN).map(text);
-  return found.length > SHOWN ? [...shown, `… and ${found.length - SHOWN} more`] : shown;
+  const shown = found.slice(0, MAX_SHOWN).map(text);
+  return found.length > MAX_SHOWN ? [...shown, `… and ${found.length - MAX_SHOWN} more`] : shown;
 }

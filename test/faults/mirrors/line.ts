@@ -21,7 +21,7 @@ export class Line {
   }
 
   /** Injects one fault after another until the time is up, and then restores the link. */
-  async trouble(random: Random, totalMs: number): Promise<void> {
+  async injectFaults(random: Random, totalMs: number): Promise<void> {
     for (const endsAt = performance.now() + totalMs; performance.now() < endsAt; ) {
       const kind = ['slow', 'cut', 'reset'][random.below(3)] ?? '';
       const lastsMs = Math.min(1_000 + random.below(5_000), Math.max(0, endsAt - performance.now()));
@@ -36,7 +36,7 @@ export class Line {
         await this.#during(
           lastsMs,
           (link) => link.cut(),
-          (link) => link.mend(),
+          (link) => link.restore(),
         );
       else for (const node of this.#nodes) this.to.cluster.network.reset(this.from.name, node);
       await sleep(Math.min(500 + random.below(2_000), Math.max(0, endsAt - performance.now())));
@@ -48,8 +48,8 @@ export class Line {
     for (const link of this.#links()) link.cut();
   }
 
-  mend(): void {
-    for (const link of this.#links()) link.mend();
+  restore(): void {
+    for (const link of this.#links()) link.restore();
     this.to.cluster.network.dialPending();
   }
 
@@ -58,17 +58,17 @@ export class Line {
     for (const link of this.#links()) link.slow({ delayMs, bytesPerSecond: Number.POSITIVE_INFINITY });
   }
 
-  async #during(ms: number, begin: (link: WayLink) => void, end: (link: WayLink) => void): Promise<void> {
+  async #during(ms: number, begin: (link: NetworkLink) => void, end: (link: NetworkLink) => void): Promise<void> {
     for (const link of this.#links()) begin(link);
     await sleep(ms);
     for (const link of this.#links()) end(link);
     this.to.cluster.network.dialPending();
   }
 
-  #links(): readonly WayLink[] {
+  #links(): readonly NetworkLink[] {
     const { network } = this.to.cluster;
     return this.#nodes.flatMap((node) => [network.link(this.from.name, node), network.link(node, this.from.name)]);
   }
 }
 
-type WayLink = ReturnType<Site['cluster']['network']['link']>;
+type NetworkLink = ReturnType<Site['cluster']['network']['link']>;

@@ -34,13 +34,13 @@ export class Producers {
   async stop(): Promise<void> {
     for (const pace of this.#paces) pace.stop();
     await this.#work;
-    await this.options.site.letGo(this.#client);
+    await this.options.site.closeClient(this.#client);
   }
 
   /** Abandons the pending sends, because their cluster is gone. */
   async abandon(): Promise<void> {
     for (const pace of this.#paces) pace.stop();
-    await this.options.site.letGo(this.#client, 0);
+    await this.options.site.closeClient(this.#client, 0);
     await this.#work;
   }
 
@@ -118,13 +118,13 @@ export class Member {
     this.#isStopping = true;
     this.#consumer.wakeup();
     await this.#work;
-    await this.site.letGo(this.#client);
+    await this.site.closeClient(this.#client);
   }
 
   /** Abandons the member, because its cluster is gone. */
   async abandon(): Promise<void> {
     this.#isStopping = true;
-    await this.site.letGo(this.#client, 0);
+    await this.site.closeClient(this.#client, 0);
     await this.#work;
   }
 

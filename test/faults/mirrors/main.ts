@@ -14,7 +14,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { canTellOwners } from '../../support/socket-owner.js';
+import { canFindSocketOwners } from '../../support/socket-owner.js';
 import { Drill } from './drill.js';
 import { Site } from './site.js';
 
@@ -28,7 +28,7 @@ const { values } = parseArgs({
 });
 
 async function main(): Promise<number> {
-  if (!canTellOwners) {
+  if (!canFindSocketOwners) {
     console.log('the drill needs Linux: it finds out by /proc which process dials. Nothing was run.');
     return 0;
   }

@@ -3,20 +3,20 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { repository } from '../../support/node-process.js';
 
-const PAGE = path.join('docs', 'datacenters.md');
+const GUIDE = path.join('docs', 'datacenters.md');
 
 /** Maps names in the guide, such as `west-1:7600`, to their values in this run. */
 export type Names = Readonly<Record<string, string>>;
 
 /** The arguments after `barnabas` of the guide's only command with this prefix. */
-export function fromPage(beginning: string, names: Names = {}): readonly string[] {
-  const text = readFileSync(path.join(repository, PAGE), 'utf8');
+export function documentedCommand(beginning: string, names: Names = {}): readonly string[] {
+  const text = readFileSync(path.join(repository, GUIDE), 'utf8');
   const commands = [...text.matchAll(/(?:^ *|`)barnabas ([^`#\n]+)/gm)].map(([, words = '']) => words.trim());
   const found = [...new Set(commands)].filter((one) => one.startsWith(beginning));
   const [only] = found;
   if (only === undefined || found.length > 1) {
     throw new Error(
-      `${PAGE} has ${found.length} commands that begin with "barnabas ${beginning}": the drill needs one`,
+      `${GUIDE} has ${found.length} commands that begin with "barnabas ${beginning}": the drill needs one`,
     );
   }
   return [...only.matchAll(/'([^']*)'|(\S+)/g)].map(([, quoted, plain]) => {

@@ -69,7 +69,7 @@ export class Site {
     return client;
   }
 
-  async letGo(client: BarnabasClient, graceMs = 5_000): Promise<void> {
+  async closeClient(client: BarnabasClient, graceMs = 5_000): Promise<void> {
     this.#clients.delete(client);
     await client.close(graceMs);
   }
@@ -95,8 +95,8 @@ export class Site {
     await consumer.assign(places.map((place) => ({ ...place, position: 'earliest' as const })));
     const ends = await consumer.endOffsets(places);
     const found: LoggedRecord[] = [];
-    const isOver = () => ends.every((end) => end.offset === 0 || positionOf(consumer, end) >= end.offset);
-    for (const deadline = performance.now() + TIMEOUT_MS; !isOver(); ) {
+    const isDone = () => ends.every((end) => end.offset === 0 || positionOf(consumer, end) >= end.offset);
+    for (const deadline = performance.now() + TIMEOUT_MS; !isDone(); ) {
       for (const { topic, partition, offset, timestamp, key, value } of await consumer.poll(POLL_MS)) {
         found.push({
           topic,
@@ -109,21 +109,21 @@ export class Site {
       }
       if (performance.now() > deadline) throw new Error(`${this.name} cannot be read to its end`);
     }
-    await this.letGo(client);
+    await this.closeClient(client);
     return found.sort((one, other) => one.offset - other.offset);
   }
 
   async ends(topics: Readonly<Record<string, number>>): Promise<readonly Position[]> {
     const client = this.client('ends');
     const found = await client.admin().listOffsets(placesOf(topics).map((place) => ({ ...place, spec: 'latest' })));
-    await this.letGo(client);
+    await this.closeClient(client);
     return found;
   }
 
   async committed(groupId: string): Promise<readonly Position[]> {
     const client = this.client('committed');
     const found = await client.admin().listGroupOffsets(groupId);
-    await this.letGo(client);
+    await this.closeClient(client);
     return found;
   }
 

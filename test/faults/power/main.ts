@@ -107,14 +107,14 @@ async function takeCuts(round: Round, count: number): Promise<Cut[]> {
   };
   /** Loading the program takes longer than starting the node, so the delay counts from its first file. */
   const cutWhileStarting = async (node: NodeProcess, disk: LoopDisk, when: string, history: History): Promise<void> => {
-    const hasBegun = (): boolean => {
+    const hasStarted = (): boolean => {
       try {
         return fs.readFileSync(path.join(disk.directory, 'data', '.lock'), 'utf8').includes(`"pid":${node.pid},`);
       } catch {
         return node.hasExited;
       }
     };
-    while (!hasBegun()) await sleep(5);
+    while (!hasStarted()) await sleep(5);
     await sleep(random.below(1200));
     await cut(node, disk, when, () => history);
   };

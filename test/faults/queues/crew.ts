@@ -10,7 +10,7 @@ import { createInterface } from 'node:readline';
 import type { Program } from '../../support/examples.js';
 import type { Worked } from './judge.js';
 
-export interface CrewOptions {
+export interface WorkerPoolOptions {
   readonly programs: ReadonlyMap<string, Program>;
   readonly size: number;
   /** Each worker has one of these. */
@@ -25,9 +25,9 @@ const RESTART_AFTER_MS = 300;
 
 export class Worker {
   process: ChildProcess | undefined;
-  lives = 0;
+  incarnations = 0;
   /** True while the worker is paused, and from its death until its replacement starts. */
-  isHindered = false;
+  isBlocked = false;
 
   constructor(
     readonly name: string,
@@ -40,11 +40,11 @@ export class Worker {
   }
 }
 
-export class Crew {
+export class WorkerPool {
   readonly workers: readonly Worker[];
   #isClosing = false;
 
-  constructor(private readonly options: CrewOptions) {
+  constructor(private readonly options: WorkerPoolOptions) {
     const { programs, size, bootstrap } = options;
     const all = [...programs];
     this.workers = Array.from({ length: size }, (_, at) => {
@@ -74,7 +74,7 @@ export class Crew {
     if (this.#isClosing) return;
     const { queue, logs, onWorked, onProblem } = this.options;
     const { command, args, environment } = worker.program;
-    worker.lives += 1;
+    worker.incarnations += 1;
     const child = spawn(command, [...args, worker.address, queue], {
       env: { ...process.env, ...environment },
       // Workers on the TypeScript client end with this process.
@@ -91,9 +91,9 @@ export class Crew {
     child.once('error', (error) => onProblem(`${worker.name} cannot start: ${error.message}`));
     // Restarts workers that were killed, and the Java example, which exits on an error.
     child.once('exit', () => {
-      worker.isHindered = true;
+      worker.isBlocked = true;
       setTimeout(() => {
-        worker.isHindered = false;
+        worker.isBlocked = false;
         this.#start(worker);
       }, RESTART_AFTER_MS);
     });

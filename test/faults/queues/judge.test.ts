@@ -1,4 +1,4 @@
-import { judge } from './judge';
+import { checkResults } from './judge';
 import type { QueueHistory, Sent } from './judge';
 
 const sent = (number: number, change: Partial<Sent> = {}): Sent => ({
@@ -14,12 +14,12 @@ const GOOD: QueueHistory = {
   sent: [sent(1), sent(2), sent(3, { isBad: true }), sent(4, { offset: undefined })],
   worked: [worked(1, 0), worked(2, 1_000)],
   letters: [{ number: 3, deliveries: 3 }],
-  troubles: [{ fromMs: 4_000, untilMs: 5_000 }],
+  faultPeriods: [{ fromMs: 4_000, untilMs: 5_000 }],
   interruptions: [],
   failuresOf: () => 0,
   deliveryCountLimit: 3,
 };
-const kindsOf = (change: Partial<QueueHistory>) => judge({ ...GOOD, ...change }).map(({ kind }) => kind);
+const kindsOf = (change: Partial<QueueHistory>) => checkResults({ ...GOOD, ...change }).map(({ kind }) => kind);
 
 test('accepts a correct queue history', () => {
   expect(kindsOf({})).toEqual([]);

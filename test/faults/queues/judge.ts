@@ -35,7 +35,7 @@ export interface Letter {
 }
 
 /** A period in which coordinators or gateways had a fault, so record locks may have been lost. */
-export interface Trouble {
+export interface FaultPeriod {
   readonly fromMs: number;
   untilMs: number;
 }
@@ -57,7 +57,7 @@ export interface QueueHistory {
   readonly sent: readonly Sent[];
   readonly worked: readonly Worked[];
   readonly letters: readonly Letter[];
-  readonly troubles: readonly Trouble[];
+  readonly faultPeriods: readonly FaultPeriod[];
   readonly interruptions: readonly Interruption[];
   /** The failed deliveries that the coordinator recorded, because a lock expired or a worker was gone. */
   readonly failuresOf: (place: RecordPlace) => number;
@@ -72,8 +72,8 @@ export interface Anomaly {
 /** Simultaneous output of two workers can arrive in either order. */
 const PRINTING_MS = 500;
 
-export function judge(history: QueueHistory): readonly Anomaly[] {
-  const { sent, worked, letters, troubles, failuresOf, deliveryCountLimit } = history;
+export function checkResults(history: QueueHistory): readonly Anomaly[] {
+  const { sent, worked, letters, faultPeriods, failuresOf, deliveryCountLimit } = history;
   const anomalies: Anomaly[] = [];
   const found = (kind: Anomaly['kind'], detail: string): void => void anomalies.push({ kind, detail });
   const byNumber = new Map<number, Worked[]>();
@@ -88,7 +88,7 @@ export function judge(history: QueueHistory): readonly Anomaly[] {
     if (letter !== undefined && letter.deliveries !== deliveryCountLimit) {
       found('counts', `dead letter ${number} was delivered ${letter.deliveries} times of ${deliveryCountLimit}`);
     }
-    const again = times.filter((one, index) => index > 0 && !isExcused(troubles, times[index - 1] ?? one, one));
+    const again = times.filter((one, index) => index > 0 && !isExcused(faultPeriods, times[index - 1] ?? one, one));
     const failures = offset === undefined ? Infinity : failuresOf(offset);
     let unexplained = again.length - failures;
     for (const allowance of allowances) {
@@ -109,8 +109,8 @@ function isInterrupted({ worker, atMs }: Worked, interruption: Interruption): bo
   return worker === interruption.worker && atMs >= interruption.fromMs && atMs <= interruption.untilMs;
 }
 
-function isExcused(troubles: readonly Trouble[], before: Worked, again: Worked): boolean {
-  return troubles.some(({ fromMs, untilMs }) => fromMs <= again.atMs && untilMs >= before.atMs);
+function isExcused(faultPeriods: readonly FaultPeriod[], before: Worked, again: Worked): boolean {
+  return faultPeriods.some(({ fromMs, untilMs }) => fromMs <= again.atMs && untilMs >= before.atMs);
 }
 
 function checkOrder(

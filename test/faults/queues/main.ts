@@ -5,7 +5,7 @@
  */
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { LANGUAGES, example, whyNot } from '../../support/examples.js';
+import { LANGUAGES, example, unavailableReason } from '../../support/examples.js';
 import type { Program } from '../../support/examples.js';
 import { chosen, endWith, withDataDirectory } from '../../support/long-run.js';
 import { QUEUE_FAULTS, run } from './run.js';
@@ -65,7 +65,7 @@ async function programsOf(names: readonly string[]): Promise<ReadonlyMap<string,
   for (const name of names) {
     const language = LANGUAGES.find((known) => known === name);
     if (language === undefined) throw new Error(`there is no worker in ${name}`);
-    const problem = language === DIRECT ? undefined : whyNot(language);
+    const problem = language === DIRECT ? undefined : unavailableReason(language);
     if (problem !== undefined) console.log(`${name} is left out: ${problem}`);
     else if (language === DIRECT)
       programs.set(name, { command: process.execPath, args: [path.join(__dirname, 'worker.js')], environment: {} });

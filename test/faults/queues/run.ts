@@ -7,18 +7,18 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
 import { SeededRandom } from '@barnabas/common';
 import { SHARE_GROUP_STATE_TOPIC, coordinatorPartition } from '@barnabas/protocol';
-import { bringFaults, clock } from '../chaos/bring-faults.js';
+import { injectFaults, clock } from '../chaos/bring-faults.js';
 import { ProcessCluster } from '../../support/process-cluster.js';
 import { begin, choose, kill, pause } from '../chaos/faults.js';
 import type { FaultContext, RunningFault } from '../chaos/faults.js';
 import { planFaults } from '../chaos/plan.js';
 import type { PlannedFault } from '../chaos/plan.js';
-import { tally, told } from '../chaos/tally.js';
+import { tally, formatCounts } from '../chaos/tally.js';
 import type { Program } from '../../support/examples.js';
-import { Crew } from './crew.js';
+import { WorkerPool } from './crew.js';
 import { readFailures } from './failures.js';
-import { judge } from './judge.js';
-import type { Anomaly, Interruption, Letter, QueueHistory, Sent, Trouble, Worked } from './judge.js';
+import { checkResults } from './judge.js';
+import type { Anomaly, Interruption, Letter, QueueHistory, Sent, FaultPeriod, Worked } from './judge.js';
 import { QUEUE_OPTIONS } from './options.js';
 import { readAll } from './read-all.js';
 import { Reminders } from './reminders.js';
@@ -60,12 +60,12 @@ const SETTINGS = {
   'log.cleaner.min.compaction.lag.ms': 86_400_000,
 };
 /** The time after a node recovers for streams to reopen, locks to expire and metadata to propagate. */
-const AFTERMATH_MS = 15_000;
+const RECOVERY_MS = 15_000;
 const EMPTY_MS = 180_000;
 /** Sending pauses at this backlog, so that a busy machine can still finish. */
-const MOST_WAITING = 2_000;
-const CALM_MS = 60_000;
-const SHOWN = 20;
+const MAX_BACKLOG = 2_000;
+const RECOVERY_TIMEOUT_MS = 60_000;
+const MAX_SHOWN = 20;
 /** The number of unacknowledged records that a worker holds, in every language. */
 const WORKER_CONCURRENCY = 10;
 
@@ -85,21 +85,21 @@ export async function run(options: RunOptions): Promise<number> {
   try {
     await theRun.run();
   } finally {
-    await theRun.crew.close();
+    await theRun.pool.close();
     await client.close(0);
     await cluster.close();
   }
-  return theRun.judge(problems);
+  return theRun.checkResults(problems);
 }
 
 class Run {
-  readonly crew: Crew;
+  readonly pool: WorkerPool;
   readonly #sent: Sent[] = [];
   /** Records that wait for a worker. */
   readonly #waiting = new Set<number>();
   readonly #worked: Worked[] = [];
   readonly #letters: Letter[] = [];
-  readonly #troubles: Trouble[] = [];
+  readonly #faultPeriods: FaultPeriod[] = [];
   readonly #interruptions: Interruption[] = [];
   #failuresOf: QueueHistory['failuresOf'] = () => 0;
   #faults: ReadonlyMap<QueueFault, number> = new Map();
@@ -112,7 +112,7 @@ class Run {
     private readonly client: BarnabasClient,
     private readonly onProblem: (text: string) => void,
   ) {
-    this.crew = new Crew({
+    this.pool = new WorkerPool({
       programs: options.programs,
       size: options.workers,
       bootstrap: cluster.bootstrap,
@@ -142,11 +142,11 @@ class Run {
     while (first.lockDurationMs === 0) await sleep(20);
     await first.close();
     await this.#watchCoordinator();
-    this.crew.start();
+    this.pool.start();
     const reminders = new Reminders(this.client, this.options.delayMs);
     await reminders.start();
     const sending = this.#send();
-    await this.#bringFaults();
+    await this.#injectFaults();
     for (const { process } of this.cluster.nodes) process?.signal('SIGCONT');
     await this.cluster.startAll();
     this.#isSending = false;
@@ -157,22 +157,22 @@ class Run {
     this.#reminded = await reminders.end();
   }
 
-  judge(problems: readonly string[]): number {
+  checkResults(problems: readonly string[]): number {
     const [sent, worked, letters] = [this.#sent, this.#worked, this.#letters];
     const { deliveryCountLimit } = QUEUE_OPTIONS;
-    const [troubles, interruptions, failuresOf] = [this.#troubles, this.#interruptions, this.#failuresOf];
-    const history = { sent, worked, letters, troubles, interruptions, failuresOf, deliveryCountLimit };
-    const anomalies = [...judge(history), ...this.#reminded];
-    console.log(`faults: ${told(this.#faults)}`);
-    console.log(`workers: ${this.crew.workers.map(({ name, lives }) => `${name} (${lives} processes)`).join(', ')}`);
-    for (const { kind, detail } of anomalies.slice(0, SHOWN)) console.log(`  ${kind}: ${detail}`);
+    const [faultPeriods, interruptions, failuresOf] = [this.#faultPeriods, this.#interruptions, this.#failuresOf];
+    const history = { sent, worked, letters, faultPeriods, interruptions, failuresOf, deliveryCountLimit };
+    const anomalies = [...checkResults(history), ...this.#reminded];
+    console.log(`faults: ${formatCounts(this.#faults)}`);
+    console.log(`workers: ${this.pool.workers.map(({ name, incarnations }) => `${name} (${incarnations} processes)`).join(', ')}`);
+    for (const { kind, detail } of anomalies.slice(0, MAX_SHOWN)) console.log(`  ${kind}: ${detail}`);
     for (const text of problems) console.log(`  problem: ${text}`);
-    const isGood = anomalies.length === 0 && problems.length === 0;
+    const hasPassed = anomalies.length === 0 && problems.length === 0;
     const again = worked.length - new Set(worked.map(({ number }) => number)).size;
     console.log(
-      `${isGood ? 'GOOD' : `BAD (data and logs in ${this.options.dataDir})`}: ${sent.length} sent, ${sent.filter(({ offset }) => offset !== undefined).length} acknowledged, ${worked.length} worked on, ${again} of them again, ${letters.length} dead letters, anomalies: ${tally(anomalies.map(({ kind }) => kind))}`,
+      `${hasPassed ? 'GOOD' : `BAD (data and logs in ${this.options.dataDir})`}: ${sent.length} sent, ${sent.filter(({ offset }) => offset !== undefined).length} acknowledged, ${worked.length} worked on, ${again} of them again, ${letters.length} dead letters, anomalies: ${tally(anomalies.map(({ kind }) => kind))}`,
     );
-    return isGood ? 0 : 1;
+    return hasPassed ? 0 : 1;
   }
 
   async #send(): Promise<void> {
@@ -196,12 +196,12 @@ class Run {
       const aheadMs = number * pauseMs - (performance.now() - startMs);
       if (aheadMs > 0) await sleep(aheadMs);
       else if (pending.size > 1_000) await Promise.race(pending);
-      while (this.#isSending && this.#waiting.size > MOST_WAITING) await sleep(50);
+      while (this.#isSending && this.#waiting.size > MAX_BACKLOG) await sleep(50);
     }
     await Promise.all(pending);
   }
 
-  async #bringFaults(): Promise<void> {
+  async #injectFaults(): Promise<void> {
     const { options, cluster, client } = this;
     const { seed, kinds, faultMs } = options;
     const random = new SeededRandom(seed);
@@ -211,11 +211,11 @@ class Run {
       disks: undefined,
       leaderOf: (partition) => client.router.view.topic(QUEUE)?.partitions[partition]?.leader ?? -1,
     };
-    this.#faults = await bringFaults({
+    this.#faults = await injectFaults({
       plan: kinds.length === 0 ? [] : planFaults({ random, totalMs: faultMs, kinds }),
       startedMs: performance.now(),
       totalMs: faultMs,
-      calmMs: CALM_MS,
+      recoveryTimeoutMs: RECOVERY_TIMEOUT_MS,
       begin: (fault) => this.#begin(fault, context),
       watch: () => {
         const before = this.#worked.length;
@@ -228,16 +228,16 @@ class Run {
 
   async #begin(fault: PlannedFault<QueueFault>, context: FaultContext): Promise<RunningFault | undefined> {
     const { kind } = fault;
-    if (kind === 'kill-worker' || kind === 'pause-worker') return this.#hinder(kind, fault);
-    const trouble: Trouble = { fromMs: performance.now(), untilMs: Infinity };
-    this.#troubles.push(trouble);
-    const begun = await this.#beginAtNodes(fault, kind, context);
-    const over = (): void => void (trouble.untilMs = performance.now() + AFTERMATH_MS);
+    if (kind === 'kill-worker' || kind === 'pause-worker') return this.#block(kind, fault);
+    const period: FaultPeriod = { fromMs: performance.now(), untilMs: Infinity };
+    this.#faultPeriods.push(period);
+    const begun = await this.#startNodeFault(fault, kind, context);
+    const over = (): void => void (period.untilMs = performance.now() + RECOVERY_MS);
     if (begun === undefined) over();
     return begun && { victim: begun.victim, undo: () => begun.undo().finally(over) };
   }
 
-  #beginAtNodes(
+  #startNodeFault(
     fault: PlannedFault<QueueFault>,
     kind: Exclude<QueueFault, 'kill-worker' | 'pause-worker'>,
     context: FaultContext,
@@ -247,14 +247,14 @@ class Run {
     return begin({ ...fault, kind }, context);
   }
 
-  #hinder(kind: 'kill-worker' | 'pause-worker', fault: PlannedFault<QueueFault>): Promise<RunningFault | undefined> {
+  #block(kind: 'kill-worker' | 'pause-worker', fault: PlannedFault<QueueFault>): Promise<RunningFault | undefined> {
     const worker = choose(
       fault,
-      this.crew.workers.filter(({ isHindered }) => !isHindered),
+      this.pool.workers.filter(({ isBlocked }) => !isBlocked),
     );
     if (worker === undefined) return Promise.resolve(undefined);
     const { process } = worker;
-    worker.isHindered = true;
+    worker.isBlocked = true;
     worker.signal(kind === 'kill-worker' ? 'SIGKILL' : 'SIGSTOP');
     const startMs = performance.now();
     const undo = (): Promise<void> => {
@@ -268,7 +268,7 @@ class Run {
         maxRecords: WORKER_CONCURRENCY * (1 + Math.ceil(pausedMs / lockMs)),
       });
       if (kind === 'pause-worker') process?.kill('SIGCONT');
-      if (worker.process === process && kind === 'pause-worker') worker.isHindered = false;
+      if (worker.process === process && kind === 'pause-worker') worker.isBlocked = false;
       return Promise.resolve();
     };
     return Promise.resolve({ victim: worker.name, undo });
@@ -286,14 +286,14 @@ class Run {
   /** On a busy machine brokers are fenced without a fault of this run, and the next coordinator knows no locks. */
   async #watchCoordinator(): Promise<void> {
     const { view } = this.client.router;
-    await view.ensureTopic(SHARE_GROUP_STATE_TOPIC, { timeoutMs: CALM_MS, allowAutoTopicCreation: false });
+    await view.ensureTopic(SHARE_GROUP_STATE_TOPIC, { timeoutMs: RECOVERY_TIMEOUT_MS, allowAutoTopicCreation: false });
     let epoch = this.#coordinating()?.leaderEpoch;
     view.onChange(() => {
       const now = this.#coordinating()?.leaderEpoch;
       if (now === epoch) return;
       epoch = now;
       const atMs = performance.now();
-      this.#troubles.push({ fromMs: atMs - AFTERMATH_MS, untilMs: atMs + AFTERMATH_MS });
+      this.#faultPeriods.push({ fromMs: atMs - RECOVERY_MS, untilMs: atMs + RECOVERY_MS });
     });
   }
 

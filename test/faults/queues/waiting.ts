@@ -22,9 +22,9 @@ const TRIAL_MS = 20_000;
 /** The first record is due this long after sending, so that all are written by then. */
 const LEAD_MS = 5_000;
 const LATEST_MS = 1_000;
-const AT_ONCE = 5_000;
+const BATCH_SIZE = 5_000;
 /** An idle machine rereads a million records in half of this time. */
-const READ_AGAIN_MS = 15_000;
+const REREAD_TIMEOUT_MS = 15_000;
 
 const { values } = parseArgs({
   options: { records: { type: 'string', default: '1000000' }, due: { type: 'string', default: '2000' } },
@@ -41,8 +41,8 @@ async function fill(client: BarnabasClient, topic: string, count: number): Promi
   const producer = client.producer({ lingerMs: 5 });
   const value = Buffer.alloc(100, 'x');
   const from = Date.now() + HOUR_MS;
-  for (let sent = 0; sent < count; sent += AT_ONCE) {
-    const batch = Array.from({ length: Math.min(AT_ONCE, count - sent) }, (_, at) => {
+  for (let sent = 0; sent < count; sent += BATCH_SIZE) {
+    const batch = Array.from({ length: Math.min(BATCH_SIZE, count - sent) }, (_, at) => {
       const headers = { 'barnabas.deliver.at.ms': String(from + sent + at) };
       return producer.send({ topic, value, headers });
     });
@@ -63,9 +63,9 @@ async function trial(client: BarnabasClient, due: number, meanwhile: () => Promi
   const sending = client.queue(QUEUE);
   const from = Date.now() + LEAD_MS;
   const times = Array.from({ length: due }, (_, at) => from + Math.floor((at * TRIAL_MS) / due));
-  for (let at = 0; at < due; at += AT_ONCE) {
+  for (let at = 0; at < due; at += BATCH_SIZE) {
     await Promise.all(
-      times.slice(at, at + AT_ONCE).map((time) => sending.send({ value: String(time), deliverAt: time })),
+      times.slice(at, at + BATCH_SIZE).map((time) => sending.send({ value: String(time), deliverAt: time })),
     );
   }
   await meanwhile();
@@ -94,7 +94,7 @@ async function main(): Promise<number> {
     node = await Server.start({ dataDir, ports });
   };
   const client = new BarnabasClient({ bootstrap: node.bootstrap });
-  const judge = (name: string, { lateness, lateForMs }: Trial, allowedMs = 0): void => {
+  const checkResults = (name: string, { lateness, lateForMs }: Trial, allowedMs = 0): void => {
     const at = (part: number): number =>
       lateness[Math.min(lateness.length - 1, Math.floor(lateness.length * part))] ?? 0;
     const shown = `p50 ${at(0.5)} ms, p99 ${at(0.99)} ms, latest ${lateness.at(-1) ?? 0} ms`;
@@ -110,18 +110,18 @@ async function main(): Promise<number> {
     await client.admin().createTopics([QUEUE, PLAIN].map((name) => ({ name, partitions: 4 })));
     // The baseline: the memory for the same records in an ordinary topic.
     await fill(client, PLAIN, records);
-    judge('an empty queue', await trial(client, due, () => Promise.resolve()));
+    checkResults('an empty queue', await trial(client, due, () => Promise.resolve()));
     const before = memoryOf(node);
     const worker = client.queue(QUEUE).process(() => {});
     await fill(client, QUEUE, records);
     await worker.close();
     console.log(`${records} records wait; memory ${memoryOf(node).toFixed(0)} MB`);
-    judge('with those that wait', await trial(client, due, () => Promise.resolve()));
+    checkResults('with those that wait', await trial(client, due, () => Promise.resolve()));
     const grown = memoryOf(node) - before;
     console.log(
       `memory has grown by ${grown.toFixed(0)} MB, ${((grown * 1024 * 1024) / records).toFixed(0)} bytes a record`,
     );
-    judge('after a kill', await trial(client, due, killAndStart), READ_AGAIN_MS);
+    checkResults('after a kill', await trial(client, due, killAndStart), REREAD_TIMEOUT_MS);
   } catch (error) {
     problems.push(error instanceof Error ? (error.stack ?? error.message) : String(error));
   } finally {

@@ -17,7 +17,7 @@ export interface ControllersOptions {
 }
 
 const SIZE = 3;
-const ASK_TIMEOUT_MS = 1_000;
+const REQUEST_TIMEOUT_MS = 1_000;
 const WAIT_MS = 120_000;
 
 export class Controllers {
@@ -85,10 +85,10 @@ export class Controllers {
   }
 
   /** Waits for a leader. DescribeQuorum responds after a read barrier, so a response proves leadership. */
-  leader(among: readonly number[] = this.ids): Promise<v1.DescribeQuorumResponse> {
-    const ask = (id: number) => this.admin(id).describeQuorum({}, { timeoutMs: ASK_TIMEOUT_MS });
+  leader(candidates: readonly number[] = this.ids): Promise<v1.DescribeQuorumResponse> {
+    const request = (id: number) => this.admin(id).describeQuorum({}, { timeoutMs: REQUEST_TIMEOUT_MS });
     const options = { what: 'a leader of the quorum', timeoutMs: WAIT_MS, intervalMs: 5, retryErrors: true };
-    return until(() => Promise.any(among.map(ask)), options);
+    return until(() => Promise.any(candidates.map(request)), options);
   }
 
   /** Waits until every controller has nearly caught up, so that the leader may be killed. Returns the leader's id. */

@@ -92,14 +92,14 @@ class Run {
     }
     const changes = workload.acknowledged - before;
     controllers.resume(leaderId);
-    const answered = (await Promise.all(queries)).filter(Boolean).length;
+    const responded = (await Promise.all(queries)).filter(Boolean).length;
     const lost = await this.#lost();
     console.log(
-      `pause: controller ${leaderId} stood still for ${given.pauseSeconds} s; controller ${newLeader} led ${tookMs.toFixed(0)} ms later and acknowledged ${changes} changes; ${queries.length} queries waited for the stopped one, which answered ${answered}; ${lost} lost`,
+      `pause: controller ${leaderId} stood still for ${given.pauseSeconds} s; controller ${newLeader} led ${tookMs.toFixed(0)} ms later and acknowledged ${changes} changes; ${queries.length} queries waited for the stopped one, which answered ${responded}; ${lost} lost`,
     );
   }
 
-  judge(): void {
+  checkResults(): void {
     const { workload, problems } = this;
     const { history } = workload;
     const problem = registersProblem(history);
@@ -132,7 +132,7 @@ class Run {
   async #awaitLeader(gone: number, sinceMs: number): Promise<{ readonly newLeader: number; readonly tookMs: number }> {
     const { leaderId } = await this.controllers.leader(this.controllers.ids.filter((id) => id !== gone));
     const tookMs = performance.now() - sinceMs;
-    this.workload.turnTo(leaderId);
+    this.workload.setLeader(leaderId);
     this.#newLeaderMs.push(tookMs);
     return { newLeader: leaderId, tookMs };
   }
@@ -163,7 +163,7 @@ async function main(): Promise<number> {
     for (let number = 1; number <= given.kills && run.problems.length === 0; number++) await run.kill(number);
     if (given.pauseSeconds > 0 && run.problems.length === 0) await run.pause();
     await workload.finish();
-    run.judge();
+    run.checkResults();
     run.printDistribution();
   } finally {
     await controllers.close();

@@ -32,7 +32,7 @@ export class Workload {
   #moment = 0;
   #made = 0;
   #acknowledged = 0;
-  #answered = 0;
+  #responded = 0;
   #running = true;
   #leaderId = 1;
   #workers: Promise<unknown> = Promise.resolve();
@@ -49,7 +49,7 @@ export class Workload {
 
   /** Queries completed so far. */
   get answered(): number {
-    return this.#answered;
+    return this.#responded;
   }
 
   /** Reads without a response are omitted. */
@@ -94,7 +94,7 @@ export class Workload {
   }
 
   /** Sends later calls to this leader. A rejected call finds the new leader by itself. */
-  turnTo(leaderId: number): void {
+  setLeader(leaderId: number): void {
     this.#leaderId = leaderId;
   }
 
@@ -117,7 +117,7 @@ export class Workload {
     const isSet = entry.source === v1.ConfigSource.DYNAMIC_TOPIC_CONFIG;
     recorded.operation.action = { type: 'read', register, value: isSet ? entry.value : undefined };
     recorded.operation.endedAt = this.#moment++;
-    this.#answered += 1;
+    this.#responded += 1;
     return true;
   }
 

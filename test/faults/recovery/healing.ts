@@ -105,7 +105,7 @@ async function run(cluster: ProcessCluster, client: BarnabasClient): Promise<voi
 
   const load = new Load(client);
   try {
-    const beganMs = performance.now();
+    const startMs = performance.now();
     await sleep(1_000 * Number(values.seconds));
     const lostMegabytes = ((await replicasOn(4)) * MEGABYTES) / PARTITIONS;
     const killedMs = performance.now();
@@ -121,7 +121,7 @@ async function run(cluster: ProcessCluster, client: BarnabasClient): Promise<voi
     const fill = await moves('the share of broker 5', async () => (await replicasOn(5)) >= (3 * PARTITIONS) / 4);
     await load.stop();
     const seconds = (ms: number): string => `${(ms / 1_000).toFixed(1)} s`;
-    console.log(`before: p99 ${load.p99((beganMs + killedMs) / 2, killedMs)}`);
+    console.log(`before: p99 ${load.p99((startMs + killedMs) / 2, killedMs)}`);
     console.log(
       `repair of ${lostMegabytes} MB: done ${seconds(repair[1] - killedMs)} after the kill, p99 ${load.p99(...repair)}`,
     );

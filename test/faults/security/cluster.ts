@@ -64,7 +64,7 @@ export class Cluster {
   }
 
   /** Replaces the guide's hosts and directory with those of this run. */
-  here(text: string): string {
+  localize(text: string): string {
     return text.replace(HOST, addressOf).replaceAll('/etc/barnabas', this.directory);
   }
 
@@ -89,7 +89,7 @@ export class Cluster {
   }
 
   async run(line: string): Promise<void> {
-    await shell('bash', ['-c', this.here(line)], { cwd: this.directory, env: this.#environment });
+    await shell('bash', ['-c', this.localize(line)], { cwd: this.directory, env: this.#environment });
   }
 
   /** Restarts one node after another with this configuration. */
@@ -144,7 +144,7 @@ export class Cluster {
     const file = path.join(this.directory, `${host}.yaml`);
     const values = new Map([...Object.entries(BASE), ['node.id', host.slice(1)] as const, ...config]);
     // The guide shows the first node of each kind.
-    const own = (value: string) => this.here(value.replaceAll(`//${host.charAt(0)}1:`, `//${host}:`));
+    const own = (value: string) => this.localize(value.replaceAll(`//${host.charAt(0)}1:`, `//${host}:`));
     const lines = [...values].map(([key, value]) => `${key}: ${JSON.stringify(own(value))}`);
     writeFileSync(file, `${lines.join('\n')}\n`);
     const role = ROLES[host.charAt(0) as keyof typeof ROLES];

@@ -11,12 +11,12 @@ export const TOPIC = 'clicks';
 const GROUP = 'billing';
 const WORKERS = 2;
 const PAUSE_MS = 20;
-const ASK_EVERY_MS = 500;
+const METADATA_INTERVAL_MS = 500;
 
 const sleep = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
 
 /** The clients of one configuration. */
-interface Crew {
+interface ClientSet {
   isWorking: boolean;
   readonly consumer: Consumer;
   readonly clients: readonly BarnabasClient[];
@@ -29,23 +29,23 @@ export class Load {
   requests = 0;
   slowestMs = 0;
   #next = 0;
-  #crew: Crew | undefined;
+  #clientSet: ClientSet | undefined;
   readonly #unread = new Set<number>();
   /** Records that were read before their sender received the acknowledgement. */
   readonly #early = new Set<number>();
 
   /** Replaces the clients one by one with clients that use this configuration. */
   async use(client: Values): Promise<void> {
-    const before = this.#crew;
+    const before = this.#clientSet;
     const { 'bootstrap.servers': bootstrap = '', ...security } = Object.fromEntries(client);
     const connect = (route: 'leaders' | 'bootstrap') => new BarnabasClient({ bootstrap, security, route });
     const [direct, through] = [connect('leaders'), connect('bootstrap')];
     const consumer = direct.consumer({ groupId: GROUP, autoOffsetReset: 'earliest' });
-    const crew: Crew = { isWorking: true, consumer, clients: [direct, through], work: [] };
-    for (const one of crew.clients)
-      for (let worker = 0; worker < WORKERS; worker++) crew.work.push(this.#write(crew, one));
-    crew.work.push(this.#ask(crew, through), this.#read(consumer));
-    this.#crew = crew;
+    const clientSet: ClientSet = { isWorking: true, consumer, clients: [direct, through], work: [] };
+    for (const one of clientSet.clients)
+      for (let worker = 0; worker < WORKERS; worker++) clientSet.work.push(this.#write(clientSet, one));
+    clientSet.work.push(this.#query(clientSet, through), this.#read(consumer));
+    this.#clientSet = clientSet;
     if (before !== undefined) await this.#end(before);
   }
 
@@ -57,26 +57,26 @@ export class Load {
 
   /** Stops all clients once every written record has been read. */
   async finish(): Promise<void> {
-    const crew = this.#crew;
-    if (crew === undefined) return;
-    crew.isWorking = false;
-    await Promise.all(crew.work.slice(0, -1));
+    const clientSet = this.#clientSet;
+    if (clientSet === undefined) return;
+    clientSet.isWorking = false;
+    await Promise.all(clientSet.work.slice(0, -1));
     await until('everything written is read', async () => this.#unread.size === 0).catch(() => {
       this.problems.push(`${this.#unread.size} records were acknowledged and never read`);
     });
-    await this.#end(crew);
+    await this.#end(clientSet);
   }
 
-  async #end(crew: Crew): Promise<void> {
-    crew.isWorking = false;
-    crew.consumer.wakeup();
-    await Promise.all(crew.work);
-    await Promise.all(crew.clients.map((client) => client.close()));
+  async #end(clientSet: ClientSet): Promise<void> {
+    clientSet.isWorking = false;
+    clientSet.consumer.wakeup();
+    await Promise.all(clientSet.work);
+    await Promise.all(clientSet.clients.map((client) => client.close()));
   }
 
-  async #write(crew: Crew, client: BarnabasClient): Promise<void> {
+  async #write(clientSet: ClientSet, client: BarnabasClient): Promise<void> {
     const producer = client.producer({ lingerMs: 0 });
-    while (crew.isWorking) {
+    while (clientSet.isWorking) {
       const value = this.#next++;
       await this.#request('a record was not taken', async () => {
         await producer.send({ topic: TOPIC, key: String(value), value: String(value) });
@@ -86,10 +86,10 @@ export class Load {
     }
   }
 
-  async #ask(crew: Crew, client: BarnabasClient): Promise<void> {
-    while (crew.isWorking) {
+  async #query(clientSet: ClientSet, client: BarnabasClient): Promise<void> {
+    while (clientSet.isWorking) {
       await this.#request('a topic was not described', () => client.admin().describeTopics([TOPIC]));
-      await sleep(ASK_EVERY_MS);
+      await sleep(METADATA_INTERVAL_MS);
     }
   }
 

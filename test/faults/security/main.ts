@@ -16,9 +16,9 @@ import { makeCertificate } from '@barnabas/auth';
 import { addressOf, BROKERS, Cluster, GATEWAYS, until } from './cluster.js';
 import type { Values } from './cluster.js';
 import { Load, TOPIC } from './load.js';
-import { readPage } from './page.js';
+import { readGuide } from './page.js';
 import type { Step } from './page.js';
-import { letsIn, renewAll } from './renewal.js';
+import { acceptsCertificate, renewAll } from './renewal.js';
 
 const PASSWORDS = { admin: 'admin-secret', ann: 'ann-secret' };
 /** Requests between two steps. */
@@ -38,7 +38,7 @@ class Rollout {
     private readonly load: Load,
     private readonly steps: readonly Step[],
   ) {
-    this.#openClient = new Map([['bootstrap.servers', cluster.here('g1:7600,g2:7600')]]);
+    this.#openClient = new Map([['bootstrap.servers', cluster.localize('g1:7600,g2:7600')]]);
   }
 
   async begin(): Promise<void> {
@@ -107,8 +107,8 @@ class Rollout {
   }
 
   #client(lines: Step['client'], user: keyof typeof PASSWORDS): Values {
-    const here = lines.map(([key, value]) => [key, this.cluster.here(value)] as const);
-    return new Map([...here, ['sasl.username', user], ['sasl.password', PASSWORDS[user]]]);
+    const localized = lines.map(([key, value]) => [key, this.cluster.localize(value)] as const);
+    return new Map([...localized, ['sasl.username', user], ['sasl.password', PASSWORDS[user]]]);
   }
 
   /** The guide omits one ACL on purpose, so that the audit log has a denial to report. */
@@ -140,7 +140,7 @@ class Rollout {
         if (error !== 'NETWORK_EXCEPTION') this.problems.push(`${address} has answered a call in plaintext: ${error}`);
       }
       for (const address of nodes) {
-        if (await letsIn(address, undefined, authority)) this.problems.push(`${address} asks for no certificate`);
+        if (await acceptsCertificate(address, undefined, authority)) this.problems.push(`${address} asks for no certificate`);
         const error = await errorOf(known.channel(address).client(v1.AdminServiceDefinition).describeFeatures({}));
         if (error !== 'CLUSTER_AUTHORIZATION_FAILED') {
           this.problems.push(`${address} has taken a client for a node: ${error}`);
@@ -178,7 +178,7 @@ async function main(): Promise<number> {
   const directory = mkdtempSync(path.join(tmpdir(), 'barnabas-security-'));
   const cluster = new Cluster(directory);
   const load = new Load();
-  const rollout = new Rollout(cluster, load, readPage());
+  const rollout = new Rollout(cluster, load, readGuide());
   try {
     await rollout.begin();
     await (isAtOnce ? rollout.atOnce() : rollout.forward());

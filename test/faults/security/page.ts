@@ -15,7 +15,7 @@ export interface Step {
 }
 
 /** The introduction before the first step, and the steps. */
-export function readPage(): readonly Step[] {
+export function readGuide(): readonly Step[] {
   const text = readFileSync(path.join(repository, 'docs/security-rollout.md'), 'utf8');
   const steps = text.split(/^## /m).map((section): Step => {
     const [title = ''] = section.split('\n', 1);

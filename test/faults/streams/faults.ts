@@ -15,7 +15,7 @@ export const KILLS = {
 export type KillKind = keyof typeof KILLS;
 export const KILL_KINDS = Object.keys(KILLS) as readonly KillKind[];
 
-export async function bring(
+export async function injectFault(
   { kind, victim, durationMs, withReset: isStatic }: PlannedFault<KillKind>,
   instances: readonly Instance[],
   cluster: ProcessCluster,
@@ -37,7 +37,7 @@ export async function bring(
     case 'pause-instance':
       instance.pause();
       await lasts();
-      instance.goOn();
+      instance.resume();
       return;
     case 'kill-all-instances':
       await Promise.all(instances.map((one) => one.end('SIGKILL')));

@@ -53,7 +53,7 @@ export class Instance {
     this.#isExpectedToEnd = false;
     this.restored.clear();
     child.stdin?.on('error', () => undefined);
-    if (child.stdout !== null) createInterface({ input: child.stdout }).on('line', (line) => this.#heard(line));
+    if (child.stdout !== null) createInterface({ input: child.stdout }).on('line', (line) => this.#handleLine(line));
     child.once('exit', (code, signal) => {
       this.state = '';
       if (!this.#isExpectedToEnd) this.options.onUnexpectedExit(`${name} has ended with ${signal ?? `code ${code}`}`);
@@ -77,7 +77,7 @@ export class Instance {
     this.#child?.kill('SIGSTOP');
   }
 
-  goOn(): void {
+  resume(): void {
     this.#child?.kill('SIGCONT');
   }
 
@@ -90,7 +90,7 @@ export class Instance {
     return path.join(this.options.directory, this.options.name);
   }
 
-  #heard(line: string): void {
+  #handleLine(line: string): void {
     const { state, restored, taskId = '' } = JSON.parse(line) as Report;
     if (state !== undefined) this.state = state;
     if (restored !== undefined) this.restored.set(taskId, (this.restored.get(taskId) ?? 0) + restored);

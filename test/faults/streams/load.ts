@@ -6,7 +6,7 @@ import type { Written, WrittenRecord } from './checker.js';
 import { INPUTS, OUTPUTS, PARTITIONS } from './topology.js';
 
 const WORDS = 200;
-const WORDS_A_LINE = 3;
+const WORDS_PER_LINE = 3;
 const KEYS = 20;
 
 /** Writes until the pace stops; resolves when everything is acknowledged. */
@@ -21,7 +21,7 @@ export async function write(client: BarnabasClient, pace: Pace, random: Random):
       const topic = INPUTS[written % INPUTS.length] ?? 'lines';
       const record =
         topic === 'lines'
-          ? { value: Array.from({ length: WORDS_A_LINE }, () => `w${random.below(WORDS)}`).join(' ') }
+          ? { value: Array.from({ length: WORDS_PER_LINE }, () => `w${random.below(WORDS)}`).join(' ') }
           : { key: `k${random.below(KEYS)}`, value: `${topic[0]}${written}` };
       acknowledged.push(producer.send({ topic, timestamp, ...record }));
     }

@@ -18,7 +18,7 @@ import { describe, planFaults } from '../chaos/plan.js';
 import { endWith } from '../../support/long-run.js';
 import { compare } from './checker.js';
 import type { Anomaly } from './checker.js';
-import { bring, KILL_KINDS, KILLS } from './faults.js';
+import { injectFault, KILL_KINDS, KILLS } from './faults.js';
 import type { KillKind } from './faults.js';
 import { Instance } from './instance.js';
 import { readCommitted, write } from './load.js';
@@ -53,7 +53,7 @@ const SETTINGS = {
   'group.consumer.session.timeout.ms': SESSION_MS,
   'group.consumer.heartbeat.interval.ms': 2_000,
 };
-const SHOWN = 20;
+const MAX_SHOWN = 20;
 
 const { values } = parseArgs({
   options: {
@@ -69,9 +69,9 @@ const { values } = parseArgs({
     help: { type: 'boolean', default: false },
   },
 });
-const beganMs = performance.now();
+const startedMs = performance.now();
 const log = (text: string) =>
-  console.log(`${((performance.now() - beganMs) / 1_000).toFixed(1).padStart(7)} s  ${text}`);
+  console.log(`${((performance.now() - startedMs) / 1_000).toFixed(1).padStart(7)} s  ${text}`);
 const problems: string[] = [];
 function problem(text: string): void {
   problems.push(text);
@@ -133,7 +133,7 @@ async function breakThings(
   for (const fault of plan) {
     await sleep(Math.max(0, startMs + fault.atMs - performance.now()));
     log(describe(fault));
-    await bring(fault, instances, cluster);
+    await injectFault(fault, instances, cluster);
   }
   await sleep(Math.max(0, startMs + totalMs - performance.now()));
   log(`${plan.length} faults are over`);
@@ -219,8 +219,8 @@ async function finalAnomalies(client: BarnabasClient): Promise<readonly Anomaly[
     if (now !== outputs) quietSince = performance.now();
     outputs = now;
   }
-  if (anomalies.length > SHOWN) problem(`${anomalies.length} anomalies; the first are`);
-  return anomalies.slice(0, SHOWN);
+  if (anomalies.length > MAX_SHOWN) problem(`${anomalies.length} anomalies; the first are`);
+  return anomalies.slice(0, MAX_SHOWN);
 }
 
 async function main(): Promise<number> {

@@ -356,11 +356,11 @@ export const STEPS: Readonly<Record<string, Step>> = {
     try {
       await page.goto(`http://localhost:${(server.address() as AddressInfo).port}/`);
       assert.equal(await page.frames()[1]?.locator('#page').count(), 0);
-      const ask = (init: string) =>
+      const request = (init: string) =>
         page.evaluate(`fetch('${cluster.url}api/create-topic', ${init}).then(({ type }) => type, () => 'refused')`);
       const body = `method: 'POST', body: '{"name":"evil"}'`;
-      assert.equal(await ask(`{ ${body}, headers: { 'content-type': 'application/json' } }`), 'refused');
-      await ask(`{ ${body}, mode: 'no-cors' }`);
+      assert.equal(await request(`{ ${body}, headers: { 'content-type': 'application/json' } }`), 'refused');
+      await request(`{ ${body}, mode: 'no-cors' }`);
       const topics = await cluster.client.admin().listTopics();
       assert.ok(!topics.some(({ name }) => name === 'evil'));
     } finally {

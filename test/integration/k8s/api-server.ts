@@ -13,7 +13,7 @@ const KUBERNETES = '1.34.3';
 const ETCD = 'v3.6.15';
 const TOKEN = 'a-test';
 
-export interface Answer {
+export interface ApiResponse {
   readonly status: number;
   readonly body: { readonly message?: string; readonly resources?: readonly { name: string; kind: string }[] };
 }
@@ -22,15 +22,15 @@ export interface Answer {
 export function serverPrograms(): { readonly etcd: string; readonly server: string } {
   const directory = path.join(repository, '.cache', 'k8s', `server-${KUBERNETES}`);
   const programs = (of: string) => ({ etcd: path.join(of, 'etcd'), server: path.join(of, 'kube-apiserver') });
-  const isThere = (of: string): boolean => Object.values(programs(of)).every((file) => fs.existsSync(file));
+  const exists = (of: string): boolean => Object.values(programs(of)).every((file) => fs.existsSync(file));
   const fetched = path.join(directory, 'conda');
-  if (!isThere(directory) && !isThere(path.join(fetched, 'bin'))) {
+  if (!exists(directory) && !exists(path.join(fetched, 'bin'))) {
     const packages = ['--no-deps', `kubernetes-server=${KUBERNETES}`, 'etcd'];
     spawnSync('micromamba', ['create', '--yes', '--prefix', fetched, '--channel', 'conda-forge', ...packages]);
   }
-  if (isThere(path.join(fetched, 'bin'))) return programs(path.join(fetched, 'bin'));
+  if (exists(path.join(fetched, 'bin'))) return programs(path.join(fetched, 'bin'));
   const { etcd, server } = programs(directory);
-  if (isThere(directory)) return { etcd, server };
+  if (exists(directory)) return { etcd, server };
   const go = (cwd: string, ...args: string[]): string => {
     const { status, stdout, stderr } = spawnSync('go', args, { cwd, encoding: 'utf8', maxBuffer: 1 << 26 });
     if (status !== 0) throw new Error(`go ${args.join(' ')}: ${stderr}`);
@@ -147,7 +147,7 @@ export class ApiServer {
     return status === 200;
   }
 
-  request<Body = Answer['body']>(
+  request<Body = ApiResponse['body']>(
     method: string,
     url: string,
     body?: string,

@@ -62,8 +62,8 @@ export class Cluster {
   async namespace(name: string): Promise<void> {
     const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' };
     const body = { apiVersion: 'v1', kind: 'Namespace', metadata: { name, labels } };
-    const { status, body: answer } = await this.server.request('POST', '/api/v1/namespaces', JSON.stringify(body));
-    if (status !== 201) throw new Error(`namespace ${name}: ${answer.message}`);
+    const { status, body: response } = await this.server.request('POST', '/api/v1/namespaces', JSON.stringify(body));
+    if (status !== 201) throw new Error(`namespace ${name}: ${response.message}`);
   }
 
   /** Returns the errors for the manifests that the server rejects. */
@@ -114,8 +114,8 @@ export class Cluster {
       spec: { ...pod, volumes: [...(pod.volumes ?? []), ...claims] },
     };
     const url = `/api/v1/namespaces/${namespace}/pods?dryRun=All`;
-    const { status, body: answer } = await this.server.request('POST', url, JSON.stringify(body));
-    return status === 201 ? [] : [`pod of ${kind} ${metadata.name}: ${answer.message}`];
+    const { status, body: response } = await this.server.request('POST', url, JSON.stringify(body));
+    return status === 201 ? [] : [`pod of ${kind} ${metadata.name}: ${response.message}`];
   }
 
   async #urlOf(apiVersion: string, kind: string, namespace: string): Promise<string> {
@@ -126,7 +126,7 @@ export class Cluster {
         if (!one.name.includes('/')) this.#resources.set(`${root} ${one.kind}`, one.name);
       }
     }
-    const isOfCluster = kind.startsWith('Cluster') || kind === 'CustomResourceDefinition';
-    return `${root}${isOfCluster ? '' : `/namespaces/${namespace}`}/${this.#resources.get(`${root} ${kind}`)}`;
+    const isClusterScoped = kind.startsWith('Cluster') || kind === 'CustomResourceDefinition';
+    return `${root}${isClusterScoped ? '' : `/namespaces/${namespace}`}/${this.#resources.get(`${root} ${kind}`)}`;
   }
 }

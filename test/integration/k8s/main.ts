@@ -75,9 +75,9 @@ async function lookUp(server: ApiServer, cluster: Cluster, directory: string): P
       .map(({ spec }) => spec?.template?.spec.containers?.[0]?.command?.slice(4).join(' '))
       .sort()
       .join(', ');
-  const expect = (what: string, isSo: boolean, found: unknown): void => {
-    console.log(`${isSo ? 'ok' : 'FAILED'}: ${what}`);
-    if (!isSo) problems.push(`${what}: ${JSON.stringify(found)}`);
+  const expect = (what: string, holds: boolean, found: unknown): void => {
+    console.log(`${holds ? 'ok' : 'FAILED'}: ${what}`);
+    if (!holds) problems.push(`${what}: ${JSON.stringify(found)}`);
   };
 
   await cluster.namespace(namespace);

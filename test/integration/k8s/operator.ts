@@ -66,7 +66,7 @@ class Proof {
     await this.node.stop(5_000);
   }
 
-  async startNodeAgain(): Promise<void> {
+  async restartNode(): Promise<void> {
     this.node = await this.startNode();
   }
 
@@ -131,7 +131,7 @@ class Proof {
   }
 
   /** Whether a client with these client.properties may see the topic. */
-  async letsIn(file: string, topic = 'orders'): Promise<boolean> {
+  async canAuthenticate(file: string, topic = 'orders'): Promise<boolean> {
     const argv = ['topics', 'describe', topic, '--profile', file];
     return (await command(argv, { bootstrap: this.node.bootstrap ?? '' })).code === 0;
   }
@@ -180,9 +180,9 @@ async function quickStart(proof: Proof, server: ApiServer): Promise<void> {
   await proof.becomes('a user gets a certificate that logs in', async () => {
     const { data = {} } = (await proof.get(`/api/v1/namespaces/${NAMESPACE}/secrets/my-user-barnabas`)) ?? {};
     const properties = Buffer.from(data['client.properties'] ?? '', 'base64').toString();
-    return proof.letsIn(proof.file('my-user.properties', properties), 'my-topic');
+    return proof.canAuthenticate(proof.file('my-user.properties', properties), 'my-topic');
   });
-  proof.is('and may not see other topics', !(await proof.letsIn(proof.file('my-user.properties'))), undefined);
+  proof.is('and may not see other topics', !(await proof.canAuthenticate(proof.file('my-user.properties'))), undefined);
   const connector = { tasksMax: 2, config: { file: '/opt/LICENSE', topic: 'my-topic' } };
   const wrong = await proof.apply('connectors', 'Connector', 'my-source', connector);
   proof.is('a connector without a class is refused', wrong.status === 422, wrong.body.message);
@@ -223,12 +223,12 @@ async function prove(proof: Proof, server: ApiServer): Promise<void> {
   await proof.apply('topics', 'Topic', 'orders', { partitions: 3 });
   await proof.becomes('and more are made', () => proof.isReady(topic('orders')));
 
-  const refusals = [
+  const rejections = [
     { spec: { partition: 3 }, why: /\.spec\.partition: field not declared in schema/ },
     { spec: { config: { 'retention.m': 3 } }, why: /\.spec\.config\.retention\.m: field not declared in schema/ },
     { spec: { partitions: 'three' }, why: /spec\.partitions/ },
   ];
-  for (const { spec, why } of refusals) {
+  for (const { spec, why } of rejections) {
     const { status, body } = await proof.apply('topics', 'Topic', 'wrong', spec);
     const isRefused = status >= 400 && why.test(body.message ?? '');
     proof.is(`the API server refuses ${JSON.stringify(spec)}`, isRefused, body.message);
@@ -241,7 +241,7 @@ async function prove(proof: Proof, server: ApiServer): Promise<void> {
   const logIn = async () => {
     const { data = {} } = (await proof.get(`/api/v1/namespaces/${NAMESPACE}/secrets/shop-barnabas`)) ?? {};
     fs.writeFileSync(properties, Buffer.from(data['client.properties'] ?? '', 'base64'));
-    return proof.letsIn(properties);
+    return proof.canAuthenticate(properties);
   };
   await proof.becomes('a User gets a Secret whose client.properties log in', logIn);
   await proof.barnabas('users', 'remove', 'shop');
@@ -254,7 +254,7 @@ async function prove(proof: Proof, server: ApiServer): Promise<void> {
   });
   await proof.becomes('a User has the password of the Secret that it names', async () => {
     const login = 'sasl.username=ann\nsasl.password=chosen\n';
-    return proof.letsIn(
+    return proof.canAuthenticate(
       proof.file('ann.properties', `${fs.readFileSync(proof.file('place.properties'), 'utf8')}${login}`),
     );
   });
@@ -284,11 +284,11 @@ async function prove(proof: Proof, server: ApiServer): Promise<void> {
     },
   ];
   for (const { plural, kind, name, spec } of renames) {
-    const { status, body: answer } = await proof.apply(plural, kind, name, spec);
+    const { status, body: response } = await proof.apply(plural, kind, name, spec);
     proof.is(
       `a ${kind} cannot be renamed`,
-      status === 422 && /cannot be changed/.test(answer.message ?? ''),
-      answer.message,
+      status === 422 && /cannot be changed/.test(response.message ?? ''),
+      response.message,
     );
   }
   await proof.apply('topics', 'Topic', 'rival', { name: 'orders', partitions: 9, deletionPolicy: 'Delete' });
@@ -323,7 +323,7 @@ async function prove(proof: Proof, server: ApiServer): Promise<void> {
   await proof.becomes('a cluster that does not answer is told in the condition', async () =>
     /^(NETWORK_EXCEPTION|BROKER_NOT_AVAILABLE)$/.test((await proof.condition(topic('without')))?.reason ?? ''),
   );
-  await proof.startNodeAgain();
+  await proof.restartNode();
   await proof.becomes('and gets its topic once it does', () => proof.has('without'));
 
   await operator.kill();

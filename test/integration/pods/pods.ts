@@ -58,12 +58,12 @@ export interface PodsOptions {
 
 const HTTP_PORTS = ['BARNABAS_HTTP_PORT', 'BARNABAS_BROKER_HTTP_PORT', 'BARNABAS_CONTROLLER_HTTP_PORT'];
 const POLL_MS = 100;
-const MOST_RESTARTS = 5;
+const MAX_RESTARTS = 5;
 
 export class Pods {
   readonly #running = new Map<string, ChildProcess>();
   readonly #ports = new Map<string, number>();
-  readonly #startAgain = new Map<string, () => Promise<void>>();
+  readonly #restarters = new Map<string, () => Promise<void>>();
   readonly #containers = new Map<string, Container>();
   /** The pods whose probes use HTTPS. */
   readonly #isSecure = new Set<string>();
@@ -119,7 +119,7 @@ export class Pods {
     if (this.#isClosed) throw new Error('the run is over');
     this.#containers.set(name, main);
     this.#running.set(name, this.#spawn(name, main));
-    this.#startAgain.set(name, () => this.start(name, pod, configMaps));
+    this.#restarters.set(name, () => this.start(name, pod, configMaps));
   }
 
   /** Resolves when the pod's readiness probe succeeds. A pod that exits earlier is restarted a few times. */
@@ -128,8 +128,8 @@ export class Pods {
     for (let restarts = 0; ; ) {
       const child = this.#running.get(name);
       if (child === undefined || child.exitCode !== null) {
-        const again = this.#startAgain.get(name);
-        if (again === undefined || restarts++ === MOST_RESTARTS)
+        const again = this.#restarters.get(name);
+        if (again === undefined || restarts++ === MAX_RESTARTS)
           throw new Error(`${name} has ended: ${this.log(name)}`);
         await again();
       }
@@ -279,13 +279,13 @@ export class Pods {
 function isReady(port: number, isSecure: boolean): Promise<boolean> {
   return new Promise((resolve) => {
     const options = { host: '127.0.0.1', port, path: '/readyz', agent: false };
-    const onAnswer = (response: IncomingMessage): void => {
+    const onResponse = (response: IncomingMessage): void => {
       response.resume();
       resolve(response.statusCode === 200);
     };
     const asked = isSecure
-      ? https.get({ ...options, rejectUnauthorized: false }, onAnswer)
-      : http.get(options, onAnswer);
+      ? https.get({ ...options, rejectUnauthorized: false }, onResponse)
+      : http.get(options, onResponse);
     asked.on('error', () => resolve(false));
   });
 }

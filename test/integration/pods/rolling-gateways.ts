@@ -30,13 +30,13 @@ export async function replaceGateways({ pods, start, authority }: RollingOptions
     'sasl.password': 'secret',
   };
   const failures: string[] = [];
-  let isOver = false;
+  let isDone = false;
   const connect = async () => {
-    while (!isOver) {
+    while (!isDone) {
       // Each client has its own connection. The service counts its retries.
       const client = new BarnabasClient({ bootstrap, security });
-      const answer = client.admin().describeCluster();
-      await answer.catch((error: unknown) => void failures.push(String(error)));
+      const response = client.admin().describeCluster();
+      await response.catch((error: unknown) => void failures.push(String(error)));
       await client.close(0);
     }
   };
@@ -55,7 +55,7 @@ export async function replaceGateways({ pods, start, authority }: RollingOptions
       await stopped;
     }
   } finally {
-    isOver = true;
+    isDone = true;
     await clients;
     service.close();
   }

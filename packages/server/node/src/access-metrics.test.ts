@@ -12,12 +12,12 @@ test('counts connections and authentications per listener', async () => {
   expect(inner.closed).toHaveBeenCalledWith('a');
 
   const message = Buffer.from('\0ann\0wrong');
-  const answers = [false, true];
+  const responses = [false, true];
   const mechanism = counts.counted('CLIENT', {
     name: 'PLAIN',
     begin: () => ({
       evaluate: async () => {
-        const isDone = answers.shift();
+        const isDone = responses.shift();
         if (isDone === undefined) throw new Error('refused');
         return { message, isDone };
       },

@@ -1,7 +1,7 @@
 /** Metrics for a node's listeners: connections, and successful and failed authentications. */
 import type { Counter, Metrics, Sample } from '@barnabas/common';
 import type { ConnectionGate, SaslMechanism } from '@barnabas/rpc';
-import type { RefusalLog } from './refusal-log.js';
+import type { RejectionLog } from './refusal-log.js';
 
 export class AccessMetrics {
   readonly #open = new Map<string, number>();
@@ -11,7 +11,7 @@ export class AccessMetrics {
 
   constructor(
     metrics: Metrics,
-    private readonly refusals: Pick<RefusalLog, 'login' | 'connection'>,
+    private readonly refusals: Pick<RejectionLog, 'login' | 'connection'>,
     /** Called when credentials are rejected, but not when there are none. */
     private readonly onFailedLogin: (listener: string, user: string | undefined, address: string) => void = () => {},
   ) {
@@ -61,10 +61,10 @@ export class AccessMetrics {
   }
 
   /** `user` is the name that the client claims. `address` is absent if it presented no credentials. */
-  login(listener: string, isTaken: boolean, user?: string, address?: string): void {
-    this.#logins.add(1, { listener, outcome: isTaken ? 'successful' : 'failed' });
-    if (!isTaken) this.refusals.login(listener, user);
-    if (!isTaken && address !== undefined) this.onFailedLogin(listener, user, address);
+  login(listener: string, isAccepted: boolean, user?: string, address?: string): void {
+    this.#logins.add(1, { listener, outcome: isAccepted ? 'successful' : 'failed' });
+    if (!isAccepted) this.refusals.login(listener, user);
+    if (!isAccepted && address !== undefined) this.onFailedLogin(listener, user, address);
   }
 
   /** Wraps the mechanism so that its connection authentications are counted. */
@@ -78,9 +78,9 @@ export class AccessMetrics {
           evaluate: async (message) => {
             if (mechanism.name !== 'GSSAPI') user ??= claimedUser(message.toString('utf8'));
             try {
-              const evaluate = await exchange.evaluate(message);
-              if (evaluate.isDone) this.login(listener, true);
-              return evaluate;
+              const response = await exchange.evaluate(message);
+              if (response.isDone) this.login(listener, true);
+              return response;
             } catch (error) {
               this.login(listener, false, user, address);
               throw error;

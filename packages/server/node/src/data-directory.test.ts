@@ -82,14 +82,14 @@ onLinux('takes over the lock of a killed process that is not yet reaped', async 
   // never waits for it.
   const stdio = ['ignore', 'pipe', 'ignore', 'pipe'] as const;
   const parent = spawn('sh', ['-c', 'read line <&3 & echo $!; exec sleep 60'], { stdio: [...stdio] });
-  const turn = () => new Promise((resolve) => setImmediate(resolve));
+  const nextTick = () => new Promise((resolve) => setImmediate(resolve));
   try {
     const [line] = (await once(parent.stdout as Readable, 'data')) as [Buffer];
     const pid = Number(line.toString());
-    while (readFileSync(`/proc/${parent.pid}/comm`, 'utf8') !== 'sleep\n') await turn();
+    while (readFileSync(`/proc/${parent.pid}/comm`, 'utf8') !== 'sleep\n') await nextTick();
     (parent.stdio[3] as Writable).end();
     const stat = () => readFileSync(`/proc/${pid}/stat`, 'utf8').split(' ');
-    while (stat()[2] !== 'Z') await turn();
+    while (stat()[2] !== 'Z') await nextTick();
     writeFileSync(path.join(root, '.lock'), JSON.stringify({ pid, startTime: stat()[21] }));
     openDataDirectory(root).release();
   } finally {

@@ -37,7 +37,7 @@ export interface DataDirectory {
 export function openDataDirectory(directory: string): DataDirectory {
   const root = path.resolve(directory);
   makeDirectory(path.join(root, 'meta'));
-  const lock = takeLock(root);
+  const lock = acquireLock(root);
   try {
     let identity = readProperties(propertiesFile(root));
     return {
@@ -46,7 +46,7 @@ export function openDataDirectory(directory: string): DataDirectory {
         return identity;
       },
       claim(claimed) {
-        refuseOther(root, identity, claimed);
+        assertSameIdentity(root, identity, claimed);
         const merged = { clusterId: claimed.clusterId ?? identity?.clusterId, nodeId: claimed.nodeId };
         if (identity === undefined || identity.clusterId !== merged.clusterId) writeIdentity(root, merged);
         identity = merged;
@@ -74,7 +74,7 @@ function makeDirectory(directory: string): void {
   }
 }
 
-function takeLock(root: string): ProcessLock {
+function acquireLock(root: string): ProcessLock {
   try {
     return lockDirectory(root);
   } catch (error) {
@@ -87,7 +87,7 @@ function takeLock(root: string): ProcessLock {
   }
 }
 
-function refuseOther(root: string, stored: Identity | undefined, claimed: Identity): void {
+function assertSameIdentity(root: string, stored: Identity | undefined, claimed: Identity): void {
   if (stored === undefined) return;
   const { clusterId } = stored;
   if (clusterId !== undefined && claimed.clusterId !== undefined && clusterId !== claimed.clusterId) {

@@ -52,7 +52,7 @@ const COPIES_PAUSE_MS = 60_000;
 export class NodeEncryption {
   readonly stores: EncryptedStores;
   /** The stores of each log directory. */
-  readonly #ofLogs = new Map<string, EncryptedStores>();
+  readonly #logStores = new Map<string, EncryptedStores>();
   readonly #keys: MasterKeys;
   #renewal: Promise<void> = Promise.resolve();
   #failure: Error | undefined;
@@ -69,7 +69,7 @@ export class NodeEncryption {
   /** Wraps the store factory of a log directory. The latest call for a directory takes effect. */
   readonly encrypt = (stores: StoreFactory, directory: string): StoreFactory => {
     const encrypted = this.stores.over(stores);
-    this.#ofLogs.set(directory, encrypted);
+    this.#logStores.set(directory, encrypted);
     return encrypted;
   };
 
@@ -114,7 +114,7 @@ export class NodeEncryption {
     const pause = (): Promise<void> => this.#pause(timers, PAUSE_MS);
     if (metadataLog !== undefined) await this.stores.renew(metadataLog, pause);
     // Spell the paths exactly as the logs do, because a store is identified by its location.
-    const checkpoints = [...this.#ofLogs.keys()].map((directory) => `${directory}/${CHECKPOINTS}`);
+    const checkpoints = [...this.#logStores.keys()].map((directory) => `${directory}/${CHECKPOINTS}`);
     if (!checkpoints.every((location) => this.stores.isRenewed(location))) {
       logger.info('Encrypting databases with the current key', { key });
       await this.#renewLogs(timers, pause);
@@ -136,7 +136,7 @@ export class NodeEncryption {
   }
 
   async #databases(): Promise<readonly { readonly location: string; readonly stores: EncryptedStores }[]> {
-    const found = [...this.#ofLogs].map(async ([directory, stores]) =>
+    const found = [...this.#logStores].map(async ([directory, stores]) =>
       (await stores.list(directory))
         .filter(isDatabaseOfLog)
         .map((name) => ({ location: `${directory}/${name}`, stores })),

@@ -3,14 +3,14 @@ import { randomInt } from 'node:crypto';
 import { createServer } from 'node:net';
 
 /** The range is below the ephemeral ports, which an outgoing connection would often take before the node binds. */
-const LEAST = 10_000;
-const MOST = 30_000;
+const MIN_PORT = 10_000;
+const MAX_PORT = 30_000;
 
 /** `count` different free ports. They are free when found; another process may take one before it is used. */
 export async function freePorts(host: string, count: number): Promise<readonly number[]> {
   const ports = new Set<number>();
   while (ports.size < count) {
-    const port = randomInt(LEAST, MOST);
+    const port = randomInt(MIN_PORT, MAX_PORT);
     if (!ports.has(port) && (await isFree(host, port))) ports.add(port);
   }
   return [...ports];

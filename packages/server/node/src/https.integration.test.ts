@@ -50,15 +50,15 @@ async function start(name: string, options: Partial<NodeOptions>): Promise<numbe
   return node.http?.port ?? 0;
 }
 
-interface Answer {
+interface HttpResult {
   readonly status: number | undefined;
   readonly body: string;
   readonly socket: TLSSocket;
 }
 
-function ask(port: number, place: string, options: RequestOptions = {}): Promise<Answer> {
+function httpsGet(port: number, urlPath: string, options: RequestOptions = {}): Promise<HttpResult> {
   return new Promise((resolve, reject) => {
-    const asked = { host: '127.0.0.1', port, path: place, ca: authority.certificate, agent: false, ...options };
+    const asked = { host: '127.0.0.1', port, path: urlPath, ca: authority.certificate, agent: false, ...options };
     request(asked, (response) => {
       const socket = response.socket as TLSSocket;
       text(response).then((body) => resolve({ status: response.statusCode, body, socket }), reject);
@@ -69,7 +69,7 @@ function ask(port: number, place: string, options: RequestOptions = {}): Promise
 }
 
 /** Without TLS. */
-function askPlainly(port: number): Promise<[number | undefined, string]> {
+function plaintextGet(port: number): Promise<[number | undefined, string]> {
   return new Promise((resolve, reject) => {
     plainRequest({ host: '127.0.0.1', port, path: '/readyz', agent: false }, (response) => {
       text(response).then((body) => resolve([response.statusCode, body]), reject);
@@ -112,58 +112,58 @@ test('authenticates HTTPS callers by password or certificate', async () => {
 
   const records = '/v1/topics/hooks/records';
   const login = { authorization: `Basic ${Buffer.from('admin:a').toString('base64')}` };
-  const stranger = certified('ann', makeAuthority({ commonName: 'Another', days: 2 }));
+  const untrustedCertificate = certified('ann', makeAuthority({ commonName: 'Another', days: 2 }));
   const statuses = async (...asked: readonly RequestOptions[]) =>
-    Promise.all(asked.map(async (options) => (await ask(port, records, options)).status));
-  expect(await statuses({}, { headers: login }, certified('ann'), certified('bob'), stranger)).toEqual([
+    Promise.all(asked.map(async (options) => (await httpsGet(port, records, options)).status));
+  expect(await statuses({}, { headers: login }, certified('ann'), certified('bob'), untrustedCertificate)).toEqual([
     ...[401, 200, 200, 403, 401],
   ]);
   expect(await statuses({ ...certified('bob'), headers: login })).toEqual([200]);
-  const me = await ask(port, '/console/api/me', certified('ann'));
+  const me = await httpsGet(port, '/console/api/me', certified('ann'));
   expect(JSON.parse(me.body)).toMatchObject({ principal: 'User:ann' });
 
   const versions = ['TLSv1.2', 'TLSv1.3'] as const;
   for (const version of versions) {
-    const { socket, status } = await ask(port, '/metrics', { minVersion: version, maxVersion: version });
+    const { socket, status } = await httpsGet(port, '/metrics', { minVersion: version, maxVersion: version });
     expect([status, socket.getProtocol()]).toEqual([200, version]);
   }
   // An http:// page on the same host is a different origin.
   const host = `127.0.0.1:${port}`;
-  const from = (origin: string) => ask(port, '/console/api/me', { headers: { ...login, origin, host } });
+  const from = (origin: string) => httpsGet(port, '/console/api/me', { headers: { ...login, origin, host } });
   expect([(await from(`http://${host}`)).status, (await from(`https://${host}`)).status]).toEqual([403, 200]);
   // The certificate's names belong to the gateway, but names under a wildcard may belong to other hosts.
   const anyName = { checkServerIdentity: () => undefined };
   for (const [name, status] of Object.entries({ 'Castle.example:443': 200, 'a.wild.example': 403, node: 403 })) {
     const named = { host: name, ...login };
-    expect([name, (await ask(port, '/console/api/me', { headers: named, ...anyName })).status]).toEqual([name, status]);
+    expect([name, (await httpsGet(port, '/console/api/me', { headers: named, ...anyName })).status]).toEqual([name, status]);
   }
 });
 
 test('a controller that requires client certificates serves only probes without one', async () => {
   const config = { 'ssl.client.auth': 'required' };
   const port = await start('controller', { roles: ['controller'], config });
-  expect(await ask(port, '/readyz')).toMatchObject({ status: 200 });
+  expect(await httpsGet(port, '/readyz')).toMatchObject({ status: 200 });
   for (const options of [{}, certified('ann', makeAuthority({ commonName: 'Another', days: 2 }))]) {
     const refused = { status: 403, body: expect.stringContaining('client certificate') };
-    expect(await ask(port, '/metrics', options)).toMatchObject(refused);
+    expect(await httpsGet(port, '/metrics', options)).toMatchObject(refused);
   }
   // A resumed TLS session presents no certificate of its own.
   const agent = new Agent({ maxCachedSessions: 10 });
-  const resumed = [await ask(port, '/readyz', { agent }), await ask(port, '/metrics', { agent })];
+  const resumed = [await httpsGet(port, '/readyz', { agent }), await httpsGet(port, '/metrics', { agent })];
   expect(resumed.map(({ status }) => status)).toEqual([200, 403]);
   const known = { agent, ...certified('prometheus') };
   for (const isReused of [false, true]) {
-    const { status, socket } = await ask(port, '/metrics', known);
+    const { status, socket } = await httpsGet(port, '/metrics', known);
     expect([status, socket.isSessionReused()]).toEqual([200, isReused]);
   }
 
-  expect(await askPlainly(port)).toEqual([400, expect.stringContaining('https://')]);
+  expect(await plaintextGet(port)).toEqual([400, expect.stringContaining('https://')]);
 });
 
 test('the HTTP port accepts both TLS and plaintext during a migration', async () => {
   const config = { 'listener.name.http.barnabas.ssl.mode': 'preferred' };
   const port = await start('moving', { roles: ['controller'], config });
-  expect([await askPlainly(port), (await ask(port, '/readyz')).status]).toEqual([[200, expect.any(String)], 200]);
+  expect([await plaintextGet(port), (await httpsGet(port, '/readyz')).status]).toEqual([[200, expect.any(String)], 200]);
 });
 
 test('renewed certificates apply to new connections, and open connections continue', async () => {
@@ -192,7 +192,7 @@ test('renewed certificates apply to new connections, and open connections contin
   const silentEnds = new Promise((resolve) => silent.once('close', resolve).on('error', () => undefined));
   try {
     const names = async (options: RequestOptions) => {
-      const { socket } = await ask(http.port, '/livez', options);
+      const { socket } = await httpsGet(http.port, '/livez', options);
       return [socket.getPeerCertificate().subject.CN, socket.localPort];
     };
     const [, port] = await names({ agent });

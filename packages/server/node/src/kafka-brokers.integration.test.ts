@@ -39,10 +39,10 @@ beforeAll(async () => {
     const listener = ports[id - 1];
     const own = listener === undefined ? {} : { 'kafka.listener': `127.0.0.1:${listener}` };
     // Brokers reach each other only through the inter-broker listener.
-    const among = `REPLICATION://127.0.0.1:${internalPorts[id - 1]}`;
+    const replicationListener = `REPLICATION://127.0.0.1:${internalPorts[id - 1]}`;
     const listeners = {
-      listeners: `CLIENT://127.0.0.1:0,${among}`,
-      'advertised.listeners': `INTERNAL://127.0.0.1:1,${among}`,
+      listeners: `CLIENT://127.0.0.1:0,${replicationListener}`,
+      'advertised.listeners': `INTERNAL://127.0.0.1:1,${replicationListener}`,
       'inter.broker.listener.name': 'REPLICATION',
     };
     return start(id, { roles: ['broker'], config: { ...own, ...listeners, 'controller.quorum.voters': voters } });

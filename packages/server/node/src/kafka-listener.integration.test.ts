@@ -106,27 +106,27 @@ test('a Kafka client produces, consumes in a group, and resumes at its committed
 });
 
 test('Kafka and gRPC clients share the partitions of one group', async () => {
-  const ours = client.consumer({ groupId: 'mixed', autoOffsetReset: 'earliest' });
-  ours.subscribe(['orders']);
-  const reading = ours.run({ eachRecord: async () => undefined }).catch((error: unknown) => error);
-  const theirs = kafka().consumer({ groupId: 'mixed', heartbeatInterval: 50, maxWaitTimeInMs: 50 });
-  await theirs.connect();
-  await theirs.subscribe({ topic: 'orders', fromBeginning: true });
+  const grpcConsumer = client.consumer({ groupId: 'mixed', autoOffsetReset: 'earliest' });
+  grpcConsumer.subscribe(['orders']);
+  const reading = grpcConsumer.run({ eachRecord: async () => undefined }).catch((error: unknown) => error);
+  const kafkaConsumer = kafka().consumer({ groupId: 'mixed', heartbeatInterval: 50, maxWaitTimeInMs: 50 });
+  await kafkaConsumer.connect();
+  await kafkaConsumer.subscribe({ topic: 'orders', fromBeginning: true });
   const one = new Promise<number[]>((resolve) => {
-    theirs.on(theirs.events.GROUP_JOIN, ({ payload }) => {
+    kafkaConsumer.on(kafkaConsumer.events.GROUP_JOIN, ({ payload }) => {
       const partitions = payload.memberAssignment['orders'] ?? [];
       if (partitions.length === 1) resolve(partitions);
     });
   });
-  await theirs.run({ eachMessage: async () => undefined });
+  await kafkaConsumer.run({ eachMessage: async () => undefined });
   const [partition] = await one;
   const [group] = await client.admin().describeGroups(['mixed']);
   expect(group?.members).toHaveLength(2);
   // Each member learns its assignment from its own heartbeat.
-  await until(() => ours.assignment().length === 1);
-  expect(ours.assignment()).toEqual([{ topic: 'orders', partition: 1 - (partition ?? 0) }]);
-  await theirs.disconnect();
-  await ours.close();
+  await until(() => grpcConsumer.assignment().length === 1);
+  expect(grpcConsumer.assignment()).toEqual([{ topic: 'orders', partition: 1 - (partition ?? 0) }]);
+  await kafkaConsumer.disconnect();
+  await grpcConsumer.close();
   await reading;
 });
 
@@ -140,10 +140,10 @@ const byClientId: PartitionAssigner = ({ cluster }) => ({
   }),
   assign: async ({ members, topics }) =>
     members.map(({ memberId, memberMetadata }) => {
-      const said = AssignerProtocol.MemberMetadata.decode(memberMetadata);
-      const mine = topics.flatMap((topic) => cluster.findTopicPartitionMetadata(topic).map((one) => one.partitionId));
-      const own = mine.filter(
-        (partition) => said?.userData.toString() === 'own' && memberId.startsWith(`p${partition}-`),
+      const decoded = AssignerProtocol.MemberMetadata.decode(memberMetadata);
+      const assigned = topics.flatMap((topic) => cluster.findTopicPartitionMetadata(topic).map((one) => one.partitionId));
+      const own = assigned.filter(
+        (partition) => decoded?.userData.toString() === 'own' && memberId.startsWith(`p${partition}-`),
       );
       const assignment = Object.fromEntries(topics.map((topic) => [topic, own]));
       return {
@@ -277,7 +277,7 @@ test('a Kafka client creates and deletes topics', async () => {
 test('a Kafka client describes and alters configs by Kafka’s names', async () => {
   const admin = kafka().admin();
   await admin.connect();
-  const ask = async (type: ConfigResourceTypes, name: string, key: string) => {
+  const describeConfig = async (type: ConfigResourceTypes, name: string, key: string) => {
     const resources = [{ type, name, configNames: [key] }];
     const { resources: found } = await admin.describeConfigs({ resources, includeSynonyms: false });
     return found[0]?.configEntries.map(({ configName, configValue, configSource }) => [
@@ -289,12 +289,12 @@ test('a Kafka client describes and alters configs by Kafka’s names', async () 
   const { TOPIC, BROKER } = ConfigResourceTypes;
   const configEntries = [{ name: 'retention.ms', value: '5000' }];
   await admin.alterConfigs({ validateOnly: false, resources: [{ type: TOPIC, name: 'orders', configEntries }] });
-  expect(await ask(TOPIC, 'orders', 'retention.ms')).toEqual([['retention.ms', '5000', 1]]);
+  expect(await describeConfig(TOPIC, 'orders', 'retention.ms')).toEqual([['retention.ms', '5000', 1]]);
   // Keys that the request omits are reset.
   await admin.alterConfigs({ validateOnly: false, resources: [{ type: TOPIC, name: 'orders', configEntries: [] }] });
-  expect(await ask(TOPIC, 'orders', 'retention.ms')).toEqual([['retention.ms', '604800000', 5]]);
+  expect(await describeConfig(TOPIC, 'orders', 'retention.ms')).toEqual([['retention.ms', '604800000', 5]]);
   const { brokers } = await admin.describeCluster();
-  expect(await ask(BROKER, String(brokers[0]?.nodeId), 'group.initial.rebalance.delay.ms')).toMatchObject([
+  expect(await describeConfig(BROKER, String(brokers[0]?.nodeId), 'group.initial.rebalance.delay.ms')).toMatchObject([
     [{}, '0', 4],
   ]);
   await admin.disconnect();
@@ -333,13 +333,13 @@ test('a Kafka client administers groups, partitions, records and ACLs', async ()
     permissionType: AclPermissionTypes.DENY,
   };
   await admin.createAcls({ acl: [rule] });
-  const ofGrown = { ...rule, resourceName: 'grown', resourcePatternType: ResourcePatternTypes.MATCH };
-  expect((await admin.describeAcls(ofGrown)).resources).toMatchObject([
+  const grownTopicAcl = { ...rule, resourceName: 'grown', resourcePatternType: ResourcePatternTypes.MATCH };
+  expect((await admin.describeAcls(grownTopicAcl)).resources).toMatchObject([
     { resourceName: 'gro', acls: [{ principal: 'User:eve' }] },
   ]);
-  const { filterResponses } = await admin.deleteAcls({ filters: [ofGrown] });
+  const { filterResponses } = await admin.deleteAcls({ filters: [grownTopicAcl] });
   expect(filterResponses[0]?.matchingAcls).toHaveLength(1);
-  expect((await admin.describeAcls(ofGrown)).resources).toEqual([]);
+  expect((await admin.describeAcls(grownTopicAcl)).resources).toEqual([]);
   await admin.disconnect();
 });
 
@@ -347,37 +347,37 @@ test('a Kafka client administers groups, partitions, records and ACLs', async ()
 async function loggedIn(user: string, password: string) {
   const socket = connect(port, '127.0.0.1');
   await once(socket, 'connect');
-  const ask = async (key: number, version: number, body: KafkaWriter, isFlexible: boolean): Promise<KafkaReader> => {
+  const describeConfig = async (key: number, version: number, body: KafkaWriter, isFlexible: boolean): Promise<KafkaReader> => {
     const header = new KafkaWriter().int16(key).int16(version).int32(7).string('test');
     const parts = [header.build(), Buffer.alloc(isFlexible ? 1 : 0), body.build()];
     const request = Buffer.concat(parts);
     const size = Buffer.alloc(4);
     size.writeInt32BE(request.length);
     socket.write(Buffer.concat([size, request]));
-    let answer = Buffer.alloc(0);
-    while (answer.length < 4 || answer.length < 4 + answer.readInt32BE()) {
+    let response = Buffer.alloc(0);
+    while (response.length < 4 || response.length < 4 + response.readInt32BE()) {
       const [chunk] = (await once(socket, 'data')) as [Buffer];
-      answer = Buffer.concat([answer, chunk]);
+      response = Buffer.concat([response, chunk]);
     }
-    const reader = new KafkaReader(answer.subarray(isFlexible ? 9 : 8));
+    const reader = new KafkaReader(response.subarray(isFlexible ? 9 : 8));
     return isFlexible ? reader.flexible() : reader;
   };
-  await ask(17, 1, new KafkaWriter().string('PLAIN'), false);
-  const login = await ask(36, 1, new KafkaWriter().bytes(Buffer.from(`\0${user}\0${password}`)), false);
+  await describeConfig(17, 1, new KafkaWriter().string('PLAIN'), false);
+  const login = await describeConfig(36, 1, new KafkaWriter().bytes(Buffer.from(`\0${user}\0${password}`)), false);
   expect(login.int16()).toBe(0);
-  return { ask, socket };
+  return { ask: describeConfig, socket };
 }
 
 test('Kafka clients create, renew, list and expire delegation tokens, and authenticate with them', async () => {
-  const { ask, socket } = await loggedIn('ann', 'b');
+  const { ask: describeConfig, socket } = await loggedIn('ann', 'b');
   const body = () => new KafkaWriter().flexible();
   const renewer = (writer: KafkaWriter) =>
     writer.array(['eve'], (name) => void writer.string('User').string(name).end());
-  const made = await ask(38, 3, renewer(body().string(null).string(null)).int64(-1).end(), true);
+  const made = await describeConfig(38, 3, renewer(body().string(null).string(null)).int64(-1).end(), true);
   expect([made.int16(), made.string(), made.string(), made.string(), made.string()]).toEqual([
     ...[0, 'User', 'ann', 'User', 'ann'],
   ]);
-  const [issued, , most] = [made.int64(), made.int64(), made.int64()];
+  const [issued, , maxTimestamp] = [made.int64(), made.int64(), made.int64()];
   const [tokenId, hmac] = [made.string(), Buffer.from(made.bytes())];
 
   const topicsBy = async (password: string) => {
@@ -392,15 +392,15 @@ test('Kafka clients create, renew, list and expire delegation tokens, and authen
   expect(await topicsBy(hmac.toString('base64'))).toContain('open');
 
   const byHmac = async (key: number, named: Buffer, periodMs: number) => {
-    const changed = await ask(key, 2, body().bytes(named).int64(periodMs).end(), true);
+    const changed = await describeConfig(key, 2, body().bytes(named).int64(periodMs).end(), true);
     return [changed.int16(), changed.int64()];
   };
-  expect(await byHmac(39, hmac, most - issued + 1e9)).toEqual([0, most]);
+  expect(await byHmac(39, hmac, maxTimestamp - issued + 1e9)).toEqual([0, maxTimestamp]);
   const DELEGATION_TOKEN_NOT_FOUND = 62;
   expect(await byHmac(39, Buffer.from('another'), -1)).toEqual([DELEGATION_TOKEN_NOT_FOUND, -1]);
   const listed = async () => {
     const owners = body();
-    const list = await ask(
+    const list = await describeConfig(
       41,
       3,
       owners.array(['ann'], (name) => void owners.string('User').string(name).end()).end(),
@@ -421,7 +421,7 @@ test('Kafka clients create, renew, list and expire delegation tokens, and authen
       return { id, owner: principals[1], expiryMs: times[1], renewers };
     });
   };
-  expect(await listed()).toEqual([{ id: tokenId, owner: 'ann', expiryMs: most, renewers: ['User:eve'] }]);
+  expect(await listed()).toEqual([{ id: tokenId, owner: 'ann', expiryMs: maxTimestamp, renewers: ['User:eve'] }]);
   expect(await byHmac(40, hmac, -1)).toEqual([0, expect.any(Number)]);
   await expect(topicsBy(hmac.toString('base64'))).rejects.toThrow(/authentication failed/);
   expect(await listed()).toEqual([]);
@@ -437,18 +437,18 @@ test('a Kafka admin client can remove group members that use gRPC', async () => 
   await records.next();
   const epochOf = async () => (await admin.describeGroups(['hanging']))[0]?.epoch ?? 0;
   const before = await epochOf();
-  const { ask, socket } = await loggedIn('admin', 'a');
+  const { ask: describeConfig, socket } = await loggedIn('admin', 'a');
   const remove = async (instanceId: string) => {
     const body = new KafkaWriter().string('hanging');
-    const answer = await ask(
+    const response = await describeConfig(
       13,
       3,
       body.array([instanceId], (id) => void body.string('').string(id)),
       false,
     );
-    answer.int32();
-    expect(answer.int16()).toBe(0);
-    return answer.array(() => [answer.string(), answer.string(), answer.int16()]);
+    response.int32();
+    expect(response.int16()).toBe(0);
+    return response.array(() => [response.string(), response.string(), response.int16()]);
   };
   const UNKNOWN_MEMBER_ID = 25;
   expect(await remove('pod-2')).toEqual([['', 'pod-2', UNKNOWN_MEMBER_ID]]);

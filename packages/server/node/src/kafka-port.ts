@@ -98,8 +98,8 @@ export class KafkaPort {
   get endpoints(): readonly Endpoint[] {
     const { 'kafka.listener': listener, 'kafka.advertised.listener': advertised } = this.#gateway;
     if (listener === null || this.#listener === undefined) return [];
-    const here = { host: isEverywhere(listener.host) ? hostname() : listener.host, port: this.#listener.port };
-    return [{ name: KAFKA_ENDPOINT, ...(advertised ?? here) }];
+    const localAddress = { host: isEverywhere(listener.host) ? hostname() : listener.host, port: this.#listener.port };
+    return [{ name: KAFKA_ENDPOINT, ...(advertised ?? localAddress) }];
   }
 
   /** Call once the process's roles are serving. `source` is the metadata that they follow. */
@@ -116,10 +116,10 @@ export class KafkaPort {
     const callers = security.callerAccess(this.#others);
     const own = broker && { id: config.nodeId, rack: config.broker?.['broker.rack'] ?? '' };
     const localServer = new LocalServer(callers, gateway.services, environment);
-    const ownServer = broker && new LocalServer(callers, broker.services, environment, { givesMessages: true });
-    this.#localServers.push(localServer, ...(ownServer === undefined ? [] : [ownServer]));
+    const localBrokerServer = broker && new LocalServer(callers, broker.services, environment, { givesMessages: true });
+    this.#localServers.push(localServer, ...(localBrokerServer === undefined ? [] : [localBrokerServer]));
     const gateways = broker === undefined ? await this.#join(gateway) : undefined;
-    this.#listener.serve({ localServer, ownServer, metadata: { ...knownMetadata(source, own), gateways } });
+    this.#listener.serve({ localServer, ownServer: localBrokerServer, metadata: { ...knownMetadata(source, own), gateways } });
   }
 
   /** Signals that the node is about to shut down. */

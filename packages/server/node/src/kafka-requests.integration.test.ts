@@ -38,21 +38,21 @@ afterAll(async () => {
 });
 
 /** Sends a request on a new connection, and returns the response after its correlation id. */
-async function ask(frame: Buffer): Promise<Buffer> {
+async function sendRequest(frame: Buffer): Promise<Buffer> {
   const socket = connect(port, '127.0.0.1');
   await once(socket, 'connect');
   socket.write(new KafkaWriter().int32(frame.length).raw(frame).build());
-  let heard = Buffer.alloc(0);
+  let received = Buffer.alloc(0);
   for await (const data of socket) {
-    heard = Buffer.concat([heard, data as Buffer]);
-    if (heard.length >= 4 && heard.length >= 4 + heard.readInt32BE(0)) break;
+    received = Buffer.concat([received, data as Buffer]);
+    if (received.length >= 4 && received.length >= 4 + received.readInt32BE(0)) break;
   }
-  if (heard.length === 0) throw new Error('the connection is closed');
-  return heard.subarray(8);
+  if (received.length === 0) throw new Error('the connection is closed');
+  return received.subarray(8);
 }
 
 /** Reads the fields of a response schema. Throws if a non-nullable field is null. */
-function read(answer: KafkaReader, form: string): void {
+function read(response: KafkaReader, form: string): void {
   for (let at = 0; at < form.length; at++) {
     const kind = form.charAt(at);
     const open = '[({'.indexOf(kind);
@@ -64,17 +64,17 @@ function read(answer: KafkaReader, form: string): void {
       if (value < 0 && !mayBeNull) throw new Error(`null at ${kind} of ${form}`);
       return Math.max(0, value);
     };
-    if ('1248'.includes(kind)) answer.raw(Number(kind));
-    else if (kind === 'u') answer.raw(16);
-    else if (kind === 't') answer.tags();
-    else if (kind === 's') answer.raw(lengthOf(answer.int16()));
-    else if (kind === 'b') answer.raw(lengthOf(answer.int32()));
-    else if (kind === 'c' || kind === 'd') answer.raw(lengthOf(answer.unsigned() - 1));
+    if ('1248'.includes(kind)) response.raw(Number(kind));
+    else if (kind === 'u') response.raw(16);
+    else if (kind === 't') response.tags();
+    else if (kind === 's') response.raw(lengthOf(response.int16()));
+    else if (kind === 'b') response.raw(lengthOf(response.int32()));
+    else if (kind === 'c' || kind === 'd') response.raw(lengthOf(response.unsigned() - 1));
     else if (kind === '{') {
-      if (answer.int8() > 0) read(answer, inner);
+      if (response.int8() > 0) read(response, inner);
     } else {
-      const count = lengthOf(kind === '[' ? answer.int32() : answer.unsigned() - 1);
-      for (let item = 0; item < count; item++) read(answer, inner);
+      const count = lengthOf(kind === '[' ? response.int32() : response.unsigned() - 1);
+      for (let item = 0; item < count; item++) read(response, inner);
     }
   }
 }
@@ -106,9 +106,9 @@ test('every advertised version of every Kafka request gets a well-formed respons
     known.set(`${key}/${version}`, [Buffer.from(frame, 'hex'), form]);
   }
   for (const version of [0, 1, 2]) known.set(`0/${version}`, oldProduce(version));
-  const told = new KafkaReader(await ask(new KafkaWriter().int16(API_VERSIONS).int16(0).int32(7).string('').build()));
-  expect(told.int16()).toBe(0);
-  const ranges = told.array(() => ({ key: told.int16(), oldest: told.int16(), newest: told.int16() }));
+  const apiVersions = new KafkaReader(await sendRequest(new KafkaWriter().int16(API_VERSIONS).int16(0).int32(7).string('').build()));
+  expect(apiVersions.int16()).toBe(0);
+  const ranges = apiVersions.array(() => ({ key: apiVersions.int16(), oldest: apiVersions.int16(), newest: apiVersions.int16() }));
   ranges.sort((a, b) => LAST.indexOf(a.key) - LAST.indexOf(b.key));
   const bad: string[] = [];
   for (const { key, oldest, newest } of ranges) {
@@ -118,8 +118,8 @@ test('every advertised version of every Kafka request gets a well-formed respons
         if (frame === undefined || form === undefined) throw new Error("Kafka's client does not know it");
         // Each member joins a new group, so it waits for no other member.
         if (key === JOIN_GROUP) frame.write(`gr-${version}`, frame.indexOf('case'));
-        const answer = await ask(frame);
-        const reader = new KafkaReader(answer);
+        const response = await sendRequest(frame);
+        const reader = new KafkaReader(response);
         read(reader, form);
         expect(() => reader.int8()).toThrow('truncated');
       } catch (error) {

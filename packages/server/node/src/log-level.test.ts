@@ -13,15 +13,15 @@ function after(image: typeof emptyImage, resourceName: string, value?: string): 
 test('log level precedence is per-broker, cluster-wide, static configuration, then startup option', () => {
   const broker = { 'node.id': 1, 'log.level': 'error' } as never;
   const source = { image: emptyImage };
-  const [level, ofGateway] = [new NodeLogLevel('warn'), new NodeLogLevel('warn')];
+  const [level, gatewayLevel] = [new NodeLogLevel('warn'), new NodeLogLevel('warn')];
   expect(level.now).toBe('warn');
   level.follow(source, { broker });
-  ofGateway.follow(source, { broker: undefined });
-  expect([level.now, ofGateway.now]).toEqual(['error', 'warn']);
+  gatewayLevel.follow(source, { broker: undefined });
+  expect([level.now, gatewayLevel.now]).toEqual(['error', 'warn']);
   source.image = after(source.image, '', 'info');
-  expect([level.now, ofGateway.now]).toEqual(['info', 'info']);
+  expect([level.now, gatewayLevel.now]).toEqual(['info', 'info']);
   source.image = after(source.image, '1', 'debug');
-  expect([level.now, ofGateway.now]).toEqual(['debug', 'info']);
+  expect([level.now, gatewayLevel.now]).toEqual(['debug', 'info']);
   source.image = after(after(source.image, '1'), '');
-  expect([level.now, ofGateway.now]).toEqual(['error', 'warn']);
+  expect([level.now, gatewayLevel.now]).toEqual(['error', 'warn']);
 });

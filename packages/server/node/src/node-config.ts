@@ -99,11 +99,11 @@ function nodeDefaults({ dataDir, stored, roles }: NodeConfigOptions): ConfigLaye
 
 /** In Kafka's files, `listeners` includes the controller's listeners, which controller.listener.names identifies. */
 function withKafkaListeners(given: Assignments): Assignments {
-  const ofControllers = nodeConfig.resolve(given)['controller.listener.names'];
+  const controllerListenerNames = nodeConfig.resolve(given)['controller.listener.names'];
   const listeners = given.get('listeners');
-  if (ofControllers.length === 0 || listeners === undefined) return given;
+  if (controllerListenerNames.length === 0 || listeners === undefined) return given;
   const all = brokerConfig.parseValue('listeners', listeners.value);
-  const [own, rest] = [true, false].map((isOwn) => all.filter(({ name }) => ofControllers.includes(name) === isOwn));
+  const [own, rest] = [true, false].map((isOwn) => all.filter(({ name }) => controllerListenerNames.includes(name) === isOwn));
   if (own === undefined || rest === undefined || own.length === 0) return given;
   const assignments = new Map(given);
   if (!given.has('controller.listeners')) assignments.set('controller.listeners', { ...listeners, value: own });

@@ -56,7 +56,7 @@ import { AccessControl, AuditLog } from './access/index.js';
 import { ConnectionQuotas, QuotaControl } from './quotas/index.js';
 import { AccessMetrics } from './access-metrics.js';
 import { AuditTopic } from './audit-topic.js';
-import { RefusalLog } from './refusal-log.js';
+import { RejectionLog } from './refusal-log.js';
 import { listenerConfigOf } from './listener-config.js';
 import type { ListenerConfig, NodeWideConfig, SplitLayers } from './listener-config.js';
 import type { RoleName } from './role-set.js';
@@ -134,7 +134,7 @@ export class NodeSecurity {
       logger,
       metrics: options.metrics,
     });
-    this.#counts = new AccessMetrics(options.metrics, new RefusalLog(logger, systemClock), (...login) =>
+    this.#counts = new AccessMetrics(options.metrics, new RejectionLog(logger, systemClock), (...login) =>
       this.audit.failedLogin(...login),
     );
     const superUsers = (config['super.users'] ?? '').split(';').map((principal) => principal.trim());
@@ -275,13 +275,13 @@ export class NodeSecurity {
    */
   callerAccess(listeners: readonly Listener[]): CallerAccess {
     const use: ListenerUse = { role: 'gateway', isInternal: false, isForClients: true };
-    const withPasswords = this.#firstWithLogins(listeners);
+    const withPasswords = this.#firstSaslListener(listeners);
     const chosen = withPasswords ?? listeners[0];
     if (chosen === undefined) return { refusal: 'the gateway has no listener', secure: () => [] };
     // This listener is not exposed, so it must not trigger the warning about unauthenticated listeners.
     const { services, guard } = this.listener({ ...chosen, host: '127.0.0.1' }, use);
     const secure: CallerAccess['secure'] = (own) => [...own, ...services].map(guard);
-    const principalOf = this.#certificateLogin(withPasswords);
+    const principalOf = this.#certificateAuthenticator(withPasswords);
     const hasRules = this.options.config['authorizer.class.name'] !== null;
     const require: CallerAccess['require'] = hasRules ? (...asked) => this.#access.require(...asked) : undefined;
     const permits: CallerAccess['permits'] = hasRules ? (...asked) => this.#access.permits(...asked) : undefined;
@@ -296,18 +296,18 @@ export class NodeSecurity {
         audit: this.audit,
       };
     }
-    const wantsCertificates = listeners.some(
+    const acceptsClientCertificates = listeners.some(
       ({ name }) => this.#protocolOf(name) === 'SSL' && this.#configOf(name)['ssl.client.auth'] === 'required',
     );
-    const refusal =
+    const rejection =
       'client certificates are accepted over gRPC, and over HTTP with http.ssl.enable; present one, or add a SASL listener to the gateway';
-    return { ...(wantsCertificates && { refusal }), principalOf, secure, require, permits, audit: this.audit };
+    return { ...(acceptsClientCertificates && { refusal: rejection }), principalOf, secure, require, permits, audit: this.audit };
   }
 
   /**
    * Client certificate authentication over HTTP. Undefined if there is no certificate, or a password is also required.
    */
-  #certificateLogin(withPasswords: Listener | undefined): CallerAccess['principalOf'] {
+  #certificateAuthenticator(withPasswords: Listener | undefined): CallerAccess['principalOf'] {
     const own = this.#configOf(HTTP);
     if (!this.options.config['http.ssl.enable'] || own['ssl.client.auth'] === 'none') return undefined;
     if (withPasswords !== undefined && this.#configOf(withPasswords.name)['ssl.client.auth'] === 'required') {
@@ -317,7 +317,7 @@ export class NodeSecurity {
     return (subject) => mapper.principalOf(subject);
   }
 
-  #firstWithLogins(listeners: readonly Listener[]): Listener | undefined {
+  #firstSaslListener(listeners: readonly Listener[]): Listener | undefined {
     return listeners.find(({ name }) => this.#protocolOf(name).startsWith('SASL_'));
   }
 
@@ -335,7 +335,7 @@ export class NodeSecurity {
    */
   postgresAccess(listener: NamedAddress, others: readonly Listener[]): Partial<PortAccess> {
     const access = this.#connectionAccess(listener, others, POSTGRES);
-    const name = listener.name ?? this.#firstWithLogins(others)?.name;
+    const name = listener.name ?? this.#firstSaslListener(others)?.name;
     if (name === undefined || !this.#protocolOf(name).startsWith('SASL_')) return access;
     const { logins, usesScram } = this.#authenticationOf(name, withBasic(this.#configOf(name)), this.users, true);
     const mechanisms = logins
@@ -359,7 +359,7 @@ export class NodeSecurity {
       maxConnections: this.options.config['max.connections'],
     };
     if (name === undefined) {
-      const model = this.#firstWithLogins(others);
+      const model = this.#firstSaslListener(others);
       if (model === undefined) return limits;
       const own = withBasic(this.#configOf(model.name));
       const { logins } = this.#authenticationOf(model.name, own, this.users, true);
@@ -373,8 +373,8 @@ export class NodeSecurity {
       { name, port, host: isPlaintext ? '127.0.0.1' : host },
       use,
     );
-    const asksForLogin = protocol.startsWith('SASL_');
-    if (kind === KAFKA && asksForLogin && logins.length === 0) {
+    const requiresSasl = protocol.startsWith('SASL_');
+    if (kind === KAFKA && requiresSasl && logins.length === 0) {
       throw refused(name, 'Kafka clients', 'set sasl.enabled.mechanisms');
     }
     return {
@@ -383,10 +383,10 @@ export class NodeSecurity {
       mechanisms: logins.map((login) => this.#counts.counted(name, login)),
       maxReauthMs: this.#configOf(name)['connections.max.reauth.ms'],
       principalOf(peer) {
-        if (!asksForLogin || isCertified(identity, peer)) return principalOfPeer(identity, peer);
+        if (!requiresSasl || isCertified(identity, peer)) return principalOfPeer(identity, peer);
         throw new BarnabasError('SASL_AUTHENTICATION_FAILED', `Listener ${name} requires authentication`);
       },
-      isOpen: !asksForLogin && !(protocol === 'SSL' && tls?.clientAuth === 'required'),
+      isOpen: !requiresSasl && !(protocol === 'SSL' && tls?.clientAuth === 'required'),
       maxIdleMs: connectionAge.maxIdleMs,
     };
   }
@@ -452,15 +452,15 @@ export class NodeSecurity {
     users: ScramDirectory | undefined,
     isForConnections = false,
   ): Authentication {
-    const onChecked = (isTaken: boolean, user?: string, address?: string) =>
-      this.#counts.login(name, isTaken, user, address);
+    const onChecked = (isAccepted: boolean, user?: string, address?: string) =>
+      this.#counts.login(name, isAccepted, user, address);
     return authenticationOf({ name, own, users, isForConnections, onChecked });
   }
 
   #protocolOf(name: string): SecurityProtocol {
     const mapped = this.options.config['listener.security.protocol.map'].get(name);
-    const saysSecure = /^(SSL|SASL)/.test(name);
-    if (mapped === 'PLAINTEXT' && saysSecure) {
+    const nameImpliesSecurity = /^(SSL|SASL)/.test(name);
+    if (mapped === 'PLAINTEXT' && nameImpliesSecurity) {
       throw refused(
         name,
         mapped,
@@ -469,7 +469,7 @@ export class NodeSecurity {
     }
     if (mapped !== undefined) return mapped;
     if (name === 'SSL' || name === 'SASL_SSL' || name === 'SASL_PLAINTEXT') return name;
-    if (saysSecure) throw refused(name, 'TLS or SASL', 'listener.security.protocol.map has no entry for it');
+    if (nameImpliesSecurity) throw refused(name, 'TLS or SASL', 'listener.security.protocol.map has no entry for it');
     return 'PLAINTEXT';
   }
 
@@ -528,7 +528,7 @@ interface AuthenticationOptions {
   readonly users: ScramDirectory | undefined;
   readonly isForConnections: boolean;
   /** Reports the result of authenticating a call. */
-  readonly onChecked: (isTaken: boolean, user?: string, address?: string) => void;
+  readonly onChecked: (isAccepted: boolean, user?: string, address?: string) => void;
 }
 
 function authenticationOf({ name, own, users, isForConnections, onChecked }: AuthenticationOptions): Authentication {

@@ -132,10 +132,10 @@ test('a streaming query returns rows until it is cancelled', async () => {
   const { processID, secretKey } = admin as unknown as { readonly processID: number; readonly secretKey: number };
   const request = Buffer.alloc(16);
   for (const [at, value] of [16, 80_877_102, processID, secretKey].entries()) request.writeInt32BE(value, 4 * at);
-  let isOver = false;
-  const ended = waiting.catch((error: unknown) => error).finally(() => (isOver = true));
+  let isDone = false;
+  const ended = waiting.catch((error: unknown) => error).finally(() => (isDone = true));
   // A cancel request that arrives before the statement has no effect.
-  while (!isOver) {
+  while (!isDone) {
     const socket = connect(node.postgres?.port ?? 0, '127.0.0.1').resume();
     socket.end(request);
     await once(socket, 'close');

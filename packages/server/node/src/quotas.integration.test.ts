@@ -145,7 +145,7 @@ test('reads over another protocol count against the same quota', async () => {
   const value = JSON.stringify({ text: 'x'.repeat(20_000) });
   for (let count = 0; count < 3; count++) await producer.send({ topic: 'told', value });
   await setQuota(1_000);
-  const ask = async () => {
+  const query = async () => {
     const response = await fetch(`http://127.0.0.1:${gateway.http?.port}/v1/sql`, {
       method: 'POST',
       headers: { authorization: `Basic ${Buffer.from('bob:b').toString('base64')}` },
@@ -153,8 +153,8 @@ test('reads over another protocol count against the same quota', async () => {
     });
     return response.text();
   };
-  const answers = Promise.all([ask(), ask()]);
+  const responses = Promise.all([query(), query()]);
   await holds('users/bob consumer_byte_rate');
   await setQuota(1e9);
-  expect((await answers).map((text) => text.trim())).toEqual(['{"n":3}', '{"n":3}']);
+  expect((await responses).map((text) => text.trim())).toEqual(['{"n":3}', '{"n":3}']);
 });

@@ -1,10 +1,10 @@
 import { silentLogger } from '@barnabas/common';
-import { RefusalLog } from './refusal-log.js';
+import { RejectionLog } from './refusal-log.js';
 
 test('logs each rejected client once a minute, and caps the number and length of logged names', () => {
   let nowMs = 0;
   const warn = jest.fn();
-  const log = new RefusalLog({ ...silentLogger, warn }, { monotonic: () => nowMs, now: () => 0 });
+  const log = new RejectionLog({ ...silentLogger, warn }, { monotonic: () => nowMs, now: () => 0 });
   for (let n = 0; n < 5; n++) log.login('CLIENT', 'ann');
   log.login('CLIENT', 'bob');
   log.login('CLIENT', undefined);

@@ -6,12 +6,12 @@ import type { Clock, Logger } from '@barnabas/common';
 
 const SILENT_MS = 60_000;
 /** Names are supplied by clients, so only the first of a flood of new names are logged. */
-const MAX_TOLD = 100;
+const MAX_LOGGED_CLIENTS = 100;
 const MAX_LENGTH = 100;
 
-export class RefusalLog {
+export class RejectionLog {
   /** When each client was last logged, in monotonic milliseconds. */
-  readonly #told = new Map<string, number>();
+  readonly #lastLoggedMs = new Map<string, number>();
 
   constructor(
     private readonly logger: Logger,
@@ -41,10 +41,10 @@ export class RefusalLog {
   #isDue(what: string): boolean {
     const nowMs = this.clock.monotonic();
     const isRecent = (atMs: number | undefined) => atMs !== undefined && nowMs - atMs < SILENT_MS;
-    if (isRecent(this.#told.get(what))) return false;
-    if (this.#told.size >= MAX_TOLD) for (const [one, atMs] of this.#told) if (!isRecent(atMs)) this.#told.delete(one);
-    if (this.#told.size >= MAX_TOLD) return false;
-    this.#told.set(what, nowMs);
+    if (isRecent(this.#lastLoggedMs.get(what))) return false;
+    if (this.#lastLoggedMs.size >= MAX_LOGGED_CLIENTS) for (const [one, atMs] of this.#lastLoggedMs) if (!isRecent(atMs)) this.#lastLoggedMs.delete(one);
+    if (this.#lastLoggedMs.size >= MAX_LOGGED_CLIENTS) return false;
+    this.#lastLoggedMs.set(what, nowMs);
     return true;
   }
 }

@@ -8,47 +8,47 @@ import { access, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 const NAME = 'reserved-room';
-const MOST_BYTES = 8 * 1024 * 1024;
+const MAX_RESERVED_BYTES = 8 * 1024 * 1024;
 /** The largest fraction of the disk to reserve, so that small disks reserve less. */
 const SHARE = 1 / 12;
 /** The file is created only if this multiple of its size is free. */
 const PLENTY = 4;
 
-interface Room {
+interface Reservation {
   readonly file: string;
   readonly bytes: number;
   readonly usableBytes: number;
 }
 
 /** Call before opening anything in the directories. Returns those in which space was released. */
-export function releaseRoom(directories: readonly string[]): readonly string[] {
+export function releaseReservedSpace(directories: readonly string[]): readonly string[] {
   return directories.filter((directory) => {
-    const room = roomOf(directory);
-    if (room === undefined || room.usableBytes >= room.bytes) return false;
-    rmSync(room.file, { force: true });
+    const reservation = reservationFor(directory);
+    if (reservation === undefined || reservation.usableBytes >= reservation.bytes) return false;
+    rmSync(reservation.file, { force: true });
     return true;
   });
 }
 
 /** Reserves space on disks that have plenty. A disk on which this fails has no reserve. */
-export async function reserveRoom(directories: readonly string[]): Promise<void> {
+export async function reserveSpace(directories: readonly string[]): Promise<void> {
   for (const directory of directories) {
-    const room = roomOf(directory);
-    if (room === undefined || room.usableBytes < PLENTY * room.bytes) continue;
-    const isThere = await access(room.file).then(
+    const reservation = reservationFor(directory);
+    if (reservation === undefined || reservation.usableBytes < PLENTY * reservation.bytes) continue;
+    const exists = await access(reservation.file).then(
       () => true,
       () => false,
     );
-    if (isThere) continue;
-    await writeFile(room.file, Buffer.alloc(room.bytes)).catch(() => rmSync(room.file, { force: true }));
+    if (exists) continue;
+    await writeFile(reservation.file, Buffer.alloc(reservation.bytes)).catch(() => rmSync(reservation.file, { force: true }));
   }
 }
 
 /** Undefined if the directory does not exist yet. */
-function roomOf(directory: string): Room | undefined {
+function reservationFor(directory: string): Reservation | undefined {
   try {
     const { bavail, blocks, bsize } = statfsSync(directory);
-    const bytes = Math.floor(Math.min(MOST_BYTES, blocks * bsize * SHARE));
+    const bytes = Math.floor(Math.min(MAX_RESERVED_BYTES, blocks * bsize * SHARE));
     return { file: join(directory, NAME), bytes, usableBytes: bavail * bsize };
   } catch {
     return undefined;

@@ -70,7 +70,7 @@ interface BoundRole {
   readonly localAddresses: readonly string[];
 }
 
-const NOWHERE: Address = { host: '', port: 0 };
+const UNBOUND_ADDRESS: Address = { host: '', port: 0 };
 
 export class RoleRunner {
   readonly #options: RoleRunnerOptions;
@@ -179,7 +179,7 @@ export class RoleRunner {
         throw explainBind(error, setup, listen);
       }
     }
-    const { host, port } = setup.elsewhere === undefined ? present(listeners[0], 'an address to listen on') : NOWHERE;
+    const { host, port } = setup.elsewhere === undefined ? present(listeners[0], 'an address to listen on') : UNBOUND_ADDRESS;
     const localAddresses = [...new Set([...listeners.map(formatAddress), ...setup.aliases])];
     for (const address of localAddresses) this.#options.local.register(address, role.services, { logger, onFault });
     return { role, servers, address: () => setup.elsewhere?.() ?? { host, port }, listeners, localAddresses };

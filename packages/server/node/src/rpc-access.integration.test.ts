@@ -60,8 +60,8 @@ beforeAll(async () => {
   for (const role of LISTENERS) {
     const health = connector.channel(addressOf(role)).client(HealthDefinition);
     for (const { fullName } of SERVICES) {
-      const answer = await health.check({ service: fullName }).catch(() => undefined);
-      if (answer !== undefined) served.add(`${role} ${fullName}`);
+      const reply = await health.check({ service: fullName }).catch(() => undefined);
+      if (reply !== undefined) served.add(`${role} ${fullName}`);
     }
   }
   await addRules();
@@ -91,8 +91,8 @@ async function addRules(): Promise<void> {
     const [operation, resourceType] = need.split(' ') as [AccessRule['operation'], AccessRule['resourceType']];
     const isCluster = resourceType === 'CLUSTER';
     // Reports are authorized against the audit topic, whose name is fixed.
-    const ofAudit = user.includes('reportConnectEvent') ? AUDIT_TOPIC.slice(0, resourceName.length) : resourceName;
-    const name = isCluster ? CLUSTER_NAME : ofAudit;
+    const auditPrefix = user.includes('reportConnectEvent') ? AUDIT_TOPIC.slice(0, resourceName.length) : resourceName;
+    const name = isCluster ? CLUSTER_NAME : auditPrefix;
     return ruleKey({ resourceType, patternType, resourceName: name, principal: `User:${user}`, host: '*', operation });
   };
   const ops = [...RPCS].flatMap(([name, row]) => {

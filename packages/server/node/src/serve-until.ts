@@ -24,13 +24,13 @@ export async function serveUntil(
   { stopRequested, graceMs, drainMs = 0, logger, timers = systemTimers }: ServeOptions,
 ): Promise<number> {
   try {
-    const mayTakeMs = await Promise.race([stopRequested, node.failed]);
-    const servesOnMs = Math.min(drainMs, mayTakeMs);
-    if (servesOnMs > 0) {
+    const allowedMs = await Promise.race([stopRequested, node.failed]);
+    const keepServingMs = Math.min(drainMs, allowedMs);
+    if (keepServingMs > 0) {
       node.drain();
-      await Promise.race([new Promise<void>((resolve) => timers.after(servesOnMs, resolve)), node.failed]);
+      await Promise.race([new Promise<void>((resolve) => timers.after(keepServingMs, resolve)), node.failed]);
     }
-    await node.stop(mayTakeMs - servesOnMs);
+    await node.stop(allowedMs - keepServingMs);
     return EXIT_OK;
   } catch (fault) {
     logger.error('Stopping the node because a role failed', {

@@ -51,7 +51,7 @@ import { readNodeConfig } from './node-config.js';
 import type { NodeConfig } from './node-config.js';
 import { NodeSecurity } from './node-security.js';
 import { protectedMetrics } from './protected-metrics.js';
-import { releaseRoom, reserveRoom } from './reserved-room.js';
+import { releaseReservedSpace, reserveSpace } from './reserved-room.js';
 import { openRemoteStore } from './remote-store.js';
 import { RoleRunner } from './role-runner.js';
 import type { ListenerSetup, RoleSetup } from './role-runner.js';
@@ -122,8 +122,8 @@ const AUDIT_FLUSH_MS = 1_000;
 export async function startNode(options: NodeOptions): Promise<RunningNode> {
   const roles = ROLES.filter((role) => (options.roles ?? ROLES).includes(role));
   // Gateways are stateless, so any number can be started in one directory.
-  const keepsData = roles.some((role) => role !== 'gateway') && options.isOneOfSeveral !== true;
-  const directory = keepsData ? openDataDirectory(options.dataDir) : undefined;
+  const hasStorage = roles.some((role) => role !== 'gateway') && options.isOneOfSeveral !== true;
+  const directory = hasStorage ? openDataDirectory(options.dataDir) : undefined;
   try {
     const node = await startRoles(options, roles, directory);
     optimizeExports();
@@ -161,7 +161,7 @@ async function startRoles(
   const directories = directoriesOf(config, brokers === undefined);
   sampleDisks(ownMetrics, directories);
   const places = directories.map((one) => one.directory);
-  const released = releaseRoom(places);
+  const released = releaseReservedSpace(places);
   if (released.length > 0) {
     const action =
       'free up disk space, especially if another program is filling the disk; then restart the node to reserve space again';
@@ -171,8 +171,8 @@ async function startRoles(
     });
   }
   // One file may configure a whole cluster. A gateway stores nothing, so it does not need the encryption keys.
-  const storesNothing = roles.every((role) => role === 'gateway');
-  const encryption = new NodeEncryption(storesNothing ? null : config.node['encryption.keys.location']);
+  const isStateless = roles.every((role) => role === 'gateway');
+  const encryption = new NodeEncryption(isStateless ? null : config.node['encryption.keys.location']);
   const local = new LocalNetwork();
   const { logger } = environment;
   const { node, given, overrides } = config;
@@ -202,7 +202,7 @@ async function startRoles(
     for (const connector of connectors) connector.close();
     security.close();
   };
-  const made: MadeRoles = {};
+  const made: CreatedRoles = {};
   const onMetadata = (source: FollowedMetadata): void => {
     // The broker is created before the gateway.
     if (made.metadata === undefined && config.broker !== undefined && brokers === undefined) {
@@ -228,7 +228,7 @@ async function startRoles(
       interBrokerListener: node['inter.broker.listener.name'] ?? undefined,
     };
     const httpTls = security.httpTls();
-    const metricsPage = metricsPageOf(brokers?.pageWith(ownMetrics) ?? ownMetrics, config, security, options);
+    const metricsPage = metricsPageOf(brokers?.mergedMetricsPage(ownMetrics) ?? ownMetrics, config, security, options);
     // Brokers that run as child processes each have their own port.
     if (brokers === undefined) {
       kafka = KafkaPort.of({
@@ -237,8 +237,8 @@ async function startRoles(
         security,
         innerGateway: (own) => {
           const interBrokerListener = node['inter.broker.listener.name'] ?? undefined;
-          const ways = { connector, controllers, interBrokerListener, onAutoCreated: audit.autoCreated };
-          return createGateway({ config: own, environment, ...ways, isEmbedded: true });
+          const routing = { connector, controllers, interBrokerListener, onAutoCreated: audit.autoCreated };
+          return createGateway({ config: own, environment, ...routing, isEmbedded: true });
         },
       });
     }
@@ -266,7 +266,7 @@ async function startRoles(
     await runner.start(options.signal);
     made.isServing = true;
     if (made.metadata !== undefined) await kafka?.serve(made, made.metadata);
-    await reserveRoom(places);
+    await reserveSpace(places);
   } catch (error) {
     await kafka?.close(0);
     await runner?.stop(0);
@@ -417,15 +417,15 @@ const INTERNAL_SERVICES = 'barnabas.internal.';
  */
 function secured(listeners: readonly Listener[], role: RoleName, parts: NodeParts): readonly ListenerSetup[] {
   const internal = interBrokerListener(parts.config);
-  const isApart = role === 'broker' && listeners.some(({ name }) => name === internal) && listeners.length > 1;
+  const hasDedicatedInternalListener = role === 'broker' && listeners.some(({ name }) => name === internal) && listeners.length > 1;
   const isNamed = internal === 'INTERNAL' || parts.config.node['inter.broker.listener.name'] !== null;
   const isPublic = ({ definition }: ServiceRegistration) => !definition.fullName.startsWith(INTERNAL_SERVICES);
   return listeners.map((listener) => {
-    const isInternal = role === 'controller' || (isApart && isNamed && listener.name === internal);
+    const isInternal = role === 'controller' || (hasDedicatedInternalListener && isNamed && listener.name === internal);
     const { tls, identity, connectionAge, connectionGate, services, guard } = parts.security.listener(listener, {
       role,
       isInternal,
-      isForClients: role === 'gateway' || (isApart && listener.name !== internal),
+      isForClients: role === 'gateway' || (hasDedicatedInternalListener && listener.name !== internal),
     });
     const limits = { maxConnections: parts.config.node['max.connections'] };
     const options = { tls, identity, connectionAge, connectionGate, limits };
@@ -434,7 +434,7 @@ function secured(listeners: readonly Listener[], role: RoleName, parts: NodePart
       options,
       services,
       guard,
-      ...(isApart && listener.name !== internal ? { carries: isPublic } : {}),
+      ...(hasDedicatedInternalListener && listener.name !== internal ? { carries: isPublic } : {}),
     };
   });
 }
@@ -452,7 +452,7 @@ interface NodeParts {
   readonly httpTls: HttpTls | undefined;
   readonly encryption: NodeEncryption;
   readonly onMetadata: (source: FollowedMetadata) => void;
-  readonly made: MadeRoles;
+  readonly made: CreatedRoles;
   /** Undefined if the broker runs in this process. */
   readonly brokers: MachineBrokers | undefined;
   /** The node's Kafka listener, if it has one. */
@@ -461,7 +461,7 @@ interface NodeParts {
 }
 
 /** The roles created so far, and their state. */
-interface MadeRoles {
+interface CreatedRoles {
   gateway?: Gateway;
   broker?: Role;
   /** The metadata that one of the node's roles follows. */

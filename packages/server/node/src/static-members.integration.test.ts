@@ -38,22 +38,22 @@ afterAll(async () => {
 class Line {
   readonly #socket: Socket = connect(port, '127.0.0.1');
   /** Callbacks for the responses, which arrive in order. */
-  readonly #waiting: ((answer: KafkaReader) => void)[] = [];
+  readonly #waiting: ((response: KafkaReader) => void)[] = [];
 
   constructor() {
     lines.push(this);
-    let heard = Buffer.alloc(0);
+    let received = Buffer.alloc(0);
     this.#socket.on('data', (data: Buffer) => {
-      heard = Buffer.concat([heard, data]);
-      while (heard.length >= 4 && heard.length >= 4 + heard.readInt32BE(0)) {
-        const length = heard.readInt32BE(0);
-        this.#waiting.shift()?.(new KafkaReader(heard.subarray(8, 4 + length)));
-        heard = heard.subarray(4 + length);
+      received = Buffer.concat([received, data]);
+      while (received.length >= 4 && received.length >= 4 + received.readInt32BE(0)) {
+        const length = received.readInt32BE(0);
+        this.#waiting.shift()?.(new KafkaReader(received.subarray(8, 4 + length)));
+        received = received.subarray(4 + length);
       }
     });
   }
 
-  ask(key: number, version: number, body: (request: KafkaWriter) => void): Promise<KafkaReader> {
+  sendRequest(key: number, version: number, body: (request: KafkaWriter) => void): Promise<KafkaReader> {
     const request = new KafkaWriter().int16(key).int16(version).int32(1).string('test');
     body(request.string('readers'));
     const bytes = request.build();
@@ -80,18 +80,18 @@ class Member {
       .int16(0)
       .array(['orders'], (topic, at) => void at.string(topic))
       .bytes(Buffer.alloc(0));
-    const answer = await this.#line.ask(11, 5, (body) => {
+    const response = await this.#line.sendRequest(11, 5, (body) => {
       body.int32(45_000).int32(60_000).string(this.id).string(this.instanceId).string('consumer');
       body.int32(1).string('range').bytes(metadata.build());
     });
-    answer.int32();
-    const code = answer.int16();
+    response.int32();
+    const code = response.int16();
     if (code !== 0) return code;
-    this.generation = answer.int32();
-    answer.string();
-    answer.string();
-    this.id = answer.string();
-    const synced = await this.#say(14, (body) => body.int32(0));
+    this.generation = response.int32();
+    response.string();
+    response.string();
+    this.id = response.string();
+    const synced = await this.#sendGroupRequest(14, (body) => body.int32(0));
     synced.int32();
     expect(synced.int16()).toBe(0);
     const assignment = new KafkaReader(synced.bytes());
@@ -105,13 +105,13 @@ class Member {
   }
 
   async beat(): Promise<number> {
-    const answer = await this.#say(12, () => undefined);
-    answer.int32();
-    return answer.int16();
+    const response = await this.#sendGroupRequest(12, () => undefined);
+    response.int32();
+    return response.int16();
   }
 
-  #say(key: number, body: (request: KafkaWriter) => void): Promise<KafkaReader> {
-    return this.#line.ask(key, 3, (writer) => {
+  #sendGroupRequest(key: number, body: (request: KafkaWriter) => void): Promise<KafkaReader> {
+    return this.#line.sendRequest(key, 3, (writer) => {
       body(writer.int32(this.generation).string(this.id).string(this.instanceId));
     });
   }
@@ -142,7 +142,7 @@ test('a restarted static member gets its partitions back immediately, without a 
   expect([await next.beat(), await bob.beat()]).toEqual([0, 0]);
 
   // An administrator removes a member that does not return.
-  const left = await new Line().ask(13, 3, (body) => body.int32(1).string('').string('bob'));
+  const left = await new Line().sendRequest(13, 3, (body) => body.int32(1).string('').string('bob'));
   left.int32();
   expect([left.int16(), left.int32(), left.string(), left.string(), left.int16()]).toEqual([0, 1, '', 'bob', 0]);
   await next.has(2);

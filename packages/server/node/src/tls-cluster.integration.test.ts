@@ -122,15 +122,15 @@ test('a node runs with TLS and password authentication on every listener', async
   };
   const bootstrap = node.bootstrap ?? '';
   const client = new BarnabasClient({ bootstrap, security: { ...security, 'sasl.password': 'secret' } });
-  const stranger = new BarnabasClient({ bootstrap, security: { ...security, 'sasl.password': 'guess' } });
+  const unauthorized = new BarnabasClient({ bootstrap, security: { ...security, 'sasl.password': 'guess' } });
   try {
     const producer = client.producer();
     expect(await producer.send({ topic: 'secrets', value: 'hush' })).toMatchObject({ offset: 0 });
-    await expect(stranger.admin().describeCluster()).rejects.toMatchObject({
+    await expect(unauthorized.admin().describeCluster()).rejects.toMatchObject({
       errorName: 'SASL_AUTHENTICATION_FAILED',
     });
   } finally {
-    await Promise.all([client.close(1_000), stranger.close(1_000)]);
+    await Promise.all([client.close(1_000), unauthorized.close(1_000)]);
   }
 });
 

@@ -57,7 +57,7 @@ test.each([
 });
 
 describe('connection options of the Kafka tools', () => {
-  const lookedAt = async (...argv: readonly string[]) => {
+  const connectedAddresses = async (...argv: readonly string[]) => {
     const seen: unknown[] = [];
     const connect = ({ bootstrap, clientId }: ClientOptions) => {
       seen.push(bootstrap, clientId);
@@ -72,12 +72,12 @@ describe('connection options of the Kafka tools', () => {
     const file = path.join(directory, 'client.properties');
     writeFileSync(file, 'bootstrap.servers=b1:9092\nclient.id=ops\n');
     try {
-      expect((await lookedAt('--bootstrap-server', 'b2:9092,b3:9092')).seen).toEqual([
+      expect((await connectedAddresses('--bootstrap-server', 'b2:9092,b3:9092')).seen).toEqual([
         ['b2:9092', 'b3:9092'],
         'barnabas-cli',
       ]);
-      expect((await lookedAt('--command-config', file)).seen).toEqual([['b1:9092'], 'ops']);
-      expect((await lookedAt('--command-config', file, '--bootstrap-server', 'b2:9092')).seen).toEqual([
+      expect((await connectedAddresses('--command-config', file)).seen).toEqual([['b1:9092'], 'ops']);
+      expect((await connectedAddresses('--command-config', file, '--bootstrap-server', 'b2:9092')).seen).toEqual([
         ['b2:9092'],
         'ops',
       ]);
@@ -90,6 +90,6 @@ describe('connection options of the Kafka tools', () => {
     [['--bootstrap-server', 'nonsense'], '--bootstrap-server'],
     [['--command-config', 'no-such.properties'], 'no-such.properties does not exist'],
   ])('rejects the connection options %j', async (argv, message) => {
-    expect(await lookedAt(...argv)).toEqual({ code: 2, err: expect.stringContaining(message) as string, seen: [] });
+    expect(await connectedAddresses(...argv)).toEqual({ code: 2, err: expect.stringContaining(message) as string, seen: [] });
   });
 });

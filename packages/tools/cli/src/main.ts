@@ -10,7 +10,7 @@ import type { Command } from 'commander';
 import { BUILD_VERSION } from '@barnabas/common/build-info';
 import type { Action, CommandContext, Connect } from './command-context.js';
 import { EXIT_FAILED, EXIT_OK, EXIT_USAGE, errorLine, explain } from './errors.js';
-import { mustAnswer } from './reachability.js';
+import { assertReachable } from './reachability.js';
 import { isTls, targetOf } from './profiles/target.js';
 import type { Target } from './profiles/target.js';
 import { createProgram } from './program.js';
@@ -152,7 +152,7 @@ function createContext(
     async withClient(use, { bootstrap = target().bootstrap, graceMs = GRACE_MS, ...more } = {}) {
       const { interrupted } = terminal;
       const orInterrupted = <T>(work: Promise<T>, ms: number) => interruptible(work, interrupted, ms);
-      if (connect === undefined) await orInterrupted(mustAnswer(bootstrap, isTls(target())), 0);
+      if (connect === undefined) await orInterrupted(assertReachable(bootstrap, isTls(target())), 0);
       const make = connect ?? (await import('./connect.js')).connect;
       const { warningEnvironment } = await import('./warnings.js');
       const paint = painter(terminal.stderrIsTerminal, terminal.environment);
@@ -165,8 +165,8 @@ function createContext(
         return await orInterrupted(use(client), graceMs);
       } catch (error) {
         if (interrupted.aborted) throw error;
-        const { withMeantTopic } = await import('./topics/meant-topic.js');
-        throw await withMeantTopic(client, error);
+        const { withTopicSuggestion } = await import('./topics/meant-topic.js');
+        throw await withTopicSuggestion(client, error);
       } finally {
         clearInterval(hold);
         await client.close(interrupted.aborted ? GRACE_MS : CLOSE_MS);

@@ -132,7 +132,7 @@ export function setting(
  * Makes --config and --set aliases of each other. `shown` is the option that appears in the help and collects the
  * values.
  */
-export function takesBoth<T = Readonly<Record<string, string>>>(
+export function addConfigOptions<T = Readonly<Record<string, string>>>(
   command: Command,
   shown: 'config' | 'set',
   parse: (text: string, before: T | undefined) => T = setting as never,
@@ -144,10 +144,10 @@ export function takesBoth<T = Readonly<Record<string, string>>>(
 }
 
 /**
- * Like `takesBoth`, for commands whose --config takes a file: a key=value argument is passed to --set. Call it after
+ * Like `addConfigOptions`, for commands whose --config takes a file: a key=value argument is passed to --set. Call it after
  * adding the command's options.
  */
-export function takesBothAndFile<T>(command: Command, parse: (text: string, before: T | undefined) => T): Command {
+export function addConfigOptionsWithFile<T>(command: Command, parse: (text: string, before: T | undefined) => T): Command {
   let file: string | undefined;
   return command.on('option:config', (text: string) => {
     if (!/^[a-z][\w.-]*=/i.test(text) || existsSync(text)) file = text;
@@ -215,12 +215,12 @@ export function initialControllers(
     return { id: id === '' ? Number.NaN : Number(id), endpoint, directoryId };
   });
   const distinct = (values: readonly unknown[]) => new Set(values).size === controllers.length;
-  const isSound =
+  const isValid =
     controllers.every(({ id }) => id < 2 ** 31) &&
     distinct(controllers.map(({ id }) => id)) &&
     distinct(controllers.map(({ endpoint }) => endpoint)) &&
     distinct(controllers.map(({ directoryId }) => directoryId));
-  if (isSound) return controllers;
+  if (isValid) return controllers;
   throw new InvalidArgumentError(
     'Must be a comma-separated list of distinct id@host:port:directoryId entries. Generate directory ids with "barnabas storage random-uuid".',
   );

@@ -9,15 +9,15 @@ import { CliError } from './errors.js';
 
 const CONNECT_TIMEOUT_MS = 5_000;
 /** Long enough that a busy node is not mistaken for another kind of server. */
-const ANSWER_TIMEOUT_MS = 10_000;
+const RESPONSE_TIMEOUT_MS = 10_000;
 /** The code for a server that is listening but is not a Barnabas node. */
 const NO_NODE = 'no node';
 
 /** Throws unless a node responds at one of the addresses. With TLS, checks only that something is listening. */
-export async function mustAnswer(bootstrap: readonly string[], isTls = false): Promise<void> {
+export async function assertReachable(bootstrap: readonly string[], isTls = false): Promise<void> {
   try {
     await Promise.any(
-      bootstrap.map((address) => (isTls ? mustListen(address) : withSession(address, () => Promise.resolve()))),
+      bootstrap.map((address) => (isTls ? assertListening(address) : withSession(address, () => Promise.resolve()))),
     );
   } catch (error) {
     const failures = (error as AggregateError).errors as readonly NodeJS.ErrnoException[];
@@ -29,13 +29,13 @@ export async function mustAnswer(bootstrap: readonly string[], isTls = false): P
   }
 }
 
-export interface NodeAnswer {
+export interface ProbeResult {
   /** The node's clock in epoch milliseconds, truncated to the second, or undefined if the node did not report it. */
   readonly dateMs: number | undefined;
 }
 
 /** Sends a probe request to check that a node responds and to read its clock. Rejects with an error that has a code. */
-export function askNode(address: string): Promise<NodeAnswer> {
+export function probeNode(address: string): Promise<ProbeResult> {
   return withSession(
     address,
     (session) =>
@@ -58,7 +58,7 @@ export function askNode(address: string): Promise<NodeAnswer> {
 }
 
 /** Rejects with an error that has a code unless something listens there. */
-export function mustListen(address: string): Promise<void> {
+export function assertListening(address: string): Promise<void> {
   const at = address.lastIndexOf(':');
   const host = address.slice(0, at).replace(/^\[(.*)\]$/, '$1');
   return new Promise((resolve, reject) => {
@@ -80,16 +80,16 @@ async function withSession<T>(address: string, use: (session: ClientHttp2Session
   try {
     return await new Promise<T>((resolve, reject) => {
       let isConnected = false;
-      const refuse = (code: string) => reject(Object.assign(new Error(code), { code }));
-      timer = setTimeout(() => refuse('ETIMEDOUT'), CONNECT_TIMEOUT_MS);
+      const fail = (code: string) => reject(Object.assign(new Error(code), { code }));
+      timer = setTimeout(() => fail('ETIMEDOUT'), CONNECT_TIMEOUT_MS);
       session.once('connect', () => {
         isConnected = true;
         clearTimeout(timer);
-        timer = setTimeout(() => refuse(NO_NODE), ANSWER_TIMEOUT_MS);
+        timer = setTimeout(() => fail(NO_NODE), RESPONSE_TIMEOUT_MS);
       });
       session.once('remoteSettings', () => void use(session).then(resolve, reject));
-      session.on('error', (error: NodeJS.ErrnoException) => refuse(isConnected ? NO_NODE : (error.code ?? 'failed')));
-      session.once('close', () => refuse(isConnected ? NO_NODE : 'ECONNRESET'));
+      session.on('error', (error: NodeJS.ErrnoException) => fail(isConnected ? NO_NODE : (error.code ?? 'failed')));
+      session.once('close', () => fail(isConnected ? NO_NODE : 'ECONNRESET'));
     });
   } finally {
     clearTimeout(timer);

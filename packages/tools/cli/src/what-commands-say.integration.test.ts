@@ -52,8 +52,8 @@ const COMMANDS = [
 ];
 
 test.each(COMMANDS)('%s explains a failed connection', async (line) => {
-  const nowhere = await reservePort();
-  const address = `127.0.0.1:${nowhere}`;
+  const unusedPort = await reservePort();
+  const address = `127.0.0.1:${unusedPort}`;
   expect(await run([...words(line), '-b', address], { stdin: [Buffer.from('x\n')] })).toEqual({
     code: 1,
     out: '',

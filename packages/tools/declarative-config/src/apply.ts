@@ -3,14 +3,14 @@
  * not block the others. Nothing is deleted unless pruning is requested, and pruning deletes only objects that an
  * earlier run created.
  */
-import { carryOut, validate } from './cluster/carry-out.js';
-import { MadeObjects } from './cluster/made-objects.js';
-import type { MadeObject } from './cluster/made-objects.js';
+import { executeSteps, validate } from './cluster/carry-out.js';
+import { ManagedObjects } from './cluster/made-objects.js';
+import type { ManagedObject } from './cluster/made-objects.js';
 import { planFor, planRemoval } from './cluster/objects.js';
 import type { Target } from './cluster/target.js';
 import { KINDS, areLinked, inOrder } from './core/index.js';
 import type { KindName, Plan } from './core/index.js';
-import type { DeclaredHere } from './documents/read-documents.js';
+import type { LocatedDeclaration } from './documents/read-documents.js';
 import { resolveSources } from './sources.js';
 import type { Sources } from './sources.js';
 
@@ -24,7 +24,7 @@ export interface ApplyOptions {
   /** Sets passwords that cannot be compared. */
   readonly resetPasswords: boolean;
   readonly owner: string;
-  readonly sourcesOf: (declared: DeclaredHere) => Sources;
+  readonly sourcesOf: (declared: LocatedDeclaration) => Sources;
   /** Called with each object's steps once they have been applied, or validated in a dry run. */
   readonly onSteps?: ((of: Pick<Outcome, 'kind' | 'name'>, steps: Plan['steps']) => void) | undefined;
 }
@@ -47,15 +47,15 @@ export interface Outcome {
  */
 export async function* applyDeclared(
   target: Target,
-  declared: readonly DeclaredHere[],
+  declared: readonly LocatedDeclaration[],
   options: ApplyOptions,
 ): AsyncGenerator<Outcome, void, undefined> {
-  const made = new MadeObjects(target.client, options.owner);
+  const made = new ManagedObjects(target.client, options.owner);
   try {
     const ordered = inOrder(await Promise.all(declared.map((one) => withStatement(one, options))));
     for (const { name } of KINDS) {
-      const ofKind = ordered.filter(({ kind }) => kind === name);
-      yield* severalAtATime(name, ofKind, (one) => applyOne(target, one, made, options));
+      const sameKind = ordered.filter(({ kind }) => kind === name);
+      yield* severalAtATime(name, sameKind, (one) => applyOne(target, one, made, options));
     }
     if (options.prune) yield* prune(target, declared, made, options);
   } finally {
@@ -67,27 +67,27 @@ export async function* applyDeclared(
  * Loads a statement's text, which names its dependencies. An unreadable file fails later, when the statement is
  * applied.
  */
-async function withStatement(declared: DeclaredHere, { sourcesOf }: ApplyOptions): Promise<DeclaredHere> {
+async function withStatement(declared: LocatedDeclaration, { sourcesOf }: ApplyOptions): Promise<LocatedDeclaration> {
   if (declared.kind !== 'SqlStatement') return declared;
   return resolveSources(declared, sourcesOf(declared)).catch(() => declared);
 }
 
 async function applyOne(
   target: Target,
-  declared: DeclaredHere,
-  made: MadeObjects,
+  declared: LocatedDeclaration,
+  made: ManagedObjects,
   options: ApplyOptions,
 ): Promise<Outcome> {
   const { kind, name, where, spec } = declared;
   return attempt({ kind, name, where }, options, target, async () => {
     const resolved = await resolveSources(declared, options.sourcesOf(declared));
     const planned = await planFor(target, resolved, { resetPasswords: options.resetPasswords });
-    const isMade = !planned.exists && planned.steps.length > 0;
+    const isCreated = !planned.exists && planned.steps.length > 0;
     const result = planned.steps.length === 0 ? 'unchanged' : planned.exists ? 'changed' : 'created';
     const remember = async () => {
       // An earlier version of the document, without this policy, may have recorded the object.
       if (spec['deletionPolicy'] === 'Retain') await made.remove({ kind, name });
-      else if (isMade) await made.add({ kind, name });
+      else if (isCreated) await made.add({ kind, name });
     };
     return { planned, result, remember };
   });
@@ -95,16 +95,16 @@ async function applyOne(
 
 async function* prune(
   target: Target,
-  declared: readonly DeclaredHere[],
-  made: MadeObjects,
+  declared: readonly LocatedDeclaration[],
+  made: ManagedObjects,
   options: ApplyOptions,
 ): AsyncGenerator<Outcome, void, undefined> {
-  const isDeclared = (one: MadeObject) => declared.some(({ kind, name }) => kind === one.kind && name === one.name);
+  const isDeclared = (one: ManagedObject) => declared.some(({ kind, name }) => kind === one.kind && name === one.name);
   // Delete the newest object first, because it may depend on older ones.
   const gone = (await made.list()).filter((one) => !isDeclared(one)).reverse();
   for (const { name } of [...KINDS].reverse()) {
-    const ofKind = gone.filter(({ kind }) => kind === name);
-    yield* severalAtATime(name, ofKind, (one) =>
+    const sameKind = gone.filter(({ kind }) => kind === name);
+    yield* severalAtATime(name, sameKind, (one) =>
       attempt({ ...one, where: undefined }, options, target, async () => {
         const planned = await planRemoval(target, one, options);
         return { planned, result: planned.exists ? 'deleted' : 'unchanged', remember: () => made.remove(one) };
@@ -113,7 +113,7 @@ async function* prune(
   }
 }
 
-const AT_A_TIME = 8;
+const CONCURRENCY = 8;
 
 /** Yields outcomes in the order of the objects. Objects that may depend on each other are applied sequentially. */
 async function* severalAtATime<T>(
@@ -121,11 +121,11 @@ async function* severalAtATime<T>(
   objects: readonly T[],
   run: (one: T) => Promise<Outcome>,
 ): AsyncGenerator<Outcome, void, undefined> {
-  const most = areLinked(kind) ? 1 : AT_A_TIME;
+  const max = areLinked(kind) ? 1 : CONCURRENCY;
   const running: Promise<Outcome>[] = [];
   for (const one of objects) {
     running.push(run(one));
-    const first = running.length < most ? undefined : running.shift();
+    const first = running.length < max ? undefined : running.shift();
     if (first !== undefined) yield await first;
   }
   for (const one of running) yield await one;
@@ -149,7 +149,7 @@ async function attempt(
     const changes = steps.map(({ change }) => change);
     if (refusals.length > 0) return { ...of, result: 'failed', changes: [], notes, errors: refusals };
     if (dryRun) await validate(target, steps);
-    else await carryOut(target, steps);
+    else await executeSteps(target, steps);
     onSteps?.(of, steps);
     const forgotten = dryRun ? undefined : await remember().then(() => undefined, messageOf);
     const more = forgotten === undefined ? [] : [`--prune will not track this object: ${forgotten}`];

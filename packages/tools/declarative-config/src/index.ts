@@ -2,10 +2,10 @@
 export { applyDeclared } from './apply.js';
 export type { ApplyOptions, Outcome } from './apply.js';
 export { readDocuments } from './documents/read-documents.js';
-export type { DeclaredHere, DocumentProblem, NamedText, ReadDocuments } from './documents/read-documents.js';
+export type { LocatedDeclaration, DocumentProblem, NamedText, ReadDocuments } from './documents/read-documents.js';
 export { resolveSources } from './sources.js';
 export type { Sources } from './sources.js';
-export { carryOut } from './cluster/carry-out.js';
+export { executeSteps } from './cluster/carry-out.js';
 export { planFor, planRemoval } from './cluster/objects.js';
 export type { Connectors, Target } from './cluster/target.js';
-export { worksNow } from './cluster/works.js';
+export { fetchHealth } from './cluster/works.js';

@@ -12,7 +12,7 @@ export interface Sources {
   variable(name: string): Promise<string>;
   secret(name: string, key: string): Promise<string>;
   /** The password of a user that declares none, or undefined to leave the password unchanged. */
-  ownPassword(user: string): Promise<string | undefined>;
+  generatedPassword(user: string): Promise<string | undefined>;
 }
 
 interface PasswordPlace {
@@ -52,7 +52,7 @@ async function passwordFrom(
   place: PasswordPlace | undefined,
   sources: Sources,
 ): Promise<string | undefined> {
-  if (place === undefined) return sources.ownPassword(user);
+  if (place === undefined) return sources.generatedPassword(user);
   const { secretKeyRef, file, env } = place;
   if (secretKeyRef !== undefined) {
     const { name, key = 'password' } = secretKeyRef;

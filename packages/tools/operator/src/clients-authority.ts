@@ -12,7 +12,7 @@ import { isStatus } from './kubernetes-api.js';
 import type { KubernetesApi } from './kubernetes-api.js';
 import { findSecret, MANAGED } from './user-secret.js';
 
-export interface ClientsAuthorityOptions {
+export interface ClientsCaOptions {
   readonly api: KubernetesApi;
   readonly namespace: string;
   /** Name of the Secret. */
@@ -33,8 +33,8 @@ const RENEWED_DAYS_BEFORE = 365;
 const DAY_MS = 86_400_000;
 const COMMON_NAME = 'Barnabas clients';
 
-export class ClientsAuthority {
-  constructor(private readonly options: ClientsAuthorityOptions) {}
+export class ClientsCa {
+  constructor(private readonly options: ClientsCaOptions) {}
 
   async current(): Promise<Authority> {
     const { api, namespace, secret, now } = this.options;

@@ -12,20 +12,20 @@ async function follow(
   watches: readonly (readonly WatchEvent[] | Error)[],
   pauses: number[] = [],
 ) {
-  const told: string[] = [];
+  const reported: string[] = [];
   const stop = new AbortController();
   let [listed, watched] = [0, 0];
   const api: Pick<KubernetesApi, 'send' | 'watch'> = {
     send: <T>() => {
       const names = lists[listed++] ?? [];
-      told.push(`list ${listed}`);
+      reported.push(`list ${listed}`);
       const list = { metadata: { resourceVersion: `${listed}00` }, items: names.map((name) => named(name, '1')) };
       return Promise.resolve(list as T);
     },
     async *watch(_path, version) {
       const events = watches[watched++];
       if (events === undefined) return stop.abort();
-      told.push(`watch from ${version}`);
+      reported.push(`watch from ${version}`);
       if (events instanceof Error) throw events;
       yield* events;
       await Promise.resolve();
@@ -37,11 +37,11 @@ async function follow(
     logger: silentLogger,
     clock: { monotonic: () => 0 },
     onListed: () => undefined,
-    onChange: ({ metadata }: { readonly metadata: { readonly name: string } }) => void told.push(`+${metadata.name}`),
-    onGone: (name: string) => void told.push(`-${name}`),
+    onChange: ({ metadata }: { readonly metadata: { readonly name: string } }) => void reported.push(`+${metadata.name}`),
+    onGone: (name: string) => void reported.push(`-${name}`),
   };
   await followResources(options, stop.signal, async (ms) => void pauses.push(ms));
-  return told;
+  return reported;
 }
 
 test('a closed watch resumes from the last resource version, which bookmarks advance', async () => {
@@ -80,6 +80,6 @@ test.each([
 ])('backs off increasingly while watches %s', async (_, watch) => {
   const pauses: number[] = [];
   await follow([], Array<typeof watch>(8).fill(watch), pauses);
-  const least = [800, 1600, 3200, 6400, 12_800, 25_600, 30_000, 30_000];
-  expect(pauses.map((ms, at) => Math.floor(ms / (least[at] ?? 0)))).toEqual(least.map(() => 1));
+  const min = [800, 1600, 3200, 6400, 12_800, 25_600, 30_000, 30_000];
+  expect(pauses.map((ms, at) => Math.floor(ms / (min[at] ?? 0)))).toEqual(min.map(() => 1));
 });

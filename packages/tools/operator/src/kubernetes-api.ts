@@ -17,7 +17,7 @@ export interface KubernetesServer {
   readonly url: string;
   /** Paths rather than contents, because Kubernetes rotates both files while a pod runs. */
   readonly tokenFile: string;
-  readonly authorityFile: string;
+  readonly caFile: string;
 }
 
 export interface WatchEvent {
@@ -84,19 +84,19 @@ export class KubernetesApi {
     path: string,
     { body, signal }: { readonly body?: object | undefined; readonly signal?: AbortSignal | undefined },
   ): Promise<IncomingMessage> {
-    const { url, tokenFile, authorityFile } = this.server;
+    const { url, tokenFile, caFile } = this.server;
     return new Promise((resolve, reject) => {
       const headers = {
         authorization: `Bearer ${readTextFile(tokenFile).trim()}`,
         accept: 'application/json',
         'content-type': method === 'PATCH' ? 'application/merge-patch+json' : 'application/json',
       };
-      const ca = readTextFile(authorityFile);
+      const ca = readTextFile(caFile);
       const options = { method, headers, ca, agent: this.#agent, ...(signal === undefined ? {} : { signal }) };
       const sent = request(new URL(path, url), options, (response) => {
         const { statusCode = 0 } = response;
         if (statusCode < 300) resolve(response);
-        else text(response).then((answer) => reject(errorOf(response, answer)), reject);
+        else text(response).then((reply) => reject(errorOf(response, reply)), reject);
       });
       sent.setTimeout(TIMEOUT_MS, () => sent.destroy(new Error(`no response within ${TIMEOUT_MS} ms`)));
       sent.on('error', reject);
@@ -105,10 +105,10 @@ export class KubernetesApi {
   }
 }
 
-function errorOf({ statusCode = 0, headers }: IncomingMessage, answer: string): KubernetesError {
-  let message = answer;
+function errorOf({ statusCode = 0, headers }: IncomingMessage, reply: string): KubernetesError {
+  let message = reply;
   try {
-    message = (JSON.parse(answer) as { readonly message?: string }).message ?? answer;
+    message = (JSON.parse(reply) as { readonly message?: string }).message ?? reply;
   } catch {
     // A proxy may respond in another format.
   }

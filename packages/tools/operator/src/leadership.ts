@@ -1,7 +1,7 @@
 /** Elects one active operator per cluster through a Lease, with the same timings as client-go's leader election. */
 import { setMaxListeners } from 'node:events';
 import type { Clock, Logger } from '@barnabas/common';
-import { mayTake, seeLease, takenLease } from './core/index.js';
+import { canAcquire, seeLease, acquiredLease } from './core/index.js';
 import type { LeaseSpec, SeenLease } from './core/index.js';
 import { isStatus } from './kubernetes-api.js';
 import type { KubernetesApi } from './kubernetes-api.js';
@@ -42,7 +42,7 @@ export async function whileLeading(
   const { identity, logger, clock } = options;
   const holder = new LeaseHolder(options);
   while (!signal.aborted) {
-    const takenAt = clock.monotonic();
+    const acquiredAt = clock.monotonic();
     if (!(await holder.take(signal))) {
       await pause(RENEW_MS * (1 + JITTER * Math.random()), signal);
       continue;
@@ -58,14 +58,14 @@ export async function whileLeading(
     // A timer, because the deadline must also pass while a request hangs.
     const deadlineFrom = (startMs: number) =>
       setTimeout(() => lost.abort(), Math.max(0, startMs + RENEW_DEADLINE_MS - clock.monotonic()));
-    let deadline = deadlineFrom(takenAt);
+    let deadline = deadlineFrom(acquiredAt);
     while (!session.aborted) {
       await pause(RENEW_MS, session);
       const startMs = clock.monotonic();
       if (!session.aborted && (await holder.take(session))) {
         clearTimeout(deadline);
         deadline = deadlineFrom(startMs);
-      } else if (holder.isOfAnother()) break;
+      } else if (holder.isHeldByAnother()) break;
     }
     clearTimeout(deadline);
     lost.abort();
@@ -97,7 +97,7 @@ class LeaseHolder {
     this.#path = `/apis/coordination.k8s.io/v1/namespaces/${options.namespace}/leases`;
   }
 
-  isOfAnother(): boolean {
+  isHeldByAnother(): boolean {
     const { holderIdentity = '' } = this.#seen?.spec ?? {};
     return holderIdentity !== '' && holderIdentity !== this.options.identity;
   }
@@ -110,9 +110,9 @@ class LeaseHolder {
         const lease = await this.#read(attempt);
         const spec = lease?.spec ?? {};
         this.#seen = seeLease(this.#seen, spec, clock.monotonic());
-        if (lease !== undefined && !mayTake(this.#seen, identity, clock.monotonic())) return false;
+        if (lease !== undefined && !canAcquire(this.#seen, identity, clock.monotonic())) return false;
         const time = new Date(clock.now()).toISOString().replace('Z', '000Z');
-        await this.#write(lease, takenLease(spec, { identity, seconds: LEASE_SECONDS, time }), attempt);
+        await this.#write(lease, acquiredLease(spec, { identity, seconds: LEASE_SECONDS, time }), attempt);
         return true;
       });
     } catch (error) {

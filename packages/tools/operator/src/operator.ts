@@ -6,9 +6,9 @@ import type { Clock, Logger, Metrics, Sample } from '@barnabas/common';
 import type { Target } from '@barnabas/state';
 import { API_GROUP, KINDS } from '@barnabas/state/core';
 import type { Kind } from '@barnabas/state/core';
-import { isNews, standsFor } from './core/index.js';
+import { needsReconcile, managedObjectName } from './core/index.js';
 import type { Resource } from './core/index.js';
-import { ClientsAuthority } from './clients-authority.js';
+import { ClientsCa } from './clients-authority.js';
 import { followResources } from './follow-resources.js';
 import type { KubernetesApi } from './kubernetes-api.js';
 import { whileLeading } from './leadership.js';
@@ -57,17 +57,17 @@ export function runOperator(options: OperatorOptions, signal: AbortSignal): Prom
 }
 
 /** Ensures that the CA for user certificates exists. Nodes wait for its Secret before they start. */
-export async function prepareAuthority(options: Parameters<typeof authorityOf>[0]): Promise<void> {
-  await authorityOf(options)?.current();
+export async function prepareClientsCa(options: Parameters<typeof clientsCaOf>[0]): Promise<void> {
+  await clientsCaOf(options)?.current();
 }
 
-function authorityOf({
+function clientsCaOf({
   api,
   namespace,
   clock,
   clientsCa: secret,
-}: Pick<OperatorOptions, 'api' | 'namespace' | 'clock' | 'clientsCa'>): ClientsAuthority | undefined {
-  return secret === undefined ? undefined : new ClientsAuthority({ api, namespace, secret, now: () => clock.now() });
+}: Pick<OperatorOptions, 'api' | 'namespace' | 'clock' | 'clientsCa'>): ClientsCa | undefined {
+  return secret === undefined ? undefined : new ClientsCa({ api, namespace, secret, now: () => clock.now() });
 }
 
 /** The operator's state while this process holds the lease. */
@@ -78,11 +78,11 @@ class Session {
   /** The readiness of each resource that has been reconciled. */
   readonly #ready = new Map<string, boolean>();
   readonly #unlisted = new Set(KINDS.map(({ name }) => name));
-  readonly #authority: ClientsAuthority | undefined;
+  readonly #authority: ClientsCa | undefined;
 
   constructor(private readonly options: OperatorOptions) {
     this.#queue = new WorkQueue(options);
-    this.#authority = authorityOf(options);
+    this.#authority = clientsCaOf(options);
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -113,7 +113,7 @@ class Session {
           const key = keyOf(resource.metadata.name);
           const before = this.#resources.get(key)?.resource;
           this.#resources.set(key, { kind, resource });
-          if (isNews(before, resource)) this.#queue.add(key, clock.monotonic());
+          if (needsReconcile(before, resource)) this.#queue.add(key, clock.monotonic());
         },
         onGone: (name) => {
           this.#resources.delete(keyOf(name));
@@ -145,7 +145,7 @@ class Session {
     const { clock, logger } = this.options;
     const { kind, resource } = known;
     try {
-      const { verdict, changes, isStale } = await reconcileResource(kind, resource, {
+      const { readiness, changes, isStale } = await reconcileResource(kind, resource, {
         ...this.options,
         signal,
         passwords: this.#passwords,
@@ -154,12 +154,12 @@ class Session {
         rivalsOf: (of, one) => this.#rivalsOf(of, one),
       });
       if (changes.length > 0) logger.info('Changed the cluster', { object: key, changes });
-      if (verdict !== undefined) this.#ready.set(key, verdict.isReady);
+      if (readiness !== undefined) this.#ready.set(key, readiness.isReady);
       if (isStale === true) this.#queue.failed(key, clock.monotonic());
-      else if (verdict === undefined || verdict.isReady) this.#queue.succeeded(key);
+      else if (readiness === undefined || readiness.isReady) this.#queue.succeeded(key);
       else {
         const action = 'check the Ready condition of the resource';
-        logger.warn('Cluster does not match the resource', { action, object: key, reason: verdict.reason });
+        logger.warn('Cluster does not match the resource', { action, object: key, reason: readiness.reason });
         this.#queue.failed(key, clock.monotonic());
       }
     } catch (error) {
@@ -172,7 +172,7 @@ class Session {
 
   /** Returns the other resources that declare the same cluster object and are not being deleted. */
   #rivalsOf(kind: Kind, resource: Resource): readonly Resource[] {
-    const nameOf = (one: Resource) => standsFor(kind.name, one);
+    const nameOf = (one: Resource) => managedObjectName(kind.name, one);
     const name = nameOf(resource);
     return [...this.#resources.values()]
       .filter((one) => one.kind === kind && one.resource.metadata.uid !== resource.metadata.uid)

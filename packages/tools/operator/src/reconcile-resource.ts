@@ -5,16 +5,16 @@
  */
 import { decodeText } from '@barnabas/common/text';
 import { BarnabasError } from '@barnabas/protocol';
-import { carryOut, planFor, planRemoval, worksNow, resolveSources } from '@barnabas/state';
+import { executeSteps, planFor, planRemoval, fetchHealth, resolveSources } from '@barnabas/state';
 import type { Target, Sources } from '@barnabas/state';
 import { API_GROUP, commonNameOf, declare, isCertified } from '@barnabas/state/core';
 import type { Declaration, DeletionPolicy, Kind } from '@barnabas/state/core';
 import { nextStatus, oldestOf } from './core/index.js';
-import type { Resource, Verdict } from './core/index.js';
+import type { Resource, Readiness } from './core/index.js';
 import { isStatus } from './kubernetes-api.js';
-import { ownCertificate } from './user-certificate.js';
+import { ensureCertificate } from './user-certificate.js';
 import type { CertificateOptions } from './user-certificate.js';
-import { ownPassword, secretNameOf } from './user-secret.js';
+import { generatedPassword, secretNameOf } from './user-secret.js';
 import type { SecretResource } from './user-secret.js';
 
 export interface ReconcileOptions extends CertificateOptions {
@@ -28,14 +28,14 @@ export interface ReconcileOptions extends CertificateOptions {
 }
 
 export interface Reconciled {
-  readonly verdict: Verdict | undefined;
+  readonly readiness: Readiness | undefined;
   readonly changes: readonly string[];
   /** The resource changed during reconciliation and must be reconciled again soon. */
   readonly isStale?: true;
 }
 
 const FINALIZER = `${API_GROUP}/delete`;
-const NOTHING: Reconciled = { verdict: undefined, changes: [] };
+const UNCHANGED: Reconciled = { readiness: undefined, changes: [] };
 
 /** Rejects if Kubernetes does not respond. Errors from the cluster are reported in the verdict. */
 export async function reconcileResource(
@@ -55,9 +55,9 @@ export async function reconcileResource(
     api.send('PATCH', path, {
       body: { metadata: { finalizers: all, resourceVersion: resource.metadata.resourceVersion } },
     });
-  const say = async (reconciled: Reconciled): Promise<Reconciled> => {
-    const { verdict } = reconciled;
-    const status = verdict && nextStatus(resource, verdict, new Date(now()).toISOString());
+  const writeStatus = async (reconciled: Reconciled): Promise<Reconciled> => {
+    const { readiness } = reconciled;
+    const status = readiness && nextStatus(resource, readiness, new Date(now()).toISOString());
     if (status !== undefined) await api.send('PATCH', `${path}/status`, { body: { status } });
     return reconciled;
   };
@@ -65,59 +65,59 @@ export async function reconcileResource(
   const owner = oldestOf([resource, ...rivals]);
   try {
     if (deletionTimestamp !== undefined) {
-      if (!isHeld) return NOTHING;
+      if (!isHeld) return UNCHANGED;
       // Delete the object that was created, regardless of later changes to the spec.
       const isKnown = made !== undefined || problems.length === 0;
       const isWanted = policy === 'Delete' && rivals.length === 0 && isKnown;
-      const removed = isWanted ? await remove({ ...declaration, name: made ?? declaration.name }, options) : NOTHING;
-      if (removed.verdict !== undefined) return await say(removed);
+      const removed = isWanted ? await remove({ ...declaration, name: made ?? declaration.name }, options) : UNCHANGED;
+      if (removed.readiness !== undefined) return await writeStatus(removed);
       await hold(others);
       return removed;
     }
     if (isHeld !== (policy === 'Delete')) await hold(isHeld ? others : [...others, FINALIZER]);
-    if (problems.length > 0) return await say(refused('Invalid', problems.map(({ text }) => text).join('; ')));
+    if (problems.length > 0) return await writeStatus(refused('Invalid', problems.map(({ text }) => text).join('; ')));
     if (owner !== resource) {
-      return await say(refused('Conflict', `${kind.name} ${owner.metadata.name} already declares ${declaration.name}`));
+      return await writeStatus(refused('Conflict', `${kind.name} ${owner.metadata.name} already declares ${declaration.name}`));
     }
     const isOther = made !== undefined && made !== declaration.name;
     if (isOther) {
       const isSameUser = kind.name === 'User' && commonNameOf(made) === commonNameOf(declaration.name);
-      if (!isSameUser) return await say(renamed(kind, made, declaration.name));
+      if (!isSameUser) return await writeStatus(renamed(kind, made, declaration.name));
       // The user switched between a certificate and a password: revoke the old credentials first.
       const removed = await remove({ ...declaration, name: made }, options);
-      if (removed.verdict !== undefined) return await say(removed);
+      if (removed.readiness !== undefined) return await writeStatus(removed);
     }
     // Record the name before creating anything, so that it is known what to delete.
     if (made === undefined || isOther)
       await api.send('PATCH', `${path}/status`, { body: { status: { name: declaration.name } } });
-    return await say(await bring(declaration, resource, options));
+    return await writeStatus(await applyDeclaration(declaration, resource, options));
   } catch (error) {
-    if (isStatus(error, 404)) return NOTHING;
-    if (isStatus(error, 409)) return { ...NOTHING, isStale: true };
+    if (isStatus(error, 404)) return UNCHANGED;
+    if (isStatus(error, 409)) return { ...UNCHANGED, isStale: true };
     throw error;
   }
 }
 
-async function bring(declaration: Declaration, resource: Resource, options: ReconcileOptions): Promise<Reconciled> {
+async function applyDeclaration(declaration: Declaration, resource: Resource, options: ReconcileOptions): Promise<Reconciled> {
   const { target, passwords } = options;
   const { authentication, password } = declaration.spec as Readonly<Record<string, { readonly type?: string }>>;
   const isExternal = authentication?.type === 'tls-external';
   const isOwn = declaration.kind === 'User' && password === undefined && !isExternal;
   const secret = isOwn ? { secret: secretNameOf(resource) } : {};
   try {
-    if (isOwn && isCertified(declaration.spec)) await ownCertificate(declaration.name, resource, options);
+    if (isOwn && isCertified(declaration.spec)) await ensureCertificate(declaration.name, resource, options);
     const resolved = await resolveSources(declaration, sourcesOf(resource, options));
     const { value } = (resolved.spec['password'] ?? {}) as { readonly value?: string };
     const resetPasswords = value !== undefined && passwords.get(declaration.name) !== value;
     const { steps, refusals } = await planFor(target, resolved, { resetPasswords });
     if (refusals.length > 0) return refused('Refused', refusals.join('; '));
-    await carryOutWhileLeading(steps, options);
+    await executeWhileLeading(steps, options);
     if (value !== undefined) passwords.set(declaration.name, value);
-    const { problem, note, shown } = await worksNow(target, declaration);
+    const { problem, note, statusFields } = await fetchHealth(target, declaration);
     const message = `the cluster matches the spec${note === undefined ? '' : `; ${note}`}`;
     const ready = { isReady: true, reason: 'AsDeclared', message };
-    const verdict = { ...(problem === undefined ? ready : { isReady: false, ...problem }), shown, ...secret };
-    return { verdict, changes: steps.map(({ change }) => change) };
+    const readiness = { ...(problem === undefined ? ready : { isReady: false, ...problem }), statusFields, ...secret };
+    return { readiness, changes: steps.map(({ change }) => change) };
   } catch (error) {
     return failed(error);
   }
@@ -129,21 +129,21 @@ async function remove(declaration: Declaration, options: ReconcileOptions): Prom
     // The Delete policy is the consent to delete the records.
     const { steps, refusals } = await planRemoval(target, declaration, { mayDeleteRecords: true });
     if (refusals.length > 0) return refused('Refused', refusals.join('; '));
-    await carryOutWhileLeading(steps, options);
+    await executeWhileLeading(steps, options);
     if (declaration.kind === 'User') passwords.delete(declaration.name);
-    return { verdict: undefined, changes: steps.map(({ change }) => change) };
+    return { readiness: undefined, changes: steps.map(({ change }) => change) };
   } catch (error) {
     return failed(error);
   }
 }
 
-async function carryOutWhileLeading(
-  steps: Parameters<typeof carryOut>[1],
+async function executeWhileLeading(
+  steps: Parameters<typeof executeSteps>[1],
   { target, signal }: ReconcileOptions,
 ): Promise<void> {
   for (const step of steps) {
     signal.throwIfAborted();
-    await carryOut(target, [step]);
+    await executeSteps(target, [step]);
   }
 }
 
@@ -163,7 +163,7 @@ function sourcesOf(resource: Resource, options: ReconcileOptions): Sources {
       if (value === undefined) throw new Error(`Secret ${name} has no key ${key}`);
       return decodeText(Buffer.from(value, 'base64'));
     },
-    ownPassword: (user) => ownPassword(user, resource, options),
+    generatedPassword: (user) => generatedPassword(user, resource, options),
   };
 }
 
@@ -173,7 +173,7 @@ function renamed(kind: Kind, made: string, declared: string): Reconciled {
 }
 
 function refused(reason: string, message: string): Reconciled {
-  return { verdict: { isReady: false, reason, message }, changes: [] };
+  return { readiness: { isReady: false, reason, message }, changes: [] };
 }
 
 function failed(error: unknown): Reconciled {

@@ -2,10 +2,10 @@
 import { X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 import { makeAuthority } from '@barnabas/auth';
-import { ClientsAuthority } from './clients-authority.js';
+import { ClientsCa } from './clients-authority.js';
 import { KubernetesError } from './kubernetes-api.js';
 import type { KubernetesApi } from './kubernetes-api.js';
-import { ownCertificate } from './user-certificate.js';
+import { ensureCertificate } from './user-certificate.js';
 
 const DAY_MS = 86_400_000;
 const START = Date.UTC(2027, 0, 1);
@@ -36,9 +36,9 @@ const api: Pick<KubernetesApi, 'send'> = {
 
 async function issue(certificateDays = 90) {
   const place = { api: api as KubernetesApi, namespace: 'a', now: () => now };
-  const authority = new ClientsAuthority({ ...place, secret: 'clients' });
+  const authority = new ClientsCa({ ...place, secret: 'clients' });
   const settings = () => ({ 'security.protocol': 'SASL_SSL', 'ssl.truststore.certificates': 'nodes' });
-  await ownCertificate('CN=shop', resource, { ...place, authority, certificateDays, settings });
+  await ensureCertificate('CN=shop', resource, { ...place, authority, certificateDays, settings });
   return valueOf('shop-barnabas', 'user.crt');
 }
 

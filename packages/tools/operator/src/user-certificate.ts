@@ -7,13 +7,13 @@ import { makeCertificate, makeKeystore } from '@barnabas/auth';
 import type { CertifiedKey } from '@barnabas/auth';
 import { certifiedName, commonNameOf } from '@barnabas/state/core';
 import type { Resource } from './core/index.js';
-import type { ClientsAuthority } from './clients-authority.js';
-import { keepSecret, makePassword, propertiesOf } from './user-secret.js';
-import type { OwnSecretOptions } from './user-secret.js';
+import type { ClientsCa } from './clients-authority.js';
+import { ensureSecret, makePassword, propertiesOf } from './user-secret.js';
+import type { ManagedSecretOptions } from './user-secret.js';
 
-export interface CertificateOptions extends OwnSecretOptions {
+export interface CertificateOptions extends ManagedSecretOptions {
   /** If undefined, the operator issues no certificates. */
-  readonly authority: ClientsAuthority | undefined;
+  readonly authority: ClientsCa | undefined;
   readonly certificateDays: number;
   /** Epoch milliseconds. */
   readonly now: () => number;
@@ -23,7 +23,7 @@ export interface CertificateOptions extends OwnSecretOptions {
 const HOUR_MS = 3_600_000;
 
 /** `user`: `CN=NAME`. */
-export async function ownCertificate(user: string, resource: Resource, options: CertificateOptions): Promise<void> {
+export async function ensureCertificate(user: string, resource: Resource, options: CertificateOptions): Promise<void> {
   const { authority, certificateDays: days, now } = options;
   const { 'sasl.mechanism': _, 'security.protocol': protocol = '', ...settings } = options.settings();
   if (authority === undefined) {
@@ -33,10 +33,10 @@ export async function ownCertificate(user: string, resource: Resource, options: 
     throw new Error('certificates require a cluster with TLS, but the operator is connected without TLS');
   const { chain, trusted, ...issuer } = await authority.current();
   const commonName = commonNameOf(user);
-  await keepSecret(resource, options, async (has) => {
+  await ensureSecret(resource, options, async (has) => {
     const text = (key: string) => has(key).toString('utf8');
     const known = { certificate: text('user.crt'), key: text('user.key') };
-    const isKept = holds(known, { issuer, commonName, now: now() }) && has('user.p12').length > 0;
+    const isKept = isStillValid(known, { issuer, commonName, now: now() }) && has('user.p12').length > 0;
     const request = { commonName, days, isForClients: true, notBefore: new Date(now() - HOUR_MS) };
     const made = isKept ? known : withChain(makeCertificate(request, issuer), chain);
     const password = isKept ? text('user.password') : makePassword();
@@ -66,7 +66,7 @@ const withChain = ({ certificate, key }: CertifiedKey, chain: string): Certified
 });
 
 /** Whether the certificate is valid for the user and not yet due for renewal. */
-function holds(
+function isStillValid(
   { certificate, key }: CertifiedKey,
   { issuer, commonName, now }: { readonly issuer: CertifiedKey; readonly commonName: string; readonly now: number },
 ): boolean {

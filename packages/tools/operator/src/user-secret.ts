@@ -22,7 +22,7 @@ export const secretNameOf = ({ metadata }: Resource): string => `${metadata.name
 /** 32 letters and digits, which need no escaping in properties files, JAAS configuration or URLs. */
 export const makePassword = (): string => randomBytes(24).toString('base64url').replaceAll(/[-_]/g, 'x');
 
-export interface OwnSecretOptions {
+export interface ManagedSecretOptions {
   readonly api: KubernetesApi;
   readonly namespace: string;
   /** Returns the current settings, which change when a CA is renewed. */
@@ -37,9 +37,9 @@ export const MANAGED = { 'app.kubernetes.io/managed-by': 'barnabas' } as const;
  * Replaces the contents of the user's Secret with the values that `make` derives from the current ones. Rejects if a
  * Secret with that name has another owner.
  */
-export async function keepSecret<Values extends SecretValues>(
+export async function ensureSecret<Values extends SecretValues>(
   resource: Resource,
-  { api, namespace }: Pick<OwnSecretOptions, 'api' | 'namespace'>,
+  { api, namespace }: Pick<ManagedSecretOptions, 'api' | 'namespace'>,
   make: (has: (key: string) => Buffer) => Values | Promise<Values>,
 ): Promise<Values> {
   const path = `/api/v1/namespaces/${namespace}/secrets`;
@@ -85,12 +85,12 @@ export function findSecret(api: KubernetesApi, path: string): Promise<SecretReso
 }
 
 /** Returns the generated password of a user that declares none. */
-export async function ownPassword(user: string, resource: Resource, options: OwnSecretOptions): Promise<string> {
+export async function generatedPassword(user: string, resource: Resource, options: ManagedSecretOptions): Promise<string> {
   const settings = options.settings();
-  const { password } = await keepSecret(resource, options, (has) => {
+  const { password } = await ensureSecret(resource, options, (has) => {
     const known = has('password').toString('utf8');
     const own = known === '' ? makePassword() : known;
-    const login = loginOf(user, own, settings);
+    const login = saslSettingsOf(user, own, settings);
     const { 'sasl.jaas.config': jaas } = login;
     return {
       username: user,
@@ -106,7 +106,7 @@ export async function ownPassword(user: string, resource: Resource, options: Own
  * Uses the operator's own mechanism, which the listener is known to accept. For SCRAM, the user's credential is
  * SHA-512.
  */
-function loginOf(user: string, password: string, settings: ClientSettings): ClientSettings {
+function saslSettingsOf(user: string, password: string, settings: ClientSettings): ClientSettings {
   if (settings['security.protocol']?.startsWith('SASL_') !== true) return {};
   const isPlain = settings['sasl.mechanism'] === 'PLAIN';
   const login = isPlain ? 'plain.PlainLoginModule' : 'scram.ScramLoginModule';

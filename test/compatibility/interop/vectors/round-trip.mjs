@@ -57,10 +57,10 @@ const java = spawnSync('mvn', ['-q', '-B', 'compile', 'exec:java', '-Dexec.mainC
 });
 if (java.status !== 0) throw new Error(`Java ended with ${java.status}: ${java.stdout.slice(0, 2000)}`);
 // Maven may put colour codes in front of the first line.
-const answers = java.stdout.split('\n').flatMap((line) => /\{.*\}$/.exec(line)?.[0] ?? []);
-deepStrictEqual(answers.length, batches.length, 'Java reads every batch');
+const responses = java.stdout.split('\n').flatMap((line) => /\{.*\}$/.exec(line)?.[0] ?? []);
+deepStrictEqual(responses.length, batches.length, 'Java reads every batch');
 for (const [index, batch] of batches.entries())
-  deepStrictEqual(JSON.parse(answers[index]), asJava(batch), `batch ${index}`);
+  deepStrictEqual(JSON.parse(responses[index]), asJava(batch), `batch ${index}`);
 console.log(`Java read ${batches.length} batches as they were built`);
 
 /** A batch in the JSON format of BatchJson.java. */

@@ -16,7 +16,7 @@ export const UNKNOWN_ID = 'AAAAAAAAAAAAAAAAAAAABw';
 export const NOW = Date.now();
 const SILENT_MS = 20_000;
 
-export class Asker {
+export class RawKafkaClient {
   readonly kept = new Map<string, unknown>();
   readonly #socket: Socket;
   #received = Buffer.alloc(0);
@@ -40,16 +40,16 @@ export class Asker {
         throw new Error(`${name} in version ${version} gets no answer`, { cause });
       });
     }
-    const answer = this.#received.subarray(8 + tags.length);
+    const response = this.#received.subarray(8 + tags.length);
     this.#received = Buffer.alloc(0);
-    return readResponse(key, version, new KafkaReader(answer));
+    return readResponse(key, version, new KafkaReader(response));
   }
 
   /** Sends a request, and records the response under the title. */
   async keep<N extends Name>(title: string, name: N, request: Request<N>, version?: number): Promise<Response<N>> {
-    const answer = await this.ask(name, request, version);
-    this.kept.set(`${name} ${title}`, answer);
-    return answer;
+    const response = await this.ask(name, request, version);
+    this.kept.set(`${name} ${title}`, response);
+    return response;
   }
 
   /** Returns the topic id once its partitions have leaders. */

@@ -5,15 +5,15 @@
 import { installPeers } from '../../../bench/kafka/peers.js';
 import { KafkaServer } from '../../../bench/kafka/servers.js';
 import { reservePorts, Nodes } from '../../../support/nodes.js';
-import { askAsAdministrator } from './administration.js';
-import { Asker } from './asker.js';
-import { askAsGroups } from './groups.js';
-import { askOfLogs } from './logs.js';
-import { askAsProducers } from './producers.js';
-import { askOfShareState } from './share-state.js';
+import { sendAdminRequests } from './administration.js';
+import { RawKafkaClient } from './asker.js';
+import { sendGroupRequests } from './groups.js';
+import { sendLogRequests } from './logs.js';
+import { sendProducerRequests } from './producers.js';
+import { sendShareStateRequests } from './share-state.js';
 
 /** Fields that always differ between clusters. */
-const OWN = /(Message|[tT]opicId|[mM]emberId|producerId|clusterId|\.port|\.leader|StartTimeMs|throttleTimeMs)$/;
+const CLUSTER_SPECIFIC_FIELDS = /(Message|[tT]opicId|[mM]emberId|producerId|clusterId|\.port|\.leader|StartTimeMs|throttleTimeMs)$/;
 
 /** Keyed by request name, title and field. */
 const KNOWN: readonly (readonly [RegExp, string])[] = [
@@ -35,7 +35,7 @@ const KNOWN: readonly (readonly [RegExp, string])[] = [
   [/^unregisterController 77:/, 'controllers are not registered, so that none is left after it has left the quorum'],
 ];
 
-export async function compareAnswers(step: (text: string) => void): Promise<readonly string[]> {
+export async function compareResponses(step: (text: string) => void): Promise<readonly string[]> {
   installPeers();
   const nodes = new Nodes({ productDefaults: true });
   const kafka = new KafkaServer(nodes.root);
@@ -44,9 +44,9 @@ export async function compareAnswers(step: (text: string) => void): Promise<read
     await nodes.start({ name: 'node', config: { 'kafka.listener': address, 'group.initial.rebalance.delay.ms': 0 } });
     await kafka.launch();
     await kafka.serving();
-    const [theirs, ours] = await Promise.all([answersAt(kafka.bootstrap), answersAt(address)]);
+    const [theirs, ours] = await Promise.all([responsesAt(kafka.bootstrap), responsesAt(address)]);
     const differing = [...new Set([...theirs.fields.keys(), ...ours.fields.keys()])].filter(
-      (field) => !OWN.test(field) && theirs.fields.get(field) !== ours.fields.get(field),
+      (field) => !CLUSTER_SPECIFIC_FIELDS.test(field) && theirs.fields.get(field) !== ours.fields.get(field),
     );
     step(`answers: ${theirs.count} answers with ${theirs.fields.size} fields are compared`);
     const unknown = differing.filter((field) => !KNOWN.some(([pattern]) => pattern.test(field)));
@@ -57,14 +57,14 @@ export async function compareAnswers(step: (text: string) => void): Promise<read
   }
 }
 
-async function answersAt(address: string) {
-  const asker = new Asker(address);
+async function responsesAt(address: string) {
+  const kafkaClient = new RawKafkaClient(address);
   try {
-    for (const part of [askOfLogs, askAsProducers, askAsGroups, askAsAdministrator, askOfShareState]) await part(asker);
-    const fields = new Map([...asker.kept].flatMap(([title, answer]) => fieldsOf(`${title}:`, answer)));
-    return { count: asker.kept.size, fields };
+    for (const part of [sendLogRequests, sendProducerRequests, sendGroupRequests, sendAdminRequests, sendShareStateRequests]) await part(kafkaClient);
+    const fields = new Map([...kafkaClient.kept].flatMap(([title, response]) => fieldsOf(`${title}:`, response)));
+    return { count: kafkaClient.kept.size, fields };
   } finally {
-    asker.close();
+    kafkaClient.close();
   }
 }
 

@@ -1,21 +1,21 @@
 /** Edge cases of the requests that write, read and search partitions. */
 import { batchOf, NOW, toWrite, UNKNOWN_ID } from './asker.js';
-import type { Asker, Request } from './asker.js';
+import type { RawKafkaClient, Request } from './asker.js';
 
 const TOPIC = 'log';
 /** The last version of Produce that uses topic names. */
 const BY_NAME = 12;
 
 /** Partitions 0 and 1 get four batches of two records and about 1,080 bytes; 2 stays empty. */
-export async function askOfLogs(asker: Asker): Promise<void> {
-  const topicId = await asker.topic(TOPIC, 3, { 'max.message.bytes': '5000' });
-  await write(asker);
-  for (const version of [4, 11, 12, 18]) await read(asker, topicId, version);
-  await search(asker);
+export async function sendLogRequests(kafkaClient: RawKafkaClient): Promise<void> {
+  const topicId = await kafkaClient.topic(TOPIC, 3, { 'max.message.bytes': '5000' });
+  await write(kafkaClient);
+  for (const version of [4, 11, 12, 18]) await read(kafkaClient, topicId, version);
+  await search(kafkaClient);
 }
 
-async function write(asker: Asker): Promise<void> {
-  const keep = (title: string, request: Request<'produce'>) => asker.keep(title, 'produce', request, BY_NAME);
+async function write(kafkaClient: RawKafkaClient): Promise<void> {
+  const keep = (title: string, request: Request<'produce'>) => kafkaClient.keep(title, 'produce', request, BY_NAME);
   for (const partition of [0, 1]) {
     for (const ms of [0, 10, 20, 30]) {
       await keep(`${partition} at ${ms}`, toWrite(TOPIC, partition, batchOf([500, 500], {}, NOW + ms)));
@@ -29,7 +29,7 @@ async function write(asker: Asker): Promise<void> {
   await keep('no batch', toWrite(TOPIC, 2, Buffer.alloc(0)));
   await keep('far ahead', toWrite(TOPIC, 2, batchOf([1], {}, 2 * NOW)));
   const topicData = [{ topicId: UNKNOWN_ID, partitionData: [{ index: 0, records: batchOf([1]) }] }];
-  await asker.keep('unknown id', 'produce', { acks: -1, timeoutMs: 5_000, topicData });
+  await kafkaClient.keep('unknown id', 'produce', { acks: -1, timeoutMs: 5_000, topicData });
 }
 
 const at = (partition: number, fetchOffset: number, partitionMaxBytes = 1e6) => ({
@@ -39,19 +39,19 @@ const at = (partition: number, fetchOffset: number, partitionMaxBytes = 1e6) => 
 });
 type Place = ReturnType<typeof at> & { readonly currentLeaderEpoch?: number; readonly lastFetchedEpoch?: number };
 
-async function read(asker: Asker, topicId: string, version: number): Promise<void> {
+async function read(kafkaClient: RawKafkaClient, topicId: string, version: number): Promise<void> {
   const fetch = (partitions: readonly Place[], terms: Request<'fetch'>) => {
     const topics = partitions.length === 0 ? [] : [{ topic: TOPIC, topicId, partitions }];
     const usual = { maxWaitMs: 200, minBytes: 1, maxBytes: 1e7, sessionEpoch: -1 };
-    return asker.ask('fetch', { ...usual, topics, ...terms }, version);
+    return kafkaClient.ask('fetch', { ...usual, topics, ...terms }, version);
   };
   const keep = async (title: string, partitions: readonly Place[], terms: Request<'fetch'> = {}) => {
     const began = performance.now();
-    const answer = await fetch(partitions, terms);
+    const response = await fetch(partitions, terms);
     const { maxWaitMs = 0 } = terms;
     const hasWaited = maxWaitMs >= 1_000 && performance.now() - began >= maxWaitMs - 10;
-    asker.kept.set(`fetch ${version} ${title}`, { ...answer, sessionId: answer.sessionId !== 0, hasWaited });
-    return answer;
+    kafkaClient.kept.set(`fetch ${version} ${title}`, { ...response, sessionId: response.sessionId !== 0, hasWaited });
+    return response;
   };
   await keep('all', [at(0, 0), at(1, 3)]);
   await keep('limit of partitions', [at(0, 0, 2_300), at(1, 0, 2_300)]);
@@ -84,7 +84,7 @@ async function read(asker: Asker, topicId: string, version: number): Promise<voi
   await keep('session that has ended', [], { sessionId, sessionEpoch: 6 });
 }
 
-async function search(asker: Asker): Promise<void> {
+async function search(kafkaClient: RawKafkaClient): Promise<void> {
   for (const partition of [0, 2, 9]) {
     for (const [leaderEpoch, currentLeaderEpoch] of [
       [0, -1],
@@ -93,15 +93,15 @@ async function search(asker: Asker): Promise<void> {
       [0, 4],
     ]) {
       const topics = [{ topic: TOPIC, partitions: [{ partition, leaderEpoch, currentLeaderEpoch }] }];
-      await asker.keep(`${partition}: ${leaderEpoch} in ${currentLeaderEpoch}`, 'offsetForLeaderEpoch', { topics });
+      await kafkaClient.keep(`${partition}: ${leaderEpoch} in ${currentLeaderEpoch}`, 'offsetForLeaderEpoch', { topics });
     }
     for (const timestamp of [-1, -2, -3, -4, -5, -6, 0, NOW + 11, NOW + 999]) {
       const topics = [{ name: TOPIC, partitions: [{ partitionIndex: partition, timestamp }] }];
-      await asker.keep(`${partition} at ${timestamp}`, 'listOffsets', { replicaId: -1, timeoutMs: 5_000, topics });
+      await kafkaClient.keep(`${partition} at ${timestamp}`, 'listOffsets', { replicaId: -1, timeoutMs: 5_000, topics });
     }
   }
   for (const offset of [3, 99, -5, -1]) {
     const topics = [{ name: TOPIC, partitions: [{ partitionIndex: 1, offset }] }];
-    await asker.keep(`before ${offset}`, 'deleteRecords', { topics, timeoutMs: 5_000 });
+    await kafkaClient.keep(`before ${offset}`, 'deleteRecords', { topics, timeoutMs: 5_000 });
   }
 }

@@ -1,16 +1,16 @@
 /** The requests that Kafka's brokers and mirrors send to a share coordinator. */
 import { waitFor } from '../../../support/until.js';
 import { UNKNOWN_ID } from './asker.js';
-import type { Asker } from './asker.js';
+import type { RawKafkaClient } from './asker.js';
 
 const SHARE_COORDINATOR = 2;
 /** The coordinator is loading, unavailable, or on another broker. */
 const COORDINATOR_ERRORS = [14, 15, 16];
 const [AVAILABLE, ACKNOWLEDGED] = [0, 2];
 
-export async function askOfShareState(asker: Asker): Promise<void> {
+export async function sendShareStateRequests(kafkaClient: RawKafkaClient): Promise<void> {
   const groupId = 'state';
-  const id = await asker.topic('shared', 2);
+  const id = await kafkaClient.topic('shared', 2);
   const of = <P>(fields: P, partition = 0, topicId = id) => ({
     groupId,
     topics: [{ topicId, partitions: [{ partition, ...fields }] }],
@@ -22,14 +22,14 @@ export async function askOfShareState(asker: Asker): Promise<void> {
     [UNKNOWN_ID, 0],
   ] as const) {
     await waitFor('the share coordinator', async () => {
-      await asker.ask('findCoordinator', { keyType: SHARE_COORDINATOR, coordinatorKeys: [`${groupId}:${id}:0`] });
-      const { results } = await asker.ask('readShareGroupStateSummary', of({}, partition, topicId));
+      await kafkaClient.ask('findCoordinator', { keyType: SHARE_COORDINATOR, coordinatorKeys: [`${groupId}:${id}:0`] });
+      const { results } = await kafkaClient.ask('readShareGroupStateSummary', of({}, partition, topicId));
       return !COORDINATOR_ERRORS.includes(results[0]?.partitions[0]?.errorCode ?? 0);
     });
   }
-  const look = async (title: string): Promise<void> => {
-    await asker.keep(title, 'readShareGroupState', of({}));
-    await asker.keep(title, 'readShareGroupStateSummary', of({}));
+  const recordState = async (title: string): Promise<void> => {
+    await kafkaClient.keep(title, 'readShareGroupState', of({}));
+    await kafkaClient.keep(title, 'readShareGroupStateSummary', of({}));
   };
   const batch = (firstOffset: number, lastOffset: number, deliveryState: number, deliveryCount: number) => {
     return { firstOffset, lastOffset, deliveryState, deliveryCount };
@@ -40,14 +40,14 @@ export async function askOfShareState(asker: Asker): Promise<void> {
     deliveryCompleteCount: number,
     stateBatches: ReturnType<typeof batch>[],
   ) => {
-    await asker.keep(title, 'writeShareGroupState', of({ startOffset, deliveryCompleteCount, stateBatches }));
-    await look(title);
+    await kafkaClient.keep(title, 'writeShareGroupState', of({ startOffset, deliveryCompleteCount, stateBatches }));
+    await recordState(title);
   };
-  await look('not begun');
-  await asker.keep('not begun', 'deleteShareGroupState', of({}));
-  await asker.keep('not begun', 'writeShareGroupState', of({ startOffset: -1, stateBatches: [] }));
-  await asker.keep('first', 'initializeShareGroupState', of({ startOffset: 10 }));
-  await look('initialized');
+  await recordState('not begun');
+  await kafkaClient.keep('not begun', 'deleteShareGroupState', of({}));
+  await kafkaClient.keep('not begun', 'writeShareGroupState', of({ startOffset: -1, stateBatches: [] }));
+  await kafkaClient.keep('first', 'initializeShareGroupState', of({ startOffset: 10 }));
+  await recordState('initialized');
   await write('over two pages', -1, 51, [batch(12, 14, AVAILABLE, 2), batch(250, 300, ACKNOWLEDGED, 1)]);
   await write('more deliveries', -1, 51, [batch(14, 16, AVAILABLE, 3)]);
   await write('fewer deliveries', -1, 51, [batch(12, 16, AVAILABLE, 1)]);
@@ -58,14 +58,14 @@ export async function askOfShareState(asker: Asker): Promise<void> {
     ['below 0', -1, id],
     ['no topic', 0, UNKNOWN_ID],
   ] as const) {
-    await asker.keep(title, 'initializeShareGroupState', of({ startOffset: 0 }, partition, topicId));
-    await asker.keep(title, 'readShareGroupState', of({}, partition, topicId));
-    await asker.keep(title, 'readShareGroupStateSummary', of({}, partition, topicId));
-    await asker.keep(title, 'writeShareGroupState', of({ startOffset: 0, stateBatches: [] }, partition, topicId));
-    await asker.keep(title, 'deleteShareGroupState', of({}, partition, topicId));
+    await kafkaClient.keep(title, 'initializeShareGroupState', of({ startOffset: 0 }, partition, topicId));
+    await kafkaClient.keep(title, 'readShareGroupState', of({}, partition, topicId));
+    await kafkaClient.keep(title, 'readShareGroupStateSummary', of({}, partition, topicId));
+    await kafkaClient.keep(title, 'writeShareGroupState', of({ startOffset: 0, stateBatches: [] }, partition, topicId));
+    await kafkaClient.keep(title, 'deleteShareGroupState', of({}, partition, topicId));
   }
-  await asker.keep('again', 'initializeShareGroupState', of({ startOffset: 5 }));
-  await look('initialized again');
-  await asker.keep('begun', 'deleteShareGroupState', of({}));
-  await asker.keep('deleted', 'readShareGroupStateSummary', of({}));
+  await kafkaClient.keep('again', 'initializeShareGroupState', of({ startOffset: 5 }));
+  await recordState('initialized again');
+  await kafkaClient.keep('begun', 'deleteShareGroupState', of({}));
+  await kafkaClient.keep('deleted', 'readShareGroupStateSummary', of({}));
 }

@@ -11,7 +11,7 @@ import type { ProcessLock } from '../process-lock.js';
 import { endOnUnhandledErrors, serveUntil } from '../serve-until.js';
 import { startNode } from '../start-node.js';
 import { fromPlainLayer } from './messages.js';
-import type { BrokerNews, BrokerOrder } from './messages.js';
+import type { BrokerEvent, BrokerCommand } from './messages.js';
 
 /** The grace period for a signal that did not come through the parent node. */
 const GRACE_MS = 30_000;
@@ -20,18 +20,18 @@ const GRACE_OF_ORPHANS_MS = 2_000;
 /** Everything is closed once the broker has stopped. The process exits even if a handle remains open. */
 const LINGER_MS = 2_000;
 
-type StartOrder = BrokerOrder & { readonly order: 'start' };
+type StartOrder = BrokerCommand & { readonly order: 'start' };
 
 export function liveAsBroker(): void {
   const stopRequested = deferred<number>();
   let metrics: PrometheusMetrics | undefined;
   process.on('message', (message) => {
-    const order = message as BrokerOrder;
+    const order = message as BrokerCommand;
     if (order.order === 'stop') stopRequested.resolve(order.graceMs);
-    else if (order.order === 'answer') void tell({ news: 'answer', request: order.request });
+    else if (order.order === 'answer') void send({ news: 'answer', request: order.request });
     else if (order.order === 'metrics') {
       const { request } = order;
-      void metrics?.expose().then((page) => tell({ news: 'metrics', request, page }));
+      void metrics?.expose().then((page) => send({ news: 'metrics', request, page }));
     } else {
       metrics = new PrometheusMetrics({ processMetrics: true, labels: { node_id: String(order.nodeId) } });
       void live(order, metrics, stopRequested.promise).then(end);
@@ -63,13 +63,13 @@ async function live(order: StartOrder, metrics: PrometheusMetrics, stopRequested
       signal: stopped.signal,
     });
     const address = node.addresses.get('broker');
-    if (address !== undefined) await tell({ news: 'serves', address });
-    void node.ready.then(() => tell({ news: 'ready' }));
+    if (address !== undefined) await send({ news: 'serves', address });
+    void node.ready.then(() => send({ news: 'ready' }));
     return await serveUntil(node, { stopRequested, graceMs: GRACE_MS, logger });
   } catch (error) {
     if (stopped.signal.aborted) return EXIT_OK;
     const message = error instanceof Error ? error.message : String(error);
-    await tell({ news: 'failed', message, code: codeOf(error) });
+    await send({ news: 'failed', message, code: codeOf(error) });
     return EXIT_FAILED;
   } finally {
     lock?.release();
@@ -84,7 +84,7 @@ function lockBroker(dataDir: string, nodeId: number): Promise<ProcessLock> {
 }
 
 /** Resolves when the message has been sent, or the channel is closed. */
-function tell(news: BrokerNews): Promise<void> {
+function send(news: BrokerEvent): Promise<void> {
   return new Promise((resolve) => {
     if (process.connected) process.send?.(news, undefined, undefined, () => resolve());
     else resolve();

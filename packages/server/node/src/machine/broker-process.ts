@@ -15,7 +15,7 @@ import { deferred } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
 import type { Address } from '@barnabas/common/config';
 import { THREAD_POOL_SIZE } from '../runtime-tuning.js';
-import type { BrokerNews, BrokerOrder } from './messages.js';
+import type { BrokerEvent, BrokerCommand } from './messages.js';
 
 export interface ProcessEnd {
   /** A human-readable reason. */
@@ -33,7 +33,7 @@ export interface BrokerProcess {
   /** The broker's metrics; undefined if it does not respond. */
   metrics(): Promise<string | undefined>;
   /** Whether the process is still responsive. */
-  answers(): Promise<boolean>;
+  isResponsive(): Promise<boolean>;
   /** Kills the process immediately. */
   kill(): void;
   /** Resolves when the process has exited, gracefully if it can do so within `graceMs`. */
@@ -42,15 +42,15 @@ export interface BrokerProcess {
 
 /** How long after its grace period a stopping process is killed. */
 const KILL_AFTER_GRACE_MS = 5_000;
-const ANSWER_TIMEOUT_MS = 5_000;
+const RESPONSE_TIMEOUT_MS = 5_000;
 const MiB = 1024 * 1024;
-const LEAST_HEAP_BYTES = 256 * MiB;
+const MIN_HEAP_BYTES = 256 * MiB;
 
 /** src/ and dist/ are at the same depth, and only the compiled files can be run. */
 const PROGRAM = path.join(__dirname, '..', '..', 'dist', 'machine', 'broker-main.js');
 
 /** `count`: how many brokers share the machine's memory. */
-export function startBrokerProcess(order: BrokerOrder & { readonly order: 'start' }, count: number): BrokerProcess {
+export function startBrokerProcess(order: BrokerCommand & { readonly order: 'start' }, count: number): BrokerProcess {
   const child = spawn(process.execPath, [...process.execArgv, ...heapOptions(count), PROGRAM], {
     stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
     serialization: 'advanced',
@@ -60,7 +60,7 @@ export function startBrokerProcess(order: BrokerOrder & { readonly order: 'start
   });
   child.stderr?.pipe(wholeLines()).pipe(process.stderr, { end: false });
   const broker = new SpawnedBroker(child);
-  broker.tell(order);
+  broker.send(order);
   return broker;
 }
 
@@ -69,7 +69,7 @@ function heapOptions(count: number): readonly string[] {
   const given = [...process.execArgv, process.env['NODE_OPTIONS'] ?? ''].join(' ');
   if (/--max[-_]old[-_]space[-_]size/.test(given)) return [];
   const memory = Math.min(os.totalmem(), process.constrainedMemory() || Infinity);
-  const bytes = Math.min(getHeapStatistics().heap_size_limit, Math.max(LEAST_HEAP_BYTES, memory / 2 / count));
+  const bytes = Math.min(getHeapStatistics().heap_size_limit, Math.max(MIN_HEAP_BYTES, memory / 2 / count));
   return [`--max-old-space-size=${Math.floor(bytes / MiB)}`];
 }
 
@@ -93,11 +93,11 @@ class SpawnedBroker implements BrokerProcess {
   readonly #ready: Deferred<void> = deferred<void>();
   readonly #asked = new Map<number, (page: string | undefined) => void>();
   #requests = 0;
-  #isOver = false;
+  #isDone = false;
   #failure: ProcessEnd | undefined;
 
   constructor(private readonly child: ChildProcess) {
-    child.on('message', (message) => this.#hear(message as BrokerNews));
+    child.on('message', (message) => this.#handleMessage(message as BrokerEvent));
     // Ignore errors from sending to a dead process. Its exit is handled instead.
     child.on('error', () => {});
     const exited = once(child, 'exit').then(([code, signal]: (number | string | null)[]) => {
@@ -111,8 +111,8 @@ class SpawnedBroker implements BrokerProcess {
       return child.pid === undefined ? { reason: `could not be started: ${error?.message}`, code: undefined } : exited;
     });
     this.ended = Promise.race([exited, notSpawned]).then((end) => {
-      this.#isOver = true;
-      for (const answer of this.#asked.values()) answer(undefined);
+      this.#isDone = true;
+      for (const response of this.#asked.values()) response(undefined);
       return this.#failure ?? end;
     });
   }
@@ -130,43 +130,43 @@ class SpawnedBroker implements BrokerProcess {
   }
 
   metrics(): Promise<string | undefined> {
-    return this.#ask('metrics');
+    return this.#request('metrics');
   }
 
-  async answers(): Promise<boolean> {
-    return (await this.#ask('answer')) !== undefined;
+  async isResponsive(): Promise<boolean> {
+    return (await this.#request('answer')) !== undefined;
   }
 
   kill(): void {
     this.child.kill('SIGKILL');
   }
 
-  async #ask(order: 'metrics' | 'answer'): Promise<string | undefined> {
-    if (this.#isOver) return undefined;
+  async #request(order: 'metrics' | 'answer'): Promise<string | undefined> {
+    if (this.#isDone) return undefined;
     const request = this.#requests++;
-    const answer = deferred<string | undefined>();
-    const timer = setTimeout(() => answer.resolve(undefined), ANSWER_TIMEOUT_MS);
-    this.#asked.set(request, (text) => answer.resolve(text));
-    this.tell({ order, request });
-    const text = await answer.promise;
+    const response = deferred<string | undefined>();
+    const timer = setTimeout(() => response.resolve(undefined), RESPONSE_TIMEOUT_MS);
+    this.#asked.set(request, (text) => response.resolve(text));
+    this.send({ order, request });
+    const text = await response.promise;
     clearTimeout(timer);
     this.#asked.delete(request);
     return text;
   }
 
   async stop(graceMs: number): Promise<void> {
-    if (this.#isOver) return;
-    this.tell({ order: 'stop', graceMs });
+    if (this.#isDone) return;
+    this.send({ order: 'stop', graceMs });
     const timer = setTimeout(() => this.kill(), graceMs + KILL_AFTER_GRACE_MS);
     await this.ended;
     clearTimeout(timer);
   }
 
-  tell(order: BrokerOrder): void {
+  send(order: BrokerCommand): void {
     if (this.child.connected) this.child.send(order, () => {});
   }
 
-  #hear(message: BrokerNews): void {
+  #handleMessage(message: BrokerEvent): void {
     switch (message.news) {
       case 'serves':
         return this.#serves.resolve(message.address);

@@ -32,7 +32,7 @@ class FakeProcess implements BrokerProcess {
 
   hangs = false;
 
-  answers(): Promise<boolean> {
+  isResponsive(): Promise<boolean> {
     return Promise.resolve(!this.hangs);
   }
 
@@ -80,7 +80,7 @@ test('is ready when all brokers are, and exports the metrics of all', async () =
     [1, 100],
     [1001, 101],
   ]);
-  const page = brokers.pageWith({ contentType: 'text', expose: () => Promise.resolve('# HELP up Up.\nup 1\n') });
+  const page = brokers.mergedMetricsPage({ contentType: 'text', expose: () => Promise.resolve('# HELP up Up.\nup 1\n') });
   expect(await page.expose()).toBe('# HELP up Up.\nup 1\nup{node_id="1"} 1\nup{node_id="1001"} 1\n');
   await brokers.stop(0);
 });

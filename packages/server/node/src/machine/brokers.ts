@@ -16,7 +16,7 @@ import { mergePages } from './metrics.js';
 import type { MachineBroker } from './plan.js';
 
 const PAUSES = { minMs: 500, maxMs: 30_000 };
-const LOOK_MS = 10_000;
+const LIVENESS_CHECK_INTERVAL_MS = 10_000;
 /** The same tolerance that the Kubernetes liveness probe gives the node. */
 const SILENT_MS = 60_000;
 
@@ -33,7 +33,7 @@ export interface RunningBroker {
   readonly address: Address;
 }
 
-interface Kept {
+interface SupervisedBroker {
   readonly broker: MachineBroker;
   readonly backoff: Backoff;
   readonly firstServes: Deferred<void>;
@@ -47,7 +47,7 @@ interface Kept {
 export class MachineBrokers implements Role {
   readonly name = 'broker';
   readonly services = [];
-  readonly #kept: readonly Kept[];
+  readonly #supervised: readonly SupervisedBroker[];
   readonly #failed: Deferred<never> = deferred<never>();
   readonly #stopping: Deferred<void> = deferred<void>();
   #isStopping = false;
@@ -55,7 +55,7 @@ export class MachineBrokers implements Role {
 
   constructor(private readonly options: MachineBrokersOptions) {
     this.#failed.promise.catch(() => {});
-    this.#kept = options.brokers.map((broker) => ({
+    this.#supervised = options.brokers.map((broker) => ({
       broker,
       isReady: false,
       backoff: new Backoff(PAUSES, options.environment.random),
@@ -70,56 +70,56 @@ export class MachineBrokers implements Role {
 
   /** Rejects with the error of a broker that cannot start. */
   async start(): Promise<void> {
-    this.#running = Promise.all(this.#kept.map((kept) => this.#keep(kept)));
-    await Promise.all(this.#kept.map(({ firstServes }) => firstServes.promise));
+    this.#running = Promise.all(this.#supervised.map((supervised) => this.#keep(supervised)));
+    await Promise.all(this.#supervised.map(({ firstServes }) => firstServes.promise));
   }
 
   async ready(): Promise<void> {
-    await Promise.all(this.#kept.map(({ firstReady }) => firstReady.promise));
+    await Promise.all(this.#supervised.map(({ firstReady }) => firstReady.promise));
   }
 
   async stop(graceMs: number): Promise<void> {
     this.#isStopping = true;
     this.#stopping.resolve();
-    await Promise.all(this.#kept.map(async ({ process }) => process?.stop(graceMs)));
+    await Promise.all(this.#supervised.map(async ({ process }) => process?.stop(graceMs)));
     await this.#running;
   }
 
   /** The brokers that are currently serving. */
   get running(): readonly RunningBroker[] {
-    return this.#kept.flatMap(({ broker: { id }, process, address }) =>
+    return this.#supervised.flatMap(({ broker: { id }, process, address }) =>
       address === undefined ? [] : [{ id, pid: process?.pid, address }],
     );
   }
 
   /** Why the machine is not ready; undefined while all its brokers are. */
   get notReady(): string | undefined {
-    const missing = this.#kept.filter(({ isReady }) => !isReady).map(({ broker }) => broker.id);
+    const missing = this.#supervised.filter(({ isReady }) => !isReady).map(({ broker }) => broker.id);
     if (missing.length === 0) return undefined;
     return `${missing.length === 1 ? 'broker' : 'brokers'} ${missing.join(', ')} not ready`;
   }
 
   /** Merges the node's own metrics with those of its brokers. */
-  pageWith(own: MetricsPage): MetricsPage {
+  mergedMetricsPage(own: MetricsPage): MetricsPage {
     return {
       contentType: own.contentType,
       expose: async () => {
-        const pages = await Promise.all([own.expose(), ...this.#kept.map(({ process }) => process?.metrics())]);
+        const pages = await Promise.all([own.expose(), ...this.#supervised.map(({ process }) => process?.metrics())]);
         return mergePages(pages.filter((page) => page !== undefined));
       },
     };
   }
 
-  async #keep(kept: Kept): Promise<void> {
+  async #keep(supervised: SupervisedBroker): Promise<void> {
     const { clock, logger } = this.options.environment;
-    const { id } = kept.broker;
+    const { id } = supervised.broker;
     let hasServed = false;
     while (!this.#isStopping) {
-      const served = await this.#runOnce(kept);
+      const served = await this.#runOnce(supervised);
       if (this.#isStopping) return;
       const { reason, code } = served.end;
       if (!hasServed && !served.hasServed) {
-        kept.firstServes.reject(new CliError(`Broker ${id} cannot start: ${reason}`, undefined, code));
+        supervised.firstServes.reject(new CliError(`Broker ${id} cannot start: ${reason}`, undefined, code));
         return;
       }
       hasServed = true;
@@ -129,7 +129,7 @@ export class MachineBrokers implements Role {
         );
         return;
       }
-      const pauseMs = kept.backoff.afterEnd(clock.monotonic());
+      const pauseMs = supervised.backoff.afterEnd(clock.monotonic());
       const action = `it will be restarted in ${(pauseMs / 1_000).toFixed(1)} s; if this recurs, check its earlier log lines`;
       logger.warn('Broker process exited', { action, nodeId: id, reason });
       await this.#pause(pauseMs);
@@ -137,51 +137,51 @@ export class MachineBrokers implements Role {
   }
 
   /** Runs the broker until its process exits. */
-  async #runOnce(kept: Kept) {
-    const process = this.options.startProcess(kept.broker);
-    kept.process = process;
+  async #runOnce(supervised: SupervisedBroker) {
+    const process = this.options.startProcess(supervised.broker);
+    supervised.process = process;
     let hasServed = false;
     void process.serves.then((address) => {
-      if (kept.process !== process) return;
+      if (supervised.process !== process) return;
       hasServed = true;
-      kept.address = address;
-      kept.firstServes.resolve();
+      supervised.address = address;
+      supervised.firstServes.resolve();
     });
     void process.ready.then(() => {
-      if (kept.process !== process) return;
-      kept.isReady = true;
-      kept.firstReady.resolve();
+      if (supervised.process !== process) return;
+      supervised.isReady = true;
+      supervised.firstReady.resolve();
     });
-    this.#watch(kept, process, this.options.environment.clock.monotonic());
+    this.#watch(supervised, process, this.options.environment.clock.monotonic());
     const end = await process.ended;
-    kept.process = kept.address = undefined;
-    kept.isReady = false;
+    supervised.process = supervised.address = undefined;
+    supervised.isReady = false;
     return { end, hasServed };
   }
 
   /** Kills a process that stays unresponsive, since it would keep its partitions without serving them. */
-  #watch(kept: Kept, process: BrokerProcess, answeredMs: number): void {
+  #watch(supervised: SupervisedBroker, process: BrokerProcess, lastResponseMs: number): void {
     const { clock, timers, logger } = this.options.environment;
-    const look = async (): Promise<void> => {
-      if (kept.process !== process || this.#isStopping) return;
-      const lastMs = (await process.answers()) ? clock.monotonic() : answeredMs;
+    const checkLiveness = async (): Promise<void> => {
+      if (supervised.process !== process || this.#isStopping) return;
+      const lastMs = (await process.isResponsive()) ? clock.monotonic() : lastResponseMs;
       if (clock.monotonic() - lastMs < SILENT_MS) {
-        this.#watch(kept, process, lastMs);
+        this.#watch(supervised, process, lastMs);
         return;
       }
       const action = 'it will be restarted; check its earlier log lines to see what blocked its event loop';
-      logger.warn('Killing unresponsive broker process', { action, nodeId: kept.broker.id });
+      logger.warn('Killing unresponsive broker process', { action, nodeId: supervised.broker.id });
       process.kill();
     };
-    const timer = timers.after(LOOK_MS, () => void look());
+    const timer = timers.after(LIVENESS_CHECK_INTERVAL_MS, () => void checkLiveness());
     void process.ended.then(() => timer.cancel());
   }
 
   /** Waits for `ms`, or until shutdown begins. */
   async #pause(ms: number): Promise<void> {
-    const over = deferred<void>();
-    const timer = this.options.environment.timers.after(ms, () => over.resolve());
-    await Promise.race([over.promise, this.#stopping.promise]);
+    const exited = deferred<void>();
+    const timer = this.options.environment.timers.after(ms, () => exited.resolve());
+    await Promise.race([exited.promise, this.#stopping.promise]);
     timer.cancel();
   }
 }

@@ -3,7 +3,7 @@ import type { Address, ConfigLayer, ConfigSource } from '@barnabas/common/config
 import type { LogLevel } from '@barnabas/common/node';
 
 /** A message from the node to a broker process. */
-export type BrokerOrder =
+export type BrokerCommand =
   | {
       readonly order: 'start';
       readonly nodeId: number;
@@ -16,7 +16,7 @@ export type BrokerOrder =
   | { readonly order: 'stop'; readonly graceMs: number };
 
 /** A message from a broker process to the node. */
-export type BrokerNews =
+export type BrokerEvent =
   | { readonly news: 'serves'; readonly address: Address }
   /** It is now safe to stop another broker. */
   | { readonly news: 'ready' }

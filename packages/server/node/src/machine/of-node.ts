@@ -10,7 +10,7 @@ import type { NodeConfig } from '../node-config.js';
 import { startBrokerProcess } from './broker-process.js';
 import { MachineBrokers } from './brokers.js';
 import { toPlainLayer } from './messages.js';
-import { brokersLeftOut, highestNumber, planBrokers } from './plan.js';
+import { orphanedBrokerIds, highestBrokerNumber, planBrokers } from './plan.js';
 import type { KafkaConfig } from './plan.js';
 
 export interface MachineOptions {
@@ -30,8 +30,8 @@ export function brokersOfMachine(options: MachineOptions): MachineBrokers | unde
   if (broker === undefined) return undefined;
   const folders = logDirectories(broker).flatMap(foldersIn);
   // A machine that now has fewer processors still holds the logs of all its earlier brokers.
-  const count = wanted === 'auto' ? Math.max(usableProcessors(), highestNumber(folders)) : wanted;
-  for (const id of brokersLeftOut(broker, count, folders)) {
+  const count = wanted === 'auto' ? Math.max(usableProcessors(), highestBrokerNumber(folders)) : wanted;
+  for (const id of orphanedBrokerIds(broker, count, folders)) {
     const action = `raise barnabas.brokers.per.machine, or start that broker and run "barnabas brokers decommission ${id}"; until then, its directory may hold the only copy of some partitions`;
     environment.logger.warn('Found logs of a broker that is not started on this machine', { action, nodeId: id });
   }

@@ -1,6 +1,6 @@
 import { brokerConfig } from '@barnabas/broker';
 import fc from 'fast-check';
-import { brokersLeftOut, highestNumber, planBrokers } from './plan.js';
+import { orphanedBrokerIds, highestBrokerNumber, planBrokers } from './plan.js';
 
 const configOf = (values: Readonly<Record<string, string>>) =>
   brokerConfig.parse({ 'node.id': 2, 'log.dir': '/data/broker', 'controller.quorum.voters': '1@c:7800', ...values });
@@ -87,6 +87,6 @@ test.each([
 
 test('detects the logs of brokers that are no longer started', () => {
   const names = ['checkpoints', 'broker-2', 'broker-4', 'broker-3', 't-0.AAAAAAAAAAAAAAAAAAAAAA', 'broker-4'];
-  expect(brokersLeftOut(configOf({}), 2, names)).toEqual([2002, 3002]);
-  expect([highestNumber(names), highestNumber([])]).toEqual([4, 1]);
+  expect(orphanedBrokerIds(configOf({}), 2, names)).toEqual([2002, 3002]);
+  expect([highestBrokerNumber(names), highestBrokerNumber([])]).toEqual([4, 1]);
 });

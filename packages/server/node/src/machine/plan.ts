@@ -40,12 +40,12 @@ const KAFKA = 'kafka.listener';
 /** Throws a CliError where ids or ports would collide. */
 export function planBrokers(config: SharedConfig, count: number, kafka: KafkaConfig): readonly MachineBroker[] {
   if (config['node.id'] >= ID_STEP) {
-    throw refusal(
+    throw configError(
       `node.id must be below ${ID_STEP} on a machine with several brokers, not ${config['node.id']}. Additional brokers use ids from ${ID_STEP} up (${ID_STEP + 1} is the second broker of node 1).`,
     );
   }
-  const ofKafka = kafka['kafka.listener'];
-  const all = [...config.listeners, ...(ofKafka ? [{ ...ofKafka, name: KAFKA }] : [])];
+  const kafkaListener = kafka['kafka.listener'];
+  const all = [...config.listeners, ...(kafkaListener ? [{ ...kafkaListener, name: KAFKA }] : [])];
   const steps = portSteps(all);
   checkPorts(all, steps, count);
   return Array.from({ length: count }, (_, index) => {
@@ -54,7 +54,7 @@ export function planBrokers(config: SharedConfig, count: number, kafka: KafkaCon
       port: one.port === 0 ? 0 : one.port + index * (steps.get(name) ?? 1),
     });
     const listeners = (all: readonly Listener[] | null) => all?.map((one) => moved(one, one.name)) ?? null;
-    const ofClients = (key: keyof KafkaConfig) => {
+    const clientListenerValue = (key: keyof KafkaConfig) => {
       const address = kafka[key];
       return gatewayConfig.format(key, address && moved(address, KAFKA));
     };
@@ -64,8 +64,8 @@ export function planBrokers(config: SharedConfig, count: number, kafka: KafkaCon
         'node.id': String(idOf(config, index + 1)),
         listeners: brokerConfig.format('listeners', listeners(config.listeners) ?? []),
         'advertised.listeners': brokerConfig.format('advertised.listeners', listeners(config['advertised.listeners'])),
-        'kafka.listener': ofClients('kafka.listener'),
-        'kafka.advertised.listener': ofClients('kafka.advertised.listener'),
+        'kafka.listener': clientListenerValue('kafka.listener'),
+        'kafka.advertised.listener': clientListenerValue('kafka.advertised.listener'),
         ...logsOf(config, index + 1),
       },
     };
@@ -73,7 +73,7 @@ export function planBrokers(config: SharedConfig, count: number, kafka: KafkaCon
 }
 
 /** The ids of brokers beyond the first `count` that have logs on this machine, judging by its directory names. */
-export function brokersLeftOut(config: SharedConfig, count: number, names: readonly string[]): readonly number[] {
+export function orphanedBrokerIds(config: SharedConfig, count: number, names: readonly string[]): readonly number[] {
   return [...new Set(names.map(numberOf))]
     .filter((number) => number > count)
     .sort((one, other) => one - other)
@@ -81,7 +81,7 @@ export function brokersLeftOut(config: SharedConfig, count: number, names: reado
 }
 
 /** The highest number of a broker that has logs on this machine; at least 1. */
-export function highestNumber(names: readonly string[]): number {
+export function highestBrokerNumber(names: readonly string[]): number {
   return Math.max(1, ...names.map(numberOf));
 }
 
@@ -115,17 +115,17 @@ function checkPorts(listeners: readonly Listener[], steps: ReadonlyMap<string, n
       const own = port + index * (steps.get(name) ?? 1);
       const other = taken.get(formatAddress({ host, port: own }));
       if (other !== undefined && other !== name) {
-        throw refusal(
+        throw configError(
           `Cannot assign ports to ${count} brokers: listeners ${other} and ${name} would both use port ${own}. Make their ports adjacent, or leave ${count} ports between them.`,
         );
       }
       if (own > MAX_PORT)
-        throw refusal(`${count} brokers need ports up to ${own} for listener ${name}. Choose a lower port.`);
+        throw configError(`${count} brokers need ports up to ${own} for listener ${name}. Choose a lower port.`);
       taken.set(formatAddress({ host, port: own }), name);
     }
   }
 }
 
-function refusal(text: string): CliError {
+function configError(text: string): CliError {
   return new CliError(text, EXIT_USAGE, 'INVALID_CONFIG');
 }

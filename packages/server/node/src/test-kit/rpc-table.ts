@@ -63,7 +63,7 @@ const records = [{ value: Buffer.from('x') }];
 const produce = v1.ProduceRequest.create({
   entries: [{ ...place, payload: { $case: 'records', records: { records } } }],
 });
-const ofCluster = { clusterId: 'another' };
+const clusterRequest = { clusterId: 'another' };
 const asNode = 'CLUSTER_ACTION CLUSTER';
 const configs = (type: v1.ConfigResourceType) => ({ resources: [{ type }] });
 const alterConfigs = (type: v1.ConfigResourceType) => ({ resources: [{ resource: { type } }] });
@@ -244,7 +244,7 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
     ],
   }),
   ...rows(internal.ReplicationServiceDefinition, {
-    replicate: [{ parts: [{ part: { $case: 'hello', hello: ofCluster } }] }, asNode],
+    replicate: [{ parts: [{ part: { $case: 'hello', hello: clusterRequest } }] }, asNode],
   }),
   ...rows(internal.TransactionParticipantServiceDefinition, {
     addToTransaction: [{ transactionalId: GONE }, asNode],
@@ -252,7 +252,7 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
     expireTransactions: [{}, asNode],
   }),
   ...rows(internal.ControllerServiceDefinition, {
-    registerBroker: [{ brokerId: NODE, ...ofCluster }, asNode],
+    registerBroker: [{ brokerId: NODE, ...clusterRequest }, asNode],
     brokerHeartbeat: [{ brokerId: NODE }, asNode],
     watchBroker: [{ brokerId: NODE }, asNode],
     followMetadata: [{ nodeId: NODE }, asNode],
@@ -266,7 +266,7 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
     describeQuorum: [{}, asNode],
   }),
   ...rows(internal.RaftServiceDefinition, {
-    connect: [{ part: { $case: 'hello', hello: ofCluster } }, asNode],
+    connect: [{ part: { $case: 'hello', hello: clusterRequest } }, asNode],
   }),
   ...special(v1.LogServiceDefinition, ' in a transaction', {
     produce: [{ ...produce, transactionalId: GONE }, ['WRITE TOPIC', 'WRITE TRANSACTIONAL_ID']],

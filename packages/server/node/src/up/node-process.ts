@@ -24,7 +24,7 @@ export class NodeProcess implements SupervisedNode {
   readonly ready: Promise<void>;
   readonly exited: Promise<NodeExit>;
   readonly #child: ChildProcess;
-  #isOver = false;
+  #isDone = false;
 
   private constructor(
     readonly node: PlannedNode,
@@ -34,7 +34,7 @@ export class NodeProcess implements SupervisedNode {
     this.#child = child;
     this.pid = pid;
     this.exited = once(child, 'exit').then(([code, signal]: (number | string | null)[]) => {
-      this.#isOver = true;
+      this.#isDone = true;
       return { code: code as number | null, signal: signal as NodeJS.Signals | null };
     });
     this.ready = this.#waitReady();
@@ -63,7 +63,7 @@ export class NodeProcess implements SupervisedNode {
 
   /** Requests a graceful shutdown, and kills the node if it exceeds its grace period. */
   async stop(graceMs: number): Promise<void> {
-    if (this.#isOver) return;
+    if (this.#isDone) return;
     // On Windows, any signal kills the process at once.
     if (process.platform === 'win32') this.#child.stdin?.end();
     else this.#child.kill('SIGTERM');
@@ -73,7 +73,7 @@ export class NodeProcess implements SupervisedNode {
   }
 
   kill(): void {
-    if (!this.#isOver) this.#child.kill('SIGKILL');
+    if (!this.#isDone) this.#child.kill('SIGKILL');
   }
 
   /** The child prints exactly one line on standard output, when it is serving. */
@@ -88,7 +88,7 @@ export class NodeProcess implements SupervisedNode {
     if (await isReady) return;
     const { code, signal } = await this.exited;
     throw new CliError(
-      `${this.#name} exited with ${signal ?? `status ${code}`} before it was ready: ${this.#lastWords()}`,
+      `${this.#name} exited with ${signal ?? `status ${code}`} before it was ready: ${this.#lastOutput()}`,
     );
   }
 
@@ -96,7 +96,7 @@ export class NodeProcess implements SupervisedNode {
     return `${this.node.role}-${this.node.id}`;
   }
 
-  #lastWords(): string {
+  #lastOutput(): string {
     const last = readFileSync(this.node.logFile, 'utf8').trimEnd().split('\n').at(-1) ?? '';
     return last === '' ? `see ${this.node.logFile}` : `${messageOf(last)} (see ${this.node.logFile})`;
   }

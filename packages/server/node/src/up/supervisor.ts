@@ -44,7 +44,7 @@ const STOP_ORDER = ['gateway', 'broker', 'controller'] as const;
 export class Supervisor {
   readonly #options: SupervisorOptions;
   readonly #running = new Map<PlannedNode, SupervisedNode>();
-  readonly #over = new AbortController();
+  readonly #stopped = new AbortController();
   readonly #failure: Promise<never>;
   #fail: (error: unknown) => void = () => {};
   #isReady = false;
@@ -60,7 +60,7 @@ export class Supervisor {
   /** Starts everything, serves until `stopped`, stops everything. Rejects if the cluster cannot start or no node is left. */
   async run(): Promise<void> {
     const { plan, report, clusterReady } = this.#options;
-    const stop = AbortSignal.any([this.#options.stopped, this.#over.signal]);
+    const stop = AbortSignal.any([this.#options.stopped, this.#stopped.signal]);
     const stopRequested = new Promise<void>((resolve) => {
       if (stop.aborted) resolve();
       stop.addEventListener('abort', () => resolve(), { once: true });
@@ -79,7 +79,7 @@ export class Supervisor {
       // A failure after the stop request is caused by the shutdown itself.
       if (!this.#options.stopped.aborted) throw error;
     } finally {
-      this.#over.abort();
+      this.#stopped.abort();
       await this.#stopAll();
     }
   }
@@ -87,7 +87,7 @@ export class Supervisor {
   async #start(node: PlannedNode): Promise<SupervisedNode> {
     const child = await this.#options.startNode(node);
     this.#running.set(node, child);
-    if (this.#over.signal.aborted) child.kill();
+    if (this.#stopped.signal.aborted) child.kill();
     void this.#watch(node, child);
     return child;
   }
@@ -103,15 +103,15 @@ export class Supervisor {
     );
     const exit = await child.exited;
     this.#running.delete(node);
-    if (this.#over.signal.aborted || this.#options.stopped.aborted) return;
+    if (this.#stopped.signal.aborted || this.#options.stopped.aborted) return;
     report({ role, id, pid: child.pid, exited: exit.code, signal: exit.signal });
     if (restart && this.#isReady) await this.#restart(node);
     else if (this.#running.size === 0) this.#fail(new CliError('All nodes have exited'));
   }
 
   async #restart(node: PlannedNode): Promise<void> {
-    await sleep(this.#options.restartAfterMs, undefined, { signal: this.#over.signal }).catch(() => {});
-    if (this.#over.signal.aborted || this.#options.stopped.aborted) return;
+    await sleep(this.#options.restartAfterMs, undefined, { signal: this.#stopped.signal }).catch(() => {});
+    if (this.#stopped.signal.aborted || this.#options.stopped.aborted) return;
     await this.#start(node).catch(this.#fail);
   }
 

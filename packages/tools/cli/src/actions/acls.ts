@@ -42,7 +42,7 @@ interface RemoveFlags extends RuleFlags {
 
 export const list: Action<ListFlags> = async (context, _, flags) => {
   const rules = (await context.withClient(rulesInForce)).filter(
-    (rule) => isOf(rule, flags.principal) && resourceNames(flags).some((resource) => holdsFor(rule, resource)),
+    (rule) => belongsTo(rule, flags.principal) && resourceNames(flags).some((resource) => appliesTo(rule, resource)),
   );
   if (context.json) {
     context.output.json(rules);
@@ -56,7 +56,7 @@ export const list: Action<ListFlags> = async (context, _, flags) => {
 };
 
 export const add: Action<RuleFlags> = async (context, _, flags) => {
-  const rules = wordsOf(flags);
+  const rules = rulesFromFlags(flags);
   const ops = rules.map((rule) => ({ key: ruleKey(rule), value: flags.deny ? 'DENY' : 'ALLOW' }));
   // Validate all ACLs before changing anything.
   for (const { key, value } of ops) parseRule(key, value);
@@ -68,7 +68,7 @@ export const add: Action<RuleFlags> = async (context, _, flags) => {
 };
 
 export const remove: Action<RemoveFlags> = async (context, _, flags) => {
-  const given = flags.all ? undefined : wordsOf(flags);
+  const given = flags.all ? undefined : rulesFromFlags(flags);
   const rules = await context.withClient(async (client) => {
     const found = given ?? (await rulesInForce(client)).filter((rule) => isNamedBy(rule, flags)).map(toRule);
     const ops = found.map((rule) => ({ key: ruleKey(rule), op: 'delete' as const }));
@@ -80,8 +80,8 @@ export const remove: Action<RemoveFlags> = async (context, _, flags) => {
 };
 
 export const explain: Action<ExplainFlags> = async (context, _, flags) => {
-  const [resource] = resourcesOf(flags, refuse);
-  const [operation] = operationsOf(flags.operation, refuse);
+  const [resource] = resourcesOf(flags, usageError);
+  const [operation] = operationsOf(flags.operation, usageError);
   if (resource === undefined || operation === undefined)
     throw new UsageError('"acls explain" requires exactly one resource and one operation');
   const { principal, host, memberOf } = flags;
@@ -121,10 +121,10 @@ function resourceNames(flags: ListFlags): readonly (Resource | undefined)[] {
   return named.length === 0 ? [undefined] : named;
 }
 
-const isOf = (rule: v1.AccessRule, principals: readonly string[] | undefined): boolean =>
+const belongsTo = (rule: v1.AccessRule, principals: readonly string[] | undefined): boolean =>
   principals?.includes(rule.principal) ?? true;
 
-function holdsFor(rule: v1.AccessRule, resource: Resource | undefined): boolean {
+function appliesTo(rule: v1.AccessRule, resource: Resource | undefined): boolean {
   if (resource === undefined) return true;
   const [type, name] = resource;
   if (rule.resourceType !== type) return false;
@@ -134,7 +134,7 @@ function holdsFor(rule: v1.AccessRule, resource: Resource | undefined): boolean 
 
 /** An ACL that covers many topics is not removed by naming one of them. */
 const isNamedBy = (rule: v1.AccessRule, flags: RemoveFlags): boolean =>
-  isOf(rule, flags.principal) &&
+  belongsTo(rule, flags.principal) &&
   resourceNames(flags).some(
     (resource) =>
       resource === undefined ||
@@ -164,7 +164,7 @@ function stubOf(node: Parameters<Parameters<BarnabasClient['router']['callAnyNod
   return node.client(v1.AuthorizationServiceDefinition);
 }
 
-const refuse = (problem: string): Error => new UsageError(problem);
+const usageError = (problem: string): Error => new UsageError(problem);
 
 /** A resource and the operations granted on it. */
 interface Grant {
@@ -176,11 +176,11 @@ interface Grant {
 }
 
 /** Each principal is granted everything from each host. */
-function wordsOf(flags: RuleFlags): readonly AccessRule[] {
+function rulesFromFlags(flags: RuleFlags): readonly AccessRule[] {
   const { principal: principals, host: hosts = ['*'], prefixed, deny } = flags;
   const grants = grantsOf(flags);
   const rules = principals.flatMap((principal) =>
-    hosts.flatMap((host) => grants.flatMap((grant) => rulesOf(principal, { ...grant, host, prefixed, deny }, refuse))),
+    hosts.flatMap((host) => grants.flatMap((grant) => rulesOf(principal, { ...grant, host, prefixed, deny }, usageError))),
   );
   return [...new Map(rules.map((rule) => [ruleKey(rule), rule])).values()];
 }
@@ -190,10 +190,10 @@ function grantsOf(flags: RuleFlags): readonly Grant[] {
   const { topic: topics = [], group: groups = [], transactionalId: ids = [], cluster = false } = flags;
   const on = (resources: readonly Omit<Grant, 'operation'>[], operation: string) =>
     resources.map((resource): Grant => ({ ...resource, operation }));
-  const [ofTopics, ofGroups] = [topics.map((topic) => ({ topic })), groups.map((group) => ({ group }))];
-  const ofIds = ids.map((transactionalId) => ({ transactionalId }));
+  const [topicResources, groupResources] = [topics.map((topic) => ({ topic })), groups.map((group) => ({ group }))];
+  const transactionalIdResources = ids.map((transactionalId) => ({ transactionalId }));
   if (operations !== undefined) {
-    const resources = [...ofTopics, ...ofGroups, ...ofIds, ...(cluster ? [{ cluster }] : [])];
+    const resources = [...topicResources, ...groupResources, ...transactionalIdResources, ...(cluster ? [{ cluster }] : [])];
     // An ACL without a resource is rejected with an error that lists the resource options.
     return on(resources.length === 0 ? [{}] : resources, operations.join(','));
   }
@@ -202,7 +202,7 @@ function grantsOf(flags: RuleFlags): readonly Grant[] {
   if (topics.length === 0) throw new UsageError('--producer and --consumer require --topic');
   if (consumer && groups.length === 0) throw new UsageError('--consumer requires --group');
   return [
-    ...(producer ? [...on(ofTopics, 'write,describe,create'), ...on(ofIds, 'write,describe')] : []),
-    ...(consumer ? [...on(ofTopics, 'read,describe'), ...on(ofGroups, 'read')] : []),
+    ...(producer ? [...on(topicResources, 'write,describe,create'), ...on(transactionalIdResources, 'write,describe')] : []),
+    ...(consumer ? [...on(topicResources, 'read,describe'), ...on(groupResources, 'read')] : []),
   ];
 }

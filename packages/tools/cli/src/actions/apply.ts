@@ -5,7 +5,7 @@ import type { Action, CommandContext } from '../command-context.js';
 import { connectorsAt } from '../declared/connectors.js';
 import { readFiles, sourcesOf } from '../declared/document-files.js';
 import { CliError, EXIT_FAILED } from '../errors.js';
-import { asksFirst } from '../terminal/confirm.js';
+import { needsConfirmation } from '../terminal/confirm.js';
 import type { ConfirmFlags } from '../terminal/confirm.js';
 import { confirmRecordLoss } from '../topics/retention-loss.js';
 import type { ConfigChange } from '../topics/retention-loss.js';
@@ -37,14 +37,14 @@ export const diff: Action<Flags> = async (context, _args, flags) => {
 async function run(context: CommandContext, flags: Flags, dryRun: boolean) {
   const documents = readDocuments(await readFiles(context, flags.filename));
   const { declared, problems } = documents;
-  if (declared.length + problems.length === 0) throw nothingIn(flags.filename, documents);
-  const tell = (text: string) => (context.json ? undefined : context.note(text));
+  if (declared.length + problems.length === 0) throw noDeclarationsError(flags.filename, documents);
+  const report = (text: string) => (context.json ? undefined : context.note(text));
   for (const { where, object, text } of problems) {
-    tell(`${where}: ${object === undefined ? '' : `${object}: `}${text}`);
+    report(`${where}: ${object === undefined ? '' : `${object}: `}${text}`);
   }
   // An unreadable document would look like an object that is no longer declared.
   const prune = flags.prune === true && problems.length === 0;
-  if (prune !== (flags.prune === true)) tell('pruning was skipped because some documents are invalid');
+  if (prune !== (flags.prune === true)) report('pruning was skipped because some documents are invalid');
   const outcomes: Outcome[] = [];
   const connectors = connectorsAt(flags.connectUrl);
   await context.withClient(async (client) => {
@@ -57,7 +57,7 @@ async function run(context: CommandContext, flags: Flags, dryRun: boolean) {
       resetPasswords: flags.resetPasswords === true,
     };
     const target = { client, connectors };
-    if (!dryRun && asksFirst(context, flags)) {
+    if (!dryRun && needsConfirmation(context, flags)) {
       const changes: ConfigChange[] = [];
       const onSteps: ApplyOptions['onSteps'] = (_, steps) =>
         changes.push(...steps.filter((step) => step.do === 'alterConfigs'));
@@ -86,10 +86,10 @@ const SIGNS = { created: '+', changed: '~', deleted: '-', unchanged: '=', failed
 function show({ output, note }: CommandContext, outcome: Outcome, dryRun: boolean): void {
   const { kind, name, where, result, changes, notes, errors } = outcome;
   const title = `${kind} ${name}`;
-  const told = where === undefined ? title : `${where}: ${title}`;
+  const label = where === undefined ? title : `${where}: ${title}`;
   // Errors from Connect workers can span several lines.
-  for (const error of errors) note(`${told}: ${error.trim().replaceAll(/\s*\n\s*/g, '; ')}`);
-  for (const one of notes) note(`${told}: ${one}`);
+  for (const error of errors) note(`${label}: ${error.trim().replaceAll(/\s*\n\s*/g, '; ')}`);
+  for (const one of notes) note(`${label}: ${one}`);
   const details = result === 'deleted' ? '' : changes.join('; ');
   if (dryRun && isChange(outcome)) output.line(`${SIGNS[result]} ${title}${details === '' ? '' : `: ${details}`}`);
   else if (!dryRun && result !== 'failed') {
@@ -107,7 +107,7 @@ function summaryOf(outcomes: readonly Outcome[], problems: ReadDocuments['proble
   return `${dryRun ? 'dry run: ' : ''}${counts.join(', ')}`;
 }
 
-function nothingIn(names: readonly string[], { others }: ReadDocuments): CliError {
+function noDeclarationsError(names: readonly string[], { others }: ReadDocuments): CliError {
   const found = others.length === 0 ? 'no documents found' : `found only unrelated documents, such as ${others[0]}`;
   return new CliError(`${names.join(', ')}: ${found}. Barnabas documents have "apiVersion: barnabas.internal/v1".`);
 }

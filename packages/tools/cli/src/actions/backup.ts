@@ -24,14 +24,14 @@ import {
   writeState,
 } from '../backup/cluster-state.js';
 import type { ClusterState } from '../backup/cluster-state.js';
-import { copiedUsers, followedUsers } from '../backup/followed-users.js';
+import { copiedUsers, usersFromMetadataLog } from '../backup/followed-users.js';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, UsageError } from '../errors.js';
 import { count } from '../text/quantities.js';
 import { waitUntilDone } from './wait.js';
 
 const LINK = 'barnabas-backup';
-const LOOK_MS = 250;
+const POLL_INTERVAL_MS = 250;
 /** After this long without progress, the command fails with the link's first problem. */
 const STUCK_MS = 60_000;
 
@@ -43,7 +43,7 @@ interface CreateFlags extends KeysFlag {
 
 export const create: Action<CreateFlags> = async (context, [given = ''], flags) => {
   const directory = path.resolve(given);
-  mustBeOurs(directory);
+  assertBackupDirectory(directory);
   const { bootstrap, security } = context;
   const keysFile = flags.encryptionKeys ?? null;
   const state = await context.withClient(async (client) => {
@@ -63,7 +63,7 @@ export const create: Action<CreateFlags> = async (context, [given = ''], flags) 
     }
   }, LONG);
   await writeState(directory, keysFile, state);
-  tell(context, state, `is backed up in ${directory}`);
+  printSummary(context, state, `is backed up in ${directory}`);
   return undefined;
 };
 
@@ -76,7 +76,7 @@ export const restore: Action<RestoreFlags> = async (context, [given = ''], flags
   const directory = path.resolve(given);
   const keysFile = flags.encryptionKeys ?? null;
   const state = await readState(directory, keysFile);
-  if (listen === undefined && !context.bootstrap.every(isHere)) {
+  if (listen === undefined && !context.bootstrap.every(isLoopback)) {
     throw new UsageError(
       'The brokers must be able to fetch the records from this machine. Specify a reachable address with --listen host:port.',
     );
@@ -116,14 +116,14 @@ export const restore: Action<RestoreFlags> = async (context, [given = ''], flags
       await node.close();
     }
   }, LONG);
-  tell(context, state, 'is restored');
+  printSummary(context, state, 'is restored');
   return undefined;
 };
 
 /** After Ctrl-C, the command still shuts down its node gracefully. */
 const LONG = { graceMs: 60_000 };
 
-function mustBeOurs(directory: string): void {
+function assertBackupDirectory(directory: string): void {
   const isOther =
     existsSync(directory) && readdirSync(directory).length > 0 && !existsSync(path.join(directory, 'meta'));
   if (isOther)
@@ -137,7 +137,7 @@ async function usersOf(
 ) {
   if (!users || (await userNames(client)).length === 0) return {};
   if (usersFrom !== undefined) return copiedUsers(client.admin(), usersFrom, encryptionKeys ?? null);
-  return followedUsers(client.admin(), nodeConfig, directory);
+  return usersFromMetadataLog(client.admin(), nodeConfig, directory);
 }
 
 async function copy(context: CommandContext, client: BarnabasClient, backup: Admin) {
@@ -187,13 +187,13 @@ async function endsOf(admin: Admin, { name, partitions }: TopicDescription): Pro
 
 /** An earlier backup may have been taken without encryption keys, or with different ones. */
 async function encrypted(context: CommandContext, node: BackupNode): Promise<void> {
-  const look = async () => ({
+  const poll = async () => ({
     done: 0,
     total: 1,
     text: 'encrypting the earlier backup',
     ...(node.isRenewed ? { result: true } : {}),
   });
-  await waitUntilDone(context, look, { intervalMs: LOOK_MS, interrupted: 'Interrupted before the copy was complete' });
+  await waitUntilDone(context, poll, { intervalMs: POLL_INTERVAL_MS, interrupted: 'Interrupted before the copy was complete' });
 }
 
 /** Resolves when the mirrors have reached these end offsets. */
@@ -203,22 +203,22 @@ async function caughtUp(
   wanted: ReadonlyMap<string, readonly number[]>,
 ): Promise<void> {
   const total = [...wanted.values()].flat().reduce((sum, end) => sum + end, 0);
-  let most = -1;
+  let max = -1;
   let movedAt = performance.now();
-  const look = async () => {
+  const poll = async () => {
     const topics = (await mirrors.listTopics()).filter(({ name }) => wanted.has(name));
     const reached = await Promise.all(topics.map((topic) => endsOf(mirrors, topic).catch(() => [])));
     const missing = topics.filter(({ name }, index) =>
       (wanted.get(name) ?? []).some((end, partition) => (reached[index]?.[partition] ?? -1) < end),
     );
     const done = reached.flat().reduce((sum, end) => sum + end, 0);
-    if (done > most) [most, movedAt] = [done, performance.now()];
+    if (done > max) [max, movedAt] = [done, performance.now()];
     const state = { done: Math.min(done, total), total, text: 'records' };
     if (missing.length === 0 && topics.length === wanted.size) return { ...state, result: true };
     if (performance.now() > movedAt + STUCK_MS) throw new CliError(`The copy has stalled: ${await problemOf(mirrors)}`);
     return state;
   };
-  await waitUntilDone(context, look, { intervalMs: LOOK_MS, interrupted: 'Interrupted before the copy was complete' });
+  await waitUntilDone(context, poll, { intervalMs: POLL_INTERVAL_MS, interrupted: 'Interrupted before the copy was complete' });
 }
 
 async function problemOf(mirrors: Admin): Promise<string> {
@@ -238,11 +238,11 @@ async function removeLink(admin: Admin): Promise<void> {
   await admin.incrementalAlterConfigs([{ resource: { type: 'mirror', name: LINK }, ops }]);
 }
 
-function isHere(address: string): boolean {
+function isLoopback(address: string): boolean {
   return /^(localhost|127\.|\[::1\])/.test(address);
 }
 
-function tell({ json, output }: CommandContext, state: ClusterState, what: string): void {
+function printSummary({ json, output }: CommandContext, state: ClusterState, what: string): void {
   const { clusterId, takenAt, topics, groups, shareGroups, users, rules } = state;
   const facts = {
     topics: topics.length,

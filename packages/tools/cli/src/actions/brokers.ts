@@ -4,7 +4,7 @@ import type { Action, CommandContext } from '../command-context.js';
 import { CliError, EXIT_FAILED, EXIT_OK } from '../errors.js';
 import { count, formatRanges } from '../text/quantities.js';
 import { waitUntilDone } from './wait.js';
-import type { Looked } from './wait.js';
+import type { PollResult } from './wait.js';
 
 interface DecommissionFlags {
   readonly cancel?: boolean;
@@ -35,7 +35,7 @@ function empty(context: CommandContext, brokerId: number, flags: DecommissionFla
       return EXIT_OK;
     }
     const state = flags.wait
-      ? await waitUntilDone(context, looker(admin, brokerId), {
+      ? await waitUntilDone(context, createPoller(admin, brokerId), {
           intervalMs: flags.intervalMs,
           interrupted: `Interrupted. Broker ${brokerId} is still being decommissioned. Run this command again to watch it, or add --cancel to stop it.`,
         })
@@ -86,14 +86,14 @@ function byReason(stuck: readonly Stuck[]) {
 }
 
 /** Polls by repeating the idempotent request. Finishes when no partitions remain, or only immovable ones. */
-function looker(admin: Admin, brokerId: number): () => Promise<Looked<Decommission>> {
-  let most = 0;
+function createPoller(admin: Admin, brokerId: number): () => Promise<PollResult<Decommission>> {
+  let max = 0;
   return async () => {
     const state = await admin.decommissionBroker(brokerId);
     const { remainingPartitions: left, stuck } = state;
-    most = Math.max(most, left);
-    const looked = { done: most - left, total: most, text: `${count(left, 'partition')} left` };
-    return left <= stuck.length ? { ...looked, result: state } : looked;
+    max = Math.max(max, left);
+    const progress = { done: max - left, total: max, text: `${count(left, 'partition')} left` };
+    return left <= stuck.length ? { ...progress, result: state } : progress;
   };
 }
 

@@ -18,7 +18,7 @@ interface DevFlags {
 }
 
 const LOCAL = ['localhost', '127.0.0.1', '::1'];
-const AUTHORITY_DAYS = 3650;
+const CA_VALIDITY_DAYS = 3650;
 
 export const dev: Action<DevFlags> = async ({ output, json }, _args, flags) => {
   const { host = LOCAL, client = ['client'], days } = flags;
@@ -29,7 +29,7 @@ export const dev: Action<DevFlags> = async ({ output, json }, _args, flags) => {
       `Invalid --client name ${odd}. Use letters, digits, dots and dashes; "ca" and "node" are reserved.`,
     );
   mkdirSync(directory, { recursive: true });
-  const authority = authorityIn(directory);
+  const authority = loadOrCreateCa(directory);
   const written = { ca: path.join(directory, 'ca.pem'), node: path.join(directory, 'node.pem') };
   write(written.node, makeCertificate({ commonName: 'node', hosts: host, days }, authority));
   const clients = client.map((name) => {
@@ -51,12 +51,12 @@ export const dev: Action<DevFlags> = async ({ output, json }, _args, flags) => {
   return undefined;
 };
 
-function authorityIn(directory: string): CertifiedKey {
+function loadOrCreateCa(directory: string): CertifiedKey {
   const [certificate, key] = [path.join(directory, 'ca.pem'), path.join(directory, 'ca.key')];
   if (existsSync(certificate) && existsSync(key)) {
     return { certificate: readTextFile(certificate), key: readTextFile(key) };
   }
-  const authority = makeAuthority({ commonName: 'Barnabas development', days: AUTHORITY_DAYS });
+  const authority = makeAuthority({ commonName: 'Barnabas development', days: CA_VALIDITY_DAYS });
   writeFileSync(key, authority.key, { mode: 0o600, flush: true });
   writeFileSync(certificate, authority.certificate, { flush: true });
   return authority;

@@ -2,21 +2,21 @@
 import type { Action } from '../command-context.js';
 import { EXIT_FAILED, EXIT_OK } from '../errors.js';
 import { clusterFacts } from '../health/facts.js';
-import { isCritical, judge } from '../health/judge.js';
+import { isCritical, diagnose } from '../health/judge.js';
 import type { Finding } from '../health/judge.js';
 import { count } from '../text/quantities.js';
 
-export type Verdict = 'healthy' | 'degraded' | 'unhealthy';
+export type HealthStatus = 'healthy' | 'degraded' | 'unhealthy';
 
-export function verdictOf(findings: readonly Finding[]): Verdict {
+export function healthStatusOf(findings: readonly Finding[]): HealthStatus {
   if (findings.length === 0) return 'healthy';
   return findings.some(isCritical) ? 'unhealthy' : 'degraded';
 }
 
 export const clusterHealth: Action<object> = async (context) => {
   const facts = await context.withClient((client) => clusterFacts(client.admin()));
-  const findings = judge(facts);
-  const verdict = verdictOf(findings);
+  const findings = diagnose(facts);
+  const verdict = healthStatusOf(findings);
   const partitions = facts.topics.reduce((sum, topic) => sum + topic.partitions.length, 0);
   if (context.json) {
     const { clusterId, brokers, quorum } = facts;

@@ -10,7 +10,7 @@ const VERSIONS_TIMEOUT_MS = 3_000;
 export const describeCluster: Action<object> = async (context) => {
   const [{ cluster, brokers }, nodes] = await context.withClient(async (client) => {
     const admin = client.admin();
-    return [await look(admin), await nodesOf(admin, context)] as const;
+    return [await fetchSnapshot(admin), await nodesOf(admin, context)] as const;
   });
   const { output } = context;
   if (context.json) {
@@ -52,7 +52,7 @@ async function nodesOf(admin: Admin, context: CommandContext): Promise<readonly 
 }
 
 export const listBrokers: Action<object> = async (context) => {
-  const { brokers } = await context.withClient((client) => look(client.admin()));
+  const { brokers } = await context.withClient((client) => fetchSnapshot(client.admin()));
   if (context.json) context.output.json(brokers);
   else if (brokers.length === 0)
     context.note('no broker has registered; start one with "barnabas start --role broker"');
@@ -65,12 +65,12 @@ interface CountedBroker extends BrokerDescription {
   readonly replicas: number;
 }
 
-interface Looked {
+interface ClusterSnapshot {
   readonly cluster: ClusterDescription;
   readonly brokers: readonly CountedBroker[];
 }
 
-async function look(admin: Admin): Promise<Looked> {
+async function fetchSnapshot(admin: Admin): Promise<ClusterSnapshot> {
   const [cluster, topics] = await Promise.all([admin.describeCluster(), admin.listTopics({ internal: true })]);
   return { cluster, brokers: counted(cluster.brokers, topics) };
 }
@@ -105,6 +105,6 @@ function brokerTable(brokers: readonly CountedBroker[]): TableParts {
 }
 
 function stateOf({ fenced, inControlledShutdown, decommissioning }: BrokerDescription): string {
-  const life = fenced ? 'fenced' : inControlledShutdown ? 'shutting down' : 'serving';
-  return decommissioning ? `${life}, decommissioning` : life;
+  const lifecycleState = fenced ? 'fenced' : inControlledShutdown ? 'shutting down' : 'serving';
+  return decommissioning ? `${lifecycleState}, decommissioning` : lifecycleState;
 }

@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import { listUserTopics } from '@barnabas/client/internals';
 import type { Action, CommandContext } from '../command-context.js';
 import { complete } from '../completion/complete.js';
-import type { Wanted } from '../completion/complete.js';
+import type { CompletionSource } from '../completion/complete.js';
 import { SCRIPTS } from '../completion/scripts.js';
 import type { Shell } from '../completion/scripts.js';
 import { bootstrap as parseBootstrap } from '../option-parsers.js';
@@ -12,7 +12,7 @@ import { listProfiles } from '../profiles/profile-files.js';
 import { targetOf } from '../profiles/target.js';
 
 /** Kept short, because the user is waiting at the prompt. */
-const ANSWER_MS = 3_000;
+const LOOKUP_TIMEOUT_MS = 3_000;
 
 export const printScript: Action<object> = ({ output }, [shell = 'bash']) => {
   output.text(SCRIPTS[shell as Shell]);
@@ -37,7 +37,7 @@ export function wordsOf(program: Command): Action<object> {
 
 async function namesOf(
   context: CommandContext,
-  wanted: Exclude<Wanted, 'files'>,
+  wanted: Exclude<CompletionSource, 'files'>,
   { bootstrap, profile }: { readonly bootstrap: string | undefined; readonly profile: string | undefined },
 ): Promise<readonly string[]> {
   const { environment } = context.terminal;
@@ -59,7 +59,7 @@ async function namesOfReference(): Promise<readonly string[]> {
 
 async function asked(client: BarnabasClient, wanted: 'topics' | 'groups' | 'brokers'): Promise<readonly string[]> {
   const admin = client.admin();
-  const options = { timeoutMs: ANSWER_MS };
+  const options = { timeoutMs: LOOKUP_TIMEOUT_MS };
   if (wanted === 'topics') return (await listUserTopics(admin, options)).map(({ name }) => name);
   if (wanted === 'groups') return (await admin.listGroups(options)).map(({ groupId }) => groupId);
   return (await admin.describeCluster(options)).brokers.map(({ id }) => String(id));

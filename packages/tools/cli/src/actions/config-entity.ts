@@ -59,7 +59,7 @@ export function entityOf(flags: EntityFlags): ConfigEntity {
   if (type === 'topics' || type === 'brokers' || type === 'groups') {
     if (second !== undefined) throw new UsageError(`Entity type ${type} cannot be combined with another entity`);
     if (name === true && type !== 'groups') return { kind: 'all', type };
-    if (name === true || (type !== 'brokers' && name === null)) throw whichOf(type);
+    if (name === true || (type !== 'brokers' && name === null)) throw missingEntityNameError(type);
     if (type === 'groups') return { kind: 'group', groupId: name ?? '' };
     const resource = { type: type === 'topics' ? ('topic' as const) : ('broker' as const), name: name ?? '' };
     return { kind: 'resource', resource };
@@ -71,7 +71,7 @@ export function entityOf(flags: EntityFlags): ConfigEntity {
   return { kind: 'quotas', filter: Object.fromEntries(named.map(([one, of]) => [QUOTA_PARTS.get(one), of])) };
 }
 
-export const whichOf = (type: string): Error => new UsageError(`Entity type ${type} requires --entity-name`);
+export const missingEntityNameError = (type: string): Error => new UsageError(`Entity type ${type} requires --entity-name`);
 
 /** The quota entity to alter. Every part must be named or be the default. */
 export function quotaEntityOf(filter: ClientQuotaFilter): QuotaEntity {

@@ -10,7 +10,7 @@ import type { ConfirmFlags } from '../terminal/confirm.js';
 import { readText } from '../text/read-file.js';
 import { confirmRecordLoss } from '../topics/retention-loss.js';
 import { noteRetention } from '../topics/retention-words.js';
-import { entityOf, quotaEntityOf, whichOf } from './config-entity.js';
+import { entityOf, quotaEntityOf, missingEntityNameError } from './config-entity.js';
 import type { EntityFlags } from './config-entity.js';
 import { alterGroup, describeGroup } from './group-configs.js';
 
@@ -29,7 +29,7 @@ export const describeConfigs: Action<DescribeFlags> = async (context, _args, fla
   if (entity.kind === 'all') return describeEach(context, entity.type, { all, keys });
   const { resource } = entity;
   const [described] = await context.withClient((client) => client.admin().describeConfigs([resource], { keys }));
-  const entries = shownOf(described?.entries ?? [], { all, keys });
+  const entries = selectEntries(described?.entries ?? [], { all, keys });
   if (context.json) context.output.json({ resource, entries });
   else if (entries.length === 0)
     context.note(`${resource.type} ${resource.name} has no overrides; use --all to show the defaults`);
@@ -39,13 +39,13 @@ export const describeConfigs: Action<DescribeFlags> = async (context, _args, fla
   return undefined;
 };
 
-interface Shown {
+interface EntrySelection {
   readonly all: boolean;
   readonly keys: readonly string[];
 }
 
 /** Only overrides, unless the flags request more. */
-const shownOf = (entries: readonly ConfigEntry[], { all, keys }: Shown): readonly ConfigEntry[] =>
+const selectEntries = (entries: readonly ConfigEntry[], { all, keys }: EntrySelection): readonly ConfigEntry[] =>
   entries.filter(({ source }) => all || keys.length > 0 || source !== 'DEFAULT_CONFIG');
 
 /** Units are added only on a terminal, because programs parse these rows. */
@@ -66,7 +66,7 @@ function entryRows({ terminal }: CommandContext, entries: readonly ConfigEntry[]
 }
 
 /** Describes the resources that have entries to show. An unresponsive broker does not hide the others. */
-async function describeEach(context: CommandContext, type: 'topics' | 'brokers', shown: Shown): Promise<number> {
+async function describeEach(context: CommandContext, type: 'topics' | 'brokers', shown: EntrySelection): Promise<number> {
   let code = EXIT_OK;
   const described = await context.withClient(async (client) => {
     const admin = client.admin();
@@ -82,17 +82,17 @@ async function describeEach(context: CommandContext, type: 'topics' | 'brokers',
     }
     const { brokers } = await admin.describeCluster();
     // '' is the cluster-wide default for all brokers.
-    const answers = ['', ...brokers.map(({ id }) => String(id))].map((name) =>
+    const responses = ['', ...brokers.map(({ id }) => String(id))].map((name) =>
       admin.describeConfigs([{ type: 'broker', name }], { keys }).catch((error: unknown) => {
         context.note(`cannot describe broker ${name}: ${(error as Error).message}`);
         code = EXIT_FAILED;
         return [];
       }),
     );
-    return (await Promise.all(answers)).flat();
+    return (await Promise.all(responses)).flat();
   });
   const found = described
-    .map(({ resource, entries }) => ({ resource, entries: shownOf(entries, shown) }))
+    .map(({ resource, entries }) => ({ resource, entries: selectEntries(entries, shown) }))
     .filter(({ entries }) => entries.length > 0);
   if (context.json) context.output.json(found);
   else if (found.length === 0) context.note(`${type} have no overrides; use --all to show the defaults`);
@@ -195,10 +195,10 @@ export const alterConfigs: Action<AlterFlags> = async (context, _args, flags) =>
     );
   const altered = ops.map(({ key }) => key);
   if (entity.kind === 'quotas') {
-    const whose = quotaEntityOf(entity.filter);
-    const resource = { type: 'quota' as const, name: quotaPath(whose) ?? '' };
+    const quotaEntity = quotaEntityOf(entity.filter);
+    const resource = { type: 'quota' as const, name: quotaPath(quotaEntity) ?? '' };
     await context.withClient((client) => client.admin().incrementalAlterConfigs([{ resource, ops }]));
-    if (context.json) context.output.json({ entity: whose, altered });
+    if (context.json) context.output.json({ entity: quotaEntity, altered });
     else context.output.line(`altered quotas of ${resource.name}: ${altered.join(', ')}`);
     return undefined;
   }
@@ -209,8 +209,8 @@ export const alterConfigs: Action<AlterFlags> = async (context, _args, flags) =>
     else context.output.line(`altered group ${groupId}: ${altered.join(', ')}`);
     return undefined;
   }
-  if (entity.kind === 'subscriptions') throw whichOf('client-metrics');
-  if (entity.kind === 'all') throw whichOf(entity.type);
+  if (entity.kind === 'subscriptions') throw missingEntityNameError('client-metrics');
+  if (entity.kind === 'all') throw missingEntityNameError(entity.type);
   const { resource } = entity;
   const own = entity.kind === 'logger' ? ops.map(loggerOperation) : ops;
   await context

@@ -5,7 +5,7 @@ import { ConnectWorker } from '@barnabas/connect';
 import type { Action } from '../command-context.js';
 import { unknownWorkerKeys } from '../connect/unknown-keys.js';
 import { EXIT_OK, UsageError } from '../errors.js';
-import { box } from '../connect/box.js';
+import { bundledConnectors } from '../connect/box.js';
 import { readConnector, readKeys } from '../connect/connector-files.js';
 import { commandLogger } from '../terminal/log-lines.js';
 import { startProbes } from '../terminal/probes.js';
@@ -32,7 +32,7 @@ export const startWorker: Action<StartFlags> = async (context, files, flags) => 
   const worker = await ConnectWorker.start({
     config: { 'bootstrap.servers': bootstrap.join(','), ...security, ...given },
     isDistributed: !standalone,
-    modules: [...box(), ...(plugin ?? [])],
+    modules: [...bundledConnectors(), ...(plugin ?? [])],
     logger: commandLogger(terminal, terminal.stderrIsTerminal ? 'warn' : 'info'),
     metrics,
     version: VERSION,

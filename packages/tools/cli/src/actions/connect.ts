@@ -64,7 +64,7 @@ export const create: Action<Flags & { readonly set?: Readonly<Record<string, str
   const { info, hasState } = await createConnector(url, connector);
   if (!hasState)
     context.note(`connector ${name} already existed; initial_state ${state} applies only to new connectors`);
-  say(context, info, `configured connector ${name}; see "barnabas connect status ${name}"`);
+  printResult(context, info, `configured connector ${name}; see "barnabas connect status ${name}"`);
   noteUnknown(context, config, await validated(url, name, config));
   return undefined;
 };
@@ -122,17 +122,17 @@ export const status: Action<Flags> = async (context, [name = ''], { url }) => {
   return undefined;
 };
 
-const tell =
+const report =
   (verb: 'pause' | 'resume' | 'stop', done: string): Action<Flags> =>
   async (context, [name = ''], { url }) => {
     await callWorker(url, 'PUT', `${connectorPath(name)}/${verb}`);
-    say(context, { connector: name, told: verb }, `connector ${name} ${done}`);
+    printResult(context, { connector: name, told: verb }, `connector ${name} ${done}`);
     return undefined;
   };
 
-export const pause = tell('pause', 'is pausing');
-export const resume = tell('resume', 'is resuming');
-export const stop = tell('stop', 'is stopping');
+export const pause = report('pause', 'is pausing');
+export const resume = report('resume', 'is resuming');
+export const stop = report('stop', 'is stopping');
 
 export const restart: Action<Flags & { readonly onlyFailed?: boolean; readonly task?: number }> = async (
   context,
@@ -141,14 +141,14 @@ export const restart: Action<Flags & { readonly onlyFailed?: boolean; readonly t
 ) => {
   const path = task === undefined ? `/restart?includeTasks=true&onlyFailed=${onlyFailed}` : `/tasks/${task}/restart`;
   await callWorker(url, 'POST', connectorPath(name) + path);
-  say(context, { connector: name, told: 'restart' }, `connector ${name} is restarting`);
+  printResult(context, { connector: name, told: 'restart' }, `connector ${name} is restarting`);
   return undefined;
 };
 
 export const remove: Action<Flags> = async (context, names, { url }) => {
   for (const name of names) {
     await callWorker(url, 'DELETE', connectorPath(name));
-    say(context, { deleted: name }, `deleted connector ${name}`);
+    printResult(context, { deleted: name }, `deleted connector ${name}`);
   }
   return undefined;
 };
@@ -235,7 +235,7 @@ function toOffset(text: string): unknown {
   }
 }
 
-function say({ json, output }: CommandContext, facts: object, line: string): void {
+function printResult({ json, output }: CommandContext, facts: object, line: string): void {
   if (json) output.json(facts);
   else output.line(line);
 }

@@ -153,12 +153,12 @@ test('without --from-beginning, consume prints only new records until it is inte
   const interruption = new AbortController();
   const running = consume(['t'], { stdout, interrupted: interruption.signal });
   const printed = once(stdout, 'data');
-  let isOver = false;
+  let isDone = false;
   void printed.then(() => {
-    isOver = true;
+    isDone = true;
   });
   // "latest" is resolved when the consumer starts, so records produced before that are skipped.
-  while (!isOver) await fill('t', ['new']);
+  while (!isDone) await fill('t', ['new']);
   interruption.abort();
   const { code, err } = await running;
   expect([code, err]).toEqual([130, '']);

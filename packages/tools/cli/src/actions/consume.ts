@@ -155,7 +155,7 @@ async function print(
   if (flags.last === undefined) await consumer.assign(await placed(consumer, readable, flags));
   else await printer.printRecords(await lastRecords(consumer, readable, flags.last));
   if (printer.isDone) return code;
-  tellOfFollowing(context, flags);
+  printFollowingHint(context, flags);
   for await (const batch of flags.exitAtEnd === true ? batchesToEnds(consumer, readable) : consumer.batches()) {
     ending.postpone();
     await printer.print(batch);
@@ -166,7 +166,7 @@ async function print(
 }
 
 /** Explains on a terminal why no records are appearing. */
-function tellOfFollowing(
+function printFollowingHint(
   { note, terminal, output }: CommandContext,
   { exitAtEnd, fromBeginning, offset, since, last, timeoutMs }: ConsumeFlags,
 ): void {
@@ -194,11 +194,11 @@ async function printAsMember(
   writer: DecodedRecords | RecordWriter,
   { subscribed, flags, ending, flush }: Reading,
 ): Promise<number> {
-  const say = (what: string) => (partitions: readonly TopicPartition[]) => note(`${what} ${namesOf(partitions)}`);
+  const report = (what: string) => (partitions: readonly TopicPartition[]) => note(`${what} ${namesOf(partitions)}`);
   consumer.subscribe(subscribed, {
-    onAssigned: say('assigned'),
-    onRevoked: say('revoked'),
-    onLost: say('lost'),
+    onAssigned: report('assigned'),
+    onRevoked: report('revoked'),
+    onLost: report('lost'),
   });
   const printer = new Printer(output, writer, flags.maxMessages);
   for await (const batch of consumer.batches()) {
@@ -206,12 +206,12 @@ async function printAsMember(
     const printedTo = await printer.print(batch);
     flush();
     await output.flush();
-    const isTaken = !output.closed.aborted;
-    if (isTaken && !printer.isDone) continue;
+    const wasWritten = !output.closed.aborted;
+    if (wasWritten && !printer.isDone) continue;
     // The group resumes at the first record that was not printed.
     const { partition } = batch;
     const isOwned = consumer.assignment().some((one) => one.topic === batch.topic && one.partition === partition);
-    if (isOwned) consumer.seek({ topic: batch.topic, partition }, isTaken ? printedTo : startOf(batch));
+    if (isOwned) consumer.seek({ topic: batch.topic, partition }, wasWritten ? printedTo : startOf(batch));
     return EXIT_OK;
   }
   return terminal.interrupted.aborted ? EXIT_INTERRUPTED : EXIT_OK;

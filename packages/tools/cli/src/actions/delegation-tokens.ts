@@ -10,12 +10,12 @@ interface CreateFlags {
 
 const time = (ms: number): string => new Date(ms).toISOString();
 
-function ask<T>(context: CommandContext, use: (tokens: DelegationTokenAdmin) => Promise<T>): Promise<T> {
+function withTokenAdmin<T>(context: CommandContext, use: (tokens: DelegationTokenAdmin) => Promise<T>): Promise<T> {
   return context.withClient((client) => use(client.admin().delegationTokens()));
 }
 
 export const create: Action<CreateFlags> = async (context, _args, { owner, renewer, maxLifetime }) => {
-  const token = await ask(context, (tokens) =>
+  const token = await withTokenAdmin(context, (tokens) =>
     tokens.create({
       ...(owner !== undefined && { owner }),
       ...(renewer !== undefined && { renewers: renewer }),
@@ -36,7 +36,7 @@ export const create: Action<CreateFlags> = async (context, _args, { owner, renew
 };
 
 export const list: Action<{ readonly all?: boolean }> = async (context, _args, { all = false }) => {
-  const tokens = await ask(context, (admin) => admin.describe({ all }));
+  const tokens = await withTokenAdmin(context, (admin) => admin.describe({ all }));
   if (context.json) {
     context.output.json(tokens);
     return undefined;
@@ -53,7 +53,7 @@ export const list: Action<{ readonly all?: boolean }> = async (context, _args, {
 };
 
 export const renew: Action<{ readonly for?: number }> = async (context, [id = ''], flags) => {
-  const until = await ask(context, (tokens) => tokens.renew(id, flags.for));
+  const until = await withTokenAdmin(context, (tokens) => tokens.renew(id, flags.for));
   context.output.line(`${id} is valid until ${time(until)}`);
   return undefined;
 };
@@ -65,7 +65,7 @@ interface ExpireFlags {
 
 export const expire: Action<ExpireFlags> = async (context, [id = ''], flags) => {
   const { in: periodMs = 0, anyOwner = false } = flags;
-  const until = await ask(context, (tokens) => tokens.expire(id, { periodMs, anyOwner }));
+  const until = await withTokenAdmin(context, (tokens) => tokens.expire(id, { periodMs, anyOwner }));
   context.output.line(periodMs === 0 ? `${id} has expired` : `${id} expires at ${time(until)}`);
   return undefined;
 };

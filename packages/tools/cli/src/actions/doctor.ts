@@ -3,13 +3,13 @@
  */
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, EXIT_FAILED, EXIT_OK } from '../errors.js';
-import { judgeConfiguration } from '../health/configuration.js';
+import { checkConfiguration } from '../health/configuration.js';
 import { clusterFacts } from '../health/facts.js';
-import { isCritical, judge } from '../health/judge.js';
+import { isCritical, diagnose } from '../health/judge.js';
 import type { ClusterFacts, Finding } from '../health/judge.js';
-import { judgeMachine, judgeReach, machineFacts, reach } from '../health/machine.js';
+import { checkMachine, checkReachability, machineFacts, reach } from '../health/machine.js';
 import type { NodePlace } from '../health/machine.js';
-import { judgeSecurity, securityFacts } from '../health/security.js';
+import { checkSecurity, securityFacts } from '../health/security.js';
 import { formatBytes } from '../text/quantities.js';
 
 interface DoctorFlags {
@@ -20,7 +20,7 @@ interface DoctorFlags {
 interface Examination {
   readonly name: string;
   /** Printed if there are no findings. */
-  readonly well: string;
+  readonly okMessage: string;
   readonly findings: readonly Finding[];
 }
 
@@ -28,40 +28,40 @@ export const doctor: Action<DoctorFlags> = async (context, _args, { dataDir }) =
   const machine = await machineFacts(dataDir);
   const free = machine.disk === undefined ? '' : `${formatBytes(machine.disk.freeBytes)} free, `;
   const examinations: Examination[] = [
-    { name: 'machine', well: `${free}${machine.openFiles ?? 'unknown'} open files`, findings: judgeMachine(machine) },
+    { name: 'machine', okMessage: `${free}${machine.openFiles ?? 'unknown'} open files`, findings: checkMachine(machine) },
   ];
   const places = context.bootstrap.map((address): NodePlace => ({ name: 'the bootstrap address', address }));
-  examinations.push(await wayTo(context, 'bootstrap', places));
+  examinations.push(await checkConnectivity(context, 'bootstrap', places));
   const facts = await factsOf(context);
   if (facts instanceof Error) {
     const advice = 'start a node with "barnabas start", or specify another address with --bootstrap host:port';
     const text = `cannot query the cluster: ${facts.message}`;
     examinations.push({
       name: 'cluster',
-      well: '',
+      okMessage: '',
       findings: [{ check: 'cluster', severity: 'critical', text, advice, items: [] }],
     });
   } else {
     const brokers = facts.brokers.filter(({ fenced }) => !fenced);
     examinations.push(
-      await wayTo(
+      await checkConnectivity(
         context,
         'brokers',
         brokers.map(({ id, address }) => ({ name: `broker ${id}`, address })),
       ),
-      { name: 'cluster', well: 'partitions, brokers and controllers are healthy', findings: judge(facts) },
+      { name: 'cluster', okMessage: 'partitions, brokers and controllers are healthy', findings: diagnose(facts) },
       {
         name: 'configuration',
-        well: 'tolerates a node failure, if the cluster has enough nodes',
-        findings: judgeConfiguration(facts),
+        okMessage: 'tolerates a node failure, if the cluster has enough nodes',
+        findings: checkConfiguration(facts),
       },
     );
     const security = await context.withClient(securityFacts);
     if (security?.requiresCredentials === true) {
       examinations.push({
         name: 'security',
-        well: 'clients and metrics require credentials',
-        findings: judgeSecurity(security),
+        okMessage: 'clients and metrics require credentials',
+        findings: checkSecurity(security),
       });
     }
   }
@@ -69,13 +69,13 @@ export const doctor: Action<DoctorFlags> = async (context, _args, { dataDir }) =
   return examinations.every(({ findings }) => findings.length === 0) ? EXIT_OK : EXIT_FAILED;
 };
 
-async function wayTo({ isTls }: CommandContext, name: string, places: readonly NodePlace[]): Promise<Examination> {
+async function checkConnectivity({ isTls }: CommandContext, name: string, places: readonly NodePlace[]): Promise<Examination> {
   const nodes = await Promise.all(places.map((place) => reach(place, isTls)));
   const addresses = places.map(({ address }) => address).join(', ');
   return {
     name,
-    well: `reachable at ${addresses}${isTls ? ', certificates are valid' : ', clocks are in sync'}`,
-    findings: judgeReach(nodes),
+    okMessage: `reachable at ${addresses}${isTls ? ', certificates are valid' : ', clocks are in sync'}`,
+    findings: checkReachability(nodes),
   };
 }
 
@@ -96,8 +96,8 @@ function report({ json, output }: CommandContext, examinations: readonly Examina
     output.json({ verdict, examined: examinations.map(({ name }) => name), findings });
     return;
   }
-  for (const { name, well, findings } of examinations) {
-    if (findings.length === 0) output.line(`ok: ${name}: ${well}`);
+  for (const { name, okMessage, findings } of examinations) {
+    if (findings.length === 0) output.line(`ok: ${name}: ${okMessage}`);
     for (const { severity, text, advice } of findings) output.line(`${severity}: ${name}: ${text}\n  ${advice}`);
   }
 }

@@ -55,8 +55,8 @@ describe('explain with an exact name', () => {
   );
 
   test('accepts a gRPC status or a negative error code', async () => {
-    const ofStatus = Object.entries(ERRORS).filter(([, { status }]) => status === 'UNAVAILABLE');
-    expect((await found('UNAVAILABLE')).sort()).toEqual(ofStatus.map(([name]) => `errors ${name}`).sort());
+    const errorsWithStatus = Object.entries(ERRORS).filter(([, { status }]) => status === 'UNAVAILABLE');
+    expect((await found('UNAVAILABLE')).sort()).toEqual(errorsWithStatus.map(([name]) => `errors ${name}`).sort());
     expect(await found('-1')).toEqual(['errors UNKNOWN_SERVER_ERROR']);
   });
 

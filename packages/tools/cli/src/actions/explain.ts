@@ -3,11 +3,11 @@ import { nearNames, otherNameOf, unsupportedReasonOf } from '@barnabas/common/co
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, UsageError } from '../errors.js';
 import type { Section } from '../explain/entries.js';
-import { find, NOTHING } from '../explain/find.js';
+import { find, NO_MATCHES } from '../explain/find.js';
 import type { Found, Match } from '../explain/find.js';
 import { asJson, asList, asMarkdown, asText, overview } from '../explain/output.js';
 import { loadReference } from '../explain/reference.js';
-import { ownMakerAnswer } from '../mirrors/maker-keys.js';
+import { mirrorMakerOnlyKeyHint } from '../mirrors/maker-keys.js';
 
 type Format = 'text' | 'markdown' | 'json';
 
@@ -29,25 +29,25 @@ export const explainNames: Action<Flags> = async (context, names, { all = false,
     else print(context, form, [{ isExact: true, matches: whole, longer: [] }]);
     return undefined;
   }
-  const answers = names.map((name) => ({ name, found: lookUp(sections, name) }));
+  const responses = names.map((name) => ({ name, found: lookUp(sections, name) }));
   print(
     context,
     form,
-    answers.flatMap(({ found }) => (found.matches.length > 0 ? [found] : [])),
+    responses.flatMap(({ found }) => (found.matches.length > 0 ? [found] : [])),
   );
-  const missing = answers.filter(({ found }) => found.matches.length === 0);
-  if (missing.length > 0) throw new CliError(missing.map(({ name }) => whyMissing(sections, name)).join('; '));
+  const missing = responses.filter(({ found }) => found.matches.length === 0);
+  if (missing.length > 0) throw new CliError(missing.map(({ name }) => notFoundHint(sections, name)).join('; '));
   return undefined;
 };
 
 function lookUp(sections: readonly Section[], name: string): Found {
   const found = find(sections, name);
   // For a Kafka key with a different name here, suggest that name instead of partial matches.
-  return !found.isExact && otherKeyOf(name) !== undefined ? NOTHING : found;
+  return !found.isExact && otherKeyOf(name) !== undefined ? NO_MATCHES : found;
 }
 
 /** Considers only dotted names: a single word is more likely part of a name than a legacy broker key. */
-const otherKeyOf = (name: string) => (name.includes('.') ? (otherNameOf(name) ?? ownMakerAnswer(name)) : undefined);
+const otherKeyOf = (name: string) => (name.includes('.') ? (otherNameOf(name) ?? mirrorMakerOnlyKeyHint(name)) : undefined);
 
 function print(context: CommandContext, form: Format, found: readonly Found[]): void {
   const { output } = context;
@@ -73,7 +73,7 @@ function columnsOf({ terminal }: CommandContext): number {
   return terminal.stdoutIsTerminal && columns !== undefined ? columns : Number.MAX_SAFE_INTEGER;
 }
 
-function whyMissing(sections: readonly Section[], name: string): string {
+function notFoundHint(sections: readonly Section[], name: string): string {
   const names = sections.flatMap((section) =>
     [section, ...section.entries].flatMap((one) => [one.name, ...(one.aliases ?? [])]),
   );

@@ -31,16 +31,16 @@ export async function describeGroup(
       admin.describeConfigs([{ type: 'group', name: groupId }]),
     ]);
   });
-  const ofConsumers = (described[0]?.entries ?? []).map(({ key, value, source }) => {
+  const consumerEntries = (described[0]?.entries ?? []).map(({ key, value, source }) => {
     return { key, value, isSet: source === 'DYNAMIC_GROUP_CONFIG' };
   });
-  const ofShares = KEYS.flatMap((key) => {
+  const shareEntries = KEYS.flatMap((key) => {
     const isSet = group?.config[FIELDS[key]] !== undefined;
     return group === undefined ? [] : [{ key: key as string, value: String(group[FIELDS[key]]), isSet }];
   });
   // Consumer group keys do not apply to a share group, and vice versa.
-  const ofGroup = group === undefined ? ofConsumers : [...ofShares, ...ofConsumers.filter(({ isSet }) => isSet)];
-  const entries = ofGroup.filter(({ key, isSet }) => (keys.length > 0 ? keys.includes(key) : all || isSet));
+  const groupEntries = group === undefined ? consumerEntries : [...shareEntries, ...consumerEntries.filter(({ isSet }) => isSet)];
+  const entries = groupEntries.filter(({ key, isSet }) => (keys.length > 0 ? keys.includes(key) : all || isSet));
   if (context.json) context.output.json({ group: groupId, entries });
   else if (entries.length === 0) {
     context.note(`group ${groupId} has no overrides; use --all to show the defaults`);
@@ -122,9 +122,9 @@ function valueOf(key: Key, value: string): string | number {
     return value;
   }
   // Zero is a valid backoff. For all other keys, it would select the default.
-  const least = key === 'barnabas.share.retry.backoff.ms' ? 0 : 1;
-  if (!/^\d{1,10}$/.test(value) || Number(value) < least) {
-    throw new UsageError(`${key} must be an integer of at least ${least}, not ${value}`);
+  const min = key === 'barnabas.share.retry.backoff.ms' ? 0 : 1;
+  if (!/^\d{1,10}$/.test(value) || Number(value) < min) {
+    throw new UsageError(`${key} must be an integer of at least ${min}, not ${value}`);
   }
   return Number(value);
 }

@@ -37,7 +37,7 @@ interface ResetFlags extends GroupsFlags, TargetFlags {
 }
 
 /** A partition and the reset to apply to it. */
-export interface Aim extends NamedPartition {
+export interface ResetTarget extends NamedPartition {
   readonly reset: Reset;
 }
 
@@ -61,12 +61,12 @@ export const resetOffsets: Action<ResetFlags> = async (context, args, flags) => 
         admin,
         file.map(({ topic, partition }) => ({ topic, partitions: [partition] })),
       );
-    const strange = file?.find(({ groupId }) => (groupId === undefined ? named.length > 1 : !named.includes(groupId)));
-    if (strange !== undefined) {
+    const unexpected = file?.find(({ groupId }) => (groupId === undefined ? named.length > 1 : !named.includes(groupId)));
+    if (unexpected !== undefined) {
       const problem =
-        strange.groupId === undefined
+        unexpected.groupId === undefined
           ? 'a line has no group, but several groups are being reset'
-          : `it contains offsets of group ${strange.groupId}, which was not specified`;
+          : `it contains offsets of group ${unexpected.groupId}, which was not specified`;
       throw new CliError(`${flags.fromFile}: ${problem}`);
     }
     // A group that the file does not mention is left unchanged, and may have members.
@@ -75,25 +75,25 @@ export const resetOffsets: Action<ResetFlags> = async (context, args, flags) => 
     const plans: GroupPlan[] = [];
     const missing: string[] = [];
     for (const groupId of ids) {
-      if (!(await mustBeEmpty(admin, groupId))) missing.push(groupId);
+      if (!(await assertGroupEmpty(admin, groupId))) missing.push(groupId);
       const committed = await committedOf(admin, groupId);
       const own = file?.filter((one) => (one.groupId ?? groupId) === groupId);
-      const aims =
-        own?.map(({ topic, partition, offset }): Aim => ({ topic, partition, reset: { to: 'offset', offset } })) ??
-        (await scope(admin, groupId, committed, flags)).map((one): Aim => ({ ...one, reset: scenario.reset }));
-      plans.push({ groupId, offsets: await plan(admin, aims, committed, scenario.timestamp) });
+      const targets =
+        own?.map(({ topic, partition, offset }): ResetTarget => ({ topic, partition, reset: { to: 'offset', offset } })) ??
+        (await scope(admin, groupId, committed, flags)).map((one): ResetTarget => ({ ...one, reset: scenario.reset }));
+      plans.push({ groupId, offsets: await plan(admin, targets, committed, scenario.timestamp) });
     }
     const warnings = plans.flatMap(({ offsets }) => offsets.map(({ warning }) => warning));
     for (const warning of warnings) if (warning !== undefined) context.note(`warning: ${warning}`);
-    const isOfOne = args.length === 1;
+    const isSingleGroup = args.length === 1;
     if (flags.execute !== true) {
-      show(context, { plans, failures: [], isOfOne }, flags);
+      show(context, { plans, failures: [], isOfOne: isSingleGroup }, flags);
       for (const groupId of missing) context.note(`group ${groupId} does not exist; --execute would create it`);
       context.note('dry run: nothing was changed; add --execute to apply');
       return EXIT_OK;
     }
     const outcome = await execute(admin, plans);
-    show(context, { ...outcome, isOfOne }, flags);
+    show(context, { ...outcome, isOfOne: isSingleGroup }, flags);
     for (const { groupId, error } of outcome.failures) context.note(`group ${groupId} was not reset: ${error.message}`);
     const made = outcome.plans.filter(({ groupId }) => missing.includes(groupId));
     if (!context.json) {
@@ -153,9 +153,9 @@ export function scenarioOf(flags: TargetFlags, byDefault?: Reset): Scenario {
   if (given.length === 0 && byDefault !== undefined) return at(byDefault);
   const [only] = given;
   if (only === undefined || given.length > 1) {
-    const ways =
+    const resetOptions =
       '--to-earliest, --to-latest, --to-offset, --to-datetime, --by-duration, --shift-by, --to-current, --from-file';
-    throw new UsageError(`No reset target specified. Use one of ${ways}.`);
+    throw new UsageError(`No reset target specified. Use one of ${resetOptions}.`);
   }
   return only;
 }
@@ -181,7 +181,7 @@ async function scope(
 }
 
 /** Returns whether the group exists, since a reset may create it. Throws if the group has members. */
-export async function mustBeEmpty(admin: Admin, groupId: string): Promise<boolean> {
+export async function assertGroupEmpty(admin: Admin, groupId: string): Promise<boolean> {
   try {
     const [group] = await admin.describeGroups([groupId]);
     if (group === undefined || group.members.length === 0) return group !== undefined && group.state !== 'Dead';
@@ -204,39 +204,39 @@ export interface Committed extends NamedPartition {
 
 export async function committedOf(admin: Admin, groupId: string): Promise<ReadonlyMap<string, Committed>> {
   const offsets = await admin.listGroupOffsets(groupId);
-  const there = offsets.filter(({ offset }) => offset >= 0);
+  const existing = offsets.filter(({ offset }) => offset >= 0);
   return new Map(
-    there.map(({ topic, partition, offset }) => [nameOf({ topic, partition }), { topic, partition, offset }]),
+    existing.map(({ topic, partition, offset }) => [nameOf({ topic, partition }), { topic, partition, offset }]),
   );
 }
 
 export async function plan(
   admin: Admin,
-  aims: readonly Aim[],
+  targets: readonly ResetTarget[],
   committed: ReadonlyMap<string, Committed>,
   timestamp: number | undefined,
 ): Promise<readonly PlannedOffset[]> {
-  const committedOf = (aim: Aim) => committed.get(nameOf(aim))?.offset;
+  const committedOf = (target: ResetTarget) => committed.get(nameOf(target))?.offset;
   /** Query only the leaders whose offsets are needed. A reset from a file needs none. */
-  const ask = async (spec: OffsetQuery['spec'], isAsked: (aim: Aim) => boolean) => {
-    const asked = aims.filter(isAsked);
+  const listOffsets = async (spec: OffsetQuery['spec'], isSelected: (target: ResetTarget) => boolean) => {
+    const asked = targets.filter(isSelected);
     const found = await admin.listOffsets(asked.map(({ topic, partition }) => ({ topic, partition, spec })));
-    return new Map(asked.map((aim, index) => [aim, found[index]?.offset ?? -1]));
+    return new Map(asked.map((target, index) => [target, found[index]?.offset ?? -1]));
   };
   const [starts, ends, found] = await Promise.all([
-    ask('earliest', ({ reset }) => needsStart(reset)),
-    ask('latest', (aim) => needsEnd(aim.reset, committedOf(aim))),
-    timestamp === undefined ? new Map<Aim, number>() : ask({ timestamp }, () => true),
+    listOffsets('earliest', ({ reset }) => needsStart(reset)),
+    listOffsets('latest', (target) => needsEnd(target.reset, committedOf(target))),
+    timestamp === undefined ? new Map<ResetTarget, number>() : listOffsets({ timestamp }, () => true),
   ]);
-  return aims.map((aim) => {
-    const { topic, partition, reset } = aim;
-    const at = found.get(aim) ?? -1;
+  return targets.map((target) => {
+    const { topic, partition, reset } = target;
+    const at = found.get(target) ?? -1;
     const facts: PartitionFacts = {
       topic,
       partition,
-      committed: committedOf(aim),
-      logStartOffset: starts.get(aim) ?? 0,
-      logEndOffset: ends.get(aim) ?? 0,
+      committed: committedOf(target),
+      logStartOffset: starts.get(target) ?? 0,
+      logEndOffset: ends.get(target) ?? 0,
       found: at < 0 ? undefined : at,
     };
     const planned = planOffset(reset, facts);
@@ -249,7 +249,7 @@ export async function plan(
 
 function show(
   context: CommandContext,
-  { plans, failures, isOfOne }: Outcome & { readonly isOfOne: boolean },
+  { plans, failures, isOfOne: isSingleGroup }: Outcome & { readonly isOfOne: boolean },
   flags: ResetFlags,
 ): void {
   const all = plans.flatMap(({ groupId, offsets }) => offsets.map((one) => ({ groupId, ...one })));
@@ -268,7 +268,7 @@ function show(
     }));
     context.output.json({ executed: flags.execute === true, offsets, ...(errors.length > 0 && { errors }) });
   } else if (flags.export === true) {
-    if (all.length > 0) context.output.line(formatOffsets(all, isOfOne));
+    if (all.length > 0) context.output.line(formatOffsets(all, isSingleGroup));
   } else if (all.length > 0) {
     const rows = all.map(({ groupId, topic, partition, committed, offset }) => [
       ...[groupId, topic, String(partition), committed === undefined ? '-' : String(committed), String(offset)],

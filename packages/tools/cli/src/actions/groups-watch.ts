@@ -18,7 +18,7 @@ import { namedGroups } from './groups.js';
 import type { GroupsFlags } from './groups.js';
 
 /** A refresh that takes longer is reported as failed, so that the screen does not appear frozen. */
-const LOOK_TIMEOUT_MS = 10_000;
+const REFRESH_TIMEOUT_MS = 10_000;
 
 interface WatchFlags extends GroupsFlags {
   readonly intervalMs: number;
@@ -35,7 +35,7 @@ export const watchGroups: Action<WatchFlags> = async (context, args, flags) => {
     const view = context.terminal.stdoutIsTerminal && !context.json ? screenView(context) : lineView(context);
     for (let looks = 1; ; looks++) {
       // Stopping the watch must not wait for a response, which can take a minute.
-      const groups = await unlessEnded(look(context, admin, args, flags, looks === 1), stop);
+      const groups = await unlessEnded(refresh(context, admin, args, flags, looks === 1), stop);
       if (groups !== undefined) view(groups);
       context.output.push();
       if (stop.aborted || looks === (flags.count ?? flags.looks)) return;
@@ -51,7 +51,7 @@ export const watchGroups: Action<WatchFlags> = async (context, args, flags) => {
  * Returns undefined after a retriable failure. A failure of the first call ends the command: the arguments are wrong,
  * or no broker responds.
  */
-async function look(
+async function refresh(
   context: CommandContext,
   admin: Admin,
   args: readonly string[],
@@ -59,7 +59,7 @@ async function look(
   isFirst: boolean,
 ): Promise<readonly GroupLag[] | undefined> {
   try {
-    const options = isFirst ? {} : { timeoutMs: LOOK_TIMEOUT_MS };
+    const options = isFirst ? {} : { timeoutMs: REFRESH_TIMEOUT_MS };
     return await admin.groupLag(await namedGroups(admin, args, flags, options), options);
   } catch (error) {
     const { retriable = false, message } = error as Error & { readonly retriable?: boolean };

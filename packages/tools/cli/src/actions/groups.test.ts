@@ -160,9 +160,9 @@ describe('delete', () => {
     expect([code, out]).toEqual([1, 'deleted g\n']);
     expect(err).toContain('cannot delete busy');
     expect(err).toContain('[NON_EMPTY_GROUP]');
-    const alone = await groups('delete', 'busy');
-    expect([alone.code, alone.out]).toEqual([1, '']);
-    expect(alone.err).toContain('[NON_EMPTY_GROUP]');
+    const single = await groups('delete', 'busy');
+    expect([single.code, single.out]).toEqual([1, '']);
+    expect(single.err).toContain('[NON_EMPTY_GROUP]');
     expect(await json('list')).toMatchObject([{ groupId: 'busy' }]);
   });
 
@@ -245,10 +245,10 @@ describe('reset-offsets', () => {
       'warning: offset 9 is beyond the end of clicks-1; using 2\nreset 2 groups\n',
     ]);
     expect(committed('clicks', 1, 'other')).toBe(2);
-    const strange = await cli.run(['groups', 'reset-offsets', 'g', '--from-file', '-'], {
+    const unexpected = await cli.run(['groups', 'reset-offsets', 'g', '--from-file', '-'], {
       stdin: [Buffer.from(all.out)],
     });
-    expect([strange.code, strange.err]).toEqual([
+    expect([unexpected.code, unexpected.err]).toEqual([
       1,
       expect.stringContaining('offsets of group other, which was not specified'),
     ]);
@@ -280,14 +280,14 @@ describe('reset-offsets', () => {
   test('reports only successful resets as executed', async () => {
     await commit({ 'clicks/0': 3 });
     await commit({ 'clicks/0': 3 }, 'other');
-    const refuse = () =>
+    const denyNextCommit = () =>
       cli.cluster.intercept(
         times(1, onMethod('CommitOffsets', { kind: 'error', error: 'GROUP_AUTHORIZATION_FAILED' })),
       );
-    refuse();
-    const alone = await reset('-t', 'clicks:0', '--to-earliest', '--execute', '--json');
-    expect([alone.code, alone.out]).toEqual([1, '']);
-    refuse();
+    denyNextCommit();
+    const single = await reset('-t', 'clicks:0', '--to-earliest', '--execute', '--json');
+    expect([single.code, single.out]).toEqual([1, '']);
+    denyNextCommit();
     const argv = ['reset-offsets', 'g', 'other', '-t', 'clicks:0', '--to-earliest', '--execute', '--json'];
     const { code, out } = await groups(...argv);
     expect([code, JSON.parse(out)]).toEqual([
@@ -368,9 +368,9 @@ describe('watch', () => {
   test('prints one line per group on each refresh until interrupted', async () => {
     await commit({ 'clicks/0': 1 });
     const interruption = new AbortController();
-    let looks = 0;
+    let refreshes = 0;
     cli.cluster.intercept(({ method }) => {
-      if (method === 'DescribeGroups' && ++looks === 3) interruption.abort();
+      if (method === 'DescribeGroups' && ++refreshes === 3) interruption.abort();
       return undefined;
     });
     const argv = ['groups', 'watch', 'g', '--interval-ms', '1'];
@@ -393,11 +393,11 @@ describe('watch', () => {
   test('prints one JSON line per refresh', async () => {
     await commit({ 'clicks/0': 1 });
     const { out } = await groups('watch', '--all-groups', '--count', '2', '--interval-ms', '1', '--json');
-    const looks = out
+    const refreshes = out
       .trim()
       .split('\n')
       .map((text) => JSON.parse(text) as object);
-    expect(looks).toMatchObject([
+    expect(refreshes).toMatchObject([
       { groupId: 'g', lag: 3 },
       { groupId: 'g', lag: 3, partitions: [{ lag: 3 }] },
     ]);
@@ -415,15 +415,15 @@ describe('watch', () => {
 
   test('keeps watching all groups when one is deleted', async () => {
     await commit({ 'clicks/0': 1 });
-    let looks = 0;
+    let refreshes = 0;
     cli.cluster.intercept(({ method }) =>
-      method === 'DescribeGroups' && ++looks === 2 ? { kind: 'error', error: 'GROUP_ID_NOT_FOUND' } : undefined,
+      method === 'DescribeGroups' && ++refreshes === 2 ? { kind: 'error', error: 'GROUP_ID_NOT_FOUND' } : undefined,
     );
     const argv = ['watch', '--looks', '3', '--interval-ms', '1'];
     const { code, out, err } = await groups(...argv, '--all-groups');
     expect([code, out.trim().split('\n').length]).toEqual([0, 2]);
     expect(err).toContain('refresh failed');
-    looks = 0;
+    refreshes = 0;
     expect((await groups(...argv, 'g')).code).toBe(1);
   });
 
@@ -433,13 +433,13 @@ describe('watch', () => {
     const away = new FakeClusterCli({ brokers: 2, topics: { clicks: 2 }, timers: time });
     const admin = away.client(environment).admin();
     await runUntil(environment, admin.alterGroupOffsets('g', [{ topic: 'clicks', partition: 0, offset: 0 }]));
-    let looks = 0;
+    let refreshes = 0;
     away.cluster.intercept(({ method }) =>
-      method === 'DescribeGroups' && ++looks > 1 ? { kind: 'error', error: 'COORDINATOR_NOT_AVAILABLE' } : undefined,
+      method === 'DescribeGroups' && ++refreshes > 1 ? { kind: 'error', error: 'COORDINATOR_NOT_AVAILABLE' } : undefined,
     );
     const argv = ['groups', 'watch', 'g', '--looks', '2', '--interval-ms', '1'];
     const running = away.run(argv, { connect: () => away.client(environment) });
-    while (looks < 2) await settle();
+    while (refreshes < 2) await settle();
     const begun = time.monotonic();
     const { code, err } = await runUntil(environment, running);
     expect([code, err]).toEqual([0, expect.stringContaining('refresh failed')]);
@@ -449,11 +449,11 @@ describe('watch', () => {
 
   test('continues after a retriable error and exits on a fatal one', async () => {
     await commit({ 'clicks/0': 1 });
-    let looks = 0;
+    let refreshes = 0;
     cli.cluster.intercept((request) => {
       if (request.method !== 'DescribeGroups') return undefined;
-      looks += 1;
-      return looks === 2 ? { kind: 'error', error: 'CLUSTER_AUTHORIZATION_FAILED' } : undefined;
+      refreshes += 1;
+      return refreshes === 2 ? { kind: 'error', error: 'CLUSTER_AUTHORIZATION_FAILED' } : undefined;
     });
     const ended = await groups('watch', 'g', '--looks', '3', '--interval-ms', '1');
     expect([ended.code, ended.out.split('\n').length]).toEqual([1, 2]);

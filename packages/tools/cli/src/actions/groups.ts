@@ -9,7 +9,7 @@ import { lagJson } from '../groups/group-json.js';
 import { membersTable, offsetsTable, statesTable } from '../groups/lag-table.js';
 import { partitionsOf } from '../groups/topic-selection.js';
 import type { SelectedTopic } from '../groups/topic-selection.js';
-import { mustConfirm } from '../terminal/confirm.js';
+import { requireConfirmation } from '../terminal/confirm.js';
 import type { ConfirmFlags } from '../terminal/confirm.js';
 import type { TableParts } from '../terminal/table.js';
 import { count } from '../text/quantities.js';
@@ -27,8 +27,8 @@ export const listGroups: Action<ListFlags> = async (context, _args, { state }) =
   else {
     // Show the group type only if needed, since few clusters have groups of other types.
     const kinds = groups.some(({ protocolType }) => protocolType !== '') ? ['assigned-by'] : [];
-    const rows = groups.map(({ groupId, state: stands, members, coordinatorId, protocolType }) => [
-      ...[groupId, stands, String(members), String(coordinatorId)],
+    const rows = groups.map(({ groupId, state: groupState, members, coordinatorId, protocolType }) => [
+      ...[groupId, groupState, String(members), String(coordinatorId)],
       ...kinds.map(() => (protocolType === '' ? 'coordinator' : `members (${protocolType})`)),
     ]);
     context.output.table(['group', 'state', '#members', 'coordinator', ...kinds], rows);
@@ -118,7 +118,7 @@ export const deleteGroups: Action<GroupsFlags & ConfirmFlags> = async (context, 
     const admin = client.admin();
     const ids = await namedGroups(admin, args, flags);
     if (ids.length === 0) context.note('no groups found; nothing was deleted');
-    else await mustConfirm(context, flags, `delete these groups and their committed offsets: ${ids.join(', ')}`);
+    else await requireConfirmation(context, flags, `delete these groups and their committed offsets: ${ids.join(', ')}`);
     const outcomes = await Promise.all(
       ids.map(async (groupId) => {
         try {
@@ -151,15 +151,15 @@ export const deleteOffsets: Action<DeleteOffsetsFlags> = async (context, [groupI
     const admin = client.admin();
     const partitions = await partitionsOf(admin, topic);
     const committed = await admin.listGroupOffsets(groupId, { partitions });
-    const there = committed.filter(({ offset }) => offset >= 0);
+    const existing = committed.filter(({ offset }) => offset >= 0);
     // A nonexistent group has no offsets either. Describing it raises the right error.
-    if (there.length === 0) await admin.describeGroups([groupId]);
-    if (there.length === 0)
+    if (existing.length === 0) await admin.describeGroups([groupId]);
+    if (existing.length === 0)
       throw new CliError(
         `Group ${groupId} has no committed offsets for these partitions. See "barnabas groups describe ${groupId}".`,
       );
-    await admin.deleteGroupOffsets(groupId, there);
-    const deleted = there.map(({ topic: name, partition, offset }) => ({ topic: name, partition, offset }));
+    await admin.deleteGroupOffsets(groupId, existing);
+    const deleted = existing.map(({ topic: name, partition, offset }) => ({ topic: name, partition, offset }));
     if (context.json) context.output.json({ groupId, deleted });
     else context.output.line(`deleted ${count(deleted.length, 'offset')} of group ${groupId}`);
   });

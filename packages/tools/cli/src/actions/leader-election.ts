@@ -4,7 +4,7 @@ import type { ElectedLeader, ElectionType, TopicSelection } from '@barnabas/clie
 import { z } from 'zod';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, EXIT_USAGE, UsageError } from '../errors.js';
-import { mustConfirm } from '../terminal/confirm.js';
+import { requireConfirmation } from '../terminal/confirm.js';
 import type { ConfirmFlags } from '../terminal/confirm.js';
 import { parseJson } from '../text/json-file.js';
 import { count } from '../text/quantities.js';
@@ -22,7 +22,7 @@ export const electLeaders: Action<ElectionFlags> = async (context, _args, flags)
   const { type } = flags;
   const topics = flags.fromFile === undefined ? selectionOf(flags) : await selectionIn(context, flags.fromFile);
   if (type === 'unclean')
-    await mustConfirm(
+    await requireConfirmation(
       context,
       flags,
       'elect out-of-sync leaders and lose the records that only unavailable replicas have',
@@ -65,9 +65,9 @@ const schema = z.object({
 
 async function selectionIn(context: CommandContext, file: string): Promise<readonly TopicSelection[]> {
   const { text, where } = await readText(context, file, { what: 'the file', make: `The expected format is ${FORM}.` });
-  const refuse = (problem: string) =>
+  const invalidFile = (problem: string) =>
     new CliError(`${where} is not a valid partition list: ${problem}. The expected format is ${FORM}.`, EXIT_USAGE);
-  const named = parseJson(text, schema, refuse).partitions;
+  const named = parseJson(text, schema, invalidFile).partitions;
   return [...new Set(named.map(({ topic }) => topic))].map((topic) => ({
     topic,
     partitions: [...new Set(named.filter((one) => one.topic === topic).map(({ partition }) => partition))],

@@ -4,7 +4,7 @@ import type { Action, CommandContext } from '../command-context.js';
 import { CliError, EXIT_FAILED, EXIT_OK } from '../errors.js';
 import { formatBytes } from '../text/quantities.js';
 import { waitUntilDone } from './wait.js';
-import type { Looked } from './wait.js';
+import type { PollResult } from './wait.js';
 
 interface BrokersFlag {
   readonly brokers?: readonly number[];
@@ -28,16 +28,16 @@ export const list: Action<BrokersFlag> = async (context, _args, { brokers = [] }
     ]),
   );
   context.output.table(['broker', 'directory', 'logs', 'size', 'disk free', 'disk', ''], rows);
-  return tellSilent(context, found);
+  return reportUnreachable(context, found);
 };
 
 export const describe: Action<BrokersFlag> = async (context, topics, { brokers = [] }) => {
   const found = await context.withClient(async (client) => {
-    const told = await client.admin().describeLogDirs({ brokers, topics });
-    const isEmpty = told.every(({ logDirs }) => logDirs.every(({ replicas }) => replicas.length === 0));
+    const described = await client.admin().describeLogDirs({ brokers, topics });
+    const isEmpty = described.every(({ logDirs }) => logDirs.every(({ replicas }) => replicas.length === 0));
     // Describing the topics raises an error for one that does not exist.
     if (isEmpty && topics.length > 0) await client.admin().describeTopics(topics);
-    return told;
+    return described;
   });
   if (context.json) {
     context.output.json(found.map(toJson));
@@ -54,7 +54,7 @@ export const describe: Action<BrokersFlag> = async (context, topics, { brokers =
   });
   if (rows.length === 0) context.note('no logs found');
   else context.output.table(['topic', 'partition', 'broker', 'directory', 'size', ''], rows);
-  return tellSilent(context, found);
+  return reportUnreachable(context, found);
 };
 
 interface MoveFlags {
@@ -71,7 +71,7 @@ export const move: Action<MoveFlags> = async (context, [topic = '', partition = 
     await admin.alterReplicaLogDirs([replica]);
     if (flags.wait) {
       const interrupted = `Interrupted. ${name} is still being moved. See "barnabas log-dirs describe ${topic}".`;
-      await waitUntilDone(context, looker(admin, replica), { intervalMs: flags.intervalMs, interrupted });
+      await waitUntilDone(context, createPoller(admin, replica), { intervalMs: flags.intervalMs, interrupted });
     }
     if (context.json) context.output.json({ ...replica, moved: flags.wait });
     else context.output.line(flags.wait ? `${name} is in ${logDir}` : `${name} is being moved to ${logDir}`);
@@ -79,7 +79,7 @@ export const move: Action<MoveFlags> = async (context, [topic = '', partition = 
   });
 };
 
-interface Wanted {
+interface MoveTarget {
   readonly topic: string;
   readonly partition: number;
   readonly brokerId: number;
@@ -87,7 +87,7 @@ interface Wanted {
 }
 
 /** Finishes when the log is only in the target directory. */
-function looker(admin: Admin, { topic, partition, brokerId, logDir }: Wanted): () => Promise<Looked<true>> {
+function createPoller(admin: Admin, { topic, partition, brokerId, logDir }: MoveTarget): () => Promise<PollResult<true>> {
   let begun = false;
   return async () => {
     const [broker] = await admin.describeLogDirs({ brokers: [brokerId], topics: [topic] });
@@ -97,19 +97,19 @@ function looker(admin: Admin, { topic, partition, brokerId, logDir }: Wanted): (
     );
     const total = copies.find(({ isFuture, path }) => !isFuture && path !== logDir)?.sizeBytes ?? 0;
     const done = copies.find(({ path }) => path === logDir)?.sizeBytes ?? 0;
-    const isThere = copies.every(({ path, isFuture }) => path === logDir && !isFuture);
+    const hasArrived = copies.every(({ path, isFuture }) => path === logDir && !isFuture);
     const isCopied = copies.some(({ isFuture }) => isFuture);
-    if (begun && !isThere && !isCopied && done === 0) {
+    if (begun && !hasArrived && !isCopied && done === 0) {
       throw new CliError(`The log was not moved. See the log output of broker ${brokerId} for the cause.`);
     }
     begun ||= isCopied;
-    const looked = { done: Math.min(done, total), total, text: `${formatBytes(done)} copied` };
-    return isThere ? { ...looked, result: true } : looked;
+    const progress = { done: Math.min(done, total), total, text: `${formatBytes(done)} copied` };
+    return hasArrived ? { ...progress, result: true } : progress;
   };
 }
 
 /** Reports the brokers that did not respond. */
-function tellSilent(context: CommandContext, found: readonly BrokerLogDirs[]): number {
+function reportUnreachable(context: CommandContext, found: readonly BrokerLogDirs[]): number {
   for (const { brokerId, error } of found) {
     if (error !== undefined) context.note(`broker ${brokerId} did not respond: ${error.message} [${error.errorName}]`);
   }

@@ -36,8 +36,8 @@ export async function dumpMetadata(
   }
   if (json) output.json({ kind: 'summary', ...totals });
   else {
-    const verdict = totals.corrupt === 0 ? 'all CRCs are valid' : `${totals.corrupt} corrupt`;
-    output.line(`${totals.entries} entries, ${totals.records} records including the snapshot: ${verdict}`);
+    const summary = totals.corrupt === 0 ? 'all CRCs are valid' : `${totals.corrupt} corrupt`;
+    output.line(`${totals.entries} entries, ${totals.records} records including the snapshot: ${summary}`);
   }
   if (totals.corrupt + totals.unreadable === 0) return undefined;
   throw new CliError(

@@ -14,7 +14,7 @@ import { storesWith } from '@barnabas/node/encryption';
 import type { KeysFlag } from '@barnabas/node/encryption';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, UsageError } from '../errors.js';
-import { shownBytes } from '../text/shown-bytes.js';
+import { displayBytes } from '../text/shown-bytes.js';
 import { formatBytes } from '../text/quantities.js';
 import { dumpMetadata } from './log-dump-metadata.js';
 
@@ -112,13 +112,13 @@ class Totals {
 interface Printer {
   begin(directory: string): void;
   entry(entry: DumpedEntry): void;
-  record(record: StoredRecord, meaning: Meaning): void;
+  record(record: StoredRecord, content: DecodedContent): void;
   end(totals: Totals): void;
 }
 
 /** The decoded content of an internal topic's record or a transaction marker. */
-type Meaning = { readonly decoded?: object; readonly unreadable?: string };
-type Reader = (record: StoredRecord, header: BatchHeader) => Meaning;
+type DecodedContent = { readonly decoded?: object; readonly unreadable?: string };
+type Reader = (record: StoredRecord, header: BatchHeader) => DecodedContent;
 
 function reader(topic: string): Reader {
   const decodeState = stateRecordDecoder(topic);
@@ -136,9 +136,9 @@ function reader(topic: string): Reader {
 function printRecords(printer: Printer, totals: Totals, { bytes, header }: DumpedBatch, read: Reader): void {
   try {
     for (const record of iterateRecords(bytes)) {
-      const meaning = read(record, header);
-      if (meaning.unreadable !== undefined) totals.unreadable += 1;
-      printer.record(record, meaning);
+      const content = read(record, header);
+      if (content.unreadable !== undefined) totals.unreadable += 1;
+      printer.record(record, content);
     }
   } catch (error) {
     // The CRC is valid, so the producer sent these bytes, but no consumer could decode them.
@@ -172,23 +172,23 @@ class TextPrinter implements Printer {
     }
   }
 
-  record({ offset, timestamp, key, value, headers }: StoredRecord, { decoded, unreadable }: Meaning): void {
+  record({ offset, timestamp, key, value, headers }: StoredRecord, { decoded, unreadable }: DecodedContent): void {
     if (decoded !== undefined) {
       this.context.output.line(`  ${offset}  time ${timestamp}  ${stringifyJson(decoded)}`);
       return;
     }
     if (unreadable !== undefined) this.context.output.line(`  UNREADABLE at ${offset}: ${unreadable}`);
-    const names = headers.map((header) => `${header.key}=${shownBytes(header.value)}`).join(' ');
-    const parts = [`  ${offset}`, `time ${timestamp}`, `key ${shownBytes(key)}`, `value ${shownBytes(value)}`];
+    const names = headers.map((header) => `${header.key}=${displayBytes(header.value)}`).join(' ');
+    const parts = [`  ${offset}`, `time ${timestamp}`, `key ${displayBytes(key)}`, `value ${displayBytes(value)}`];
     this.context.output.line(names === '' ? parts.join('  ') : `${parts.join('  ')}  headers ${names}`);
   }
 
   end(totals: Totals): void {
     const range =
       totals.firstOffset === undefined ? 'empty' : `offsets ${totals.firstOffset} to ${totals.endOffset - 1}`;
-    const verdict = totals.problems === 0 ? 'all CRCs are valid' : `${totals.corrupt} corrupt, ${totals.gaps} gaps`;
+    const summary = totals.problems === 0 ? 'all CRCs are valid' : `${totals.corrupt} corrupt, ${totals.gaps} gaps`;
     const size = `${totals.batches} batches, ${totals.records} records, ${formatBytes(totals.bytes)}`;
-    this.context.output.line(`${size}, ${range}: ${verdict}`);
+    this.context.output.line(`${size}, ${range}: ${summary}`);
   }
 }
 
@@ -230,10 +230,10 @@ class JsonPrinter implements Printer {
     }
   }
 
-  record({ offset, timestamp, key, value, headers }: StoredRecord, meaning: Meaning): void {
+  record({ offset, timestamp, key, value, headers }: StoredRecord, content: DecodedContent): void {
     const record = { kind: 'record', offset, timestamp, ...jsonBytes('key', key), ...jsonBytes('value', value) };
     const named = headers.map((header) => ({ key: header.key, ...jsonBytes('value', header.value) }));
-    this.context.output.line(stringifyJson({ ...record, headers: named, ...meaning }));
+    this.context.output.line(stringifyJson({ ...record, headers: named, ...content }));
   }
 
   end({ batches, records, bytes, corrupt, gaps, unreadable, firstOffset, endOffset }: Totals): void {

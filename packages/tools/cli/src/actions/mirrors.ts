@@ -9,7 +9,7 @@ import type {
 } from '@barnabas/client';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, UsageError } from '../errors.js';
-import { mustConfirm } from '../terminal/confirm.js';
+import { requireConfirmation } from '../terminal/confirm.js';
 import type { ConfirmFlags } from '../terminal/confirm.js';
 import { waitUntilDone } from './wait.js';
 
@@ -91,7 +91,7 @@ export const list: Action<object> = async (context) => {
       name,
       configs['bootstrap.servers'] ?? '',
       String(own.length),
-      most(progress.map((one) => one?.lag)),
+      formatMax(progress.map((one) => one?.lag)),
       seconds(progress.map((one) => one?.lagMs)),
       seconds([commitsAgeMs]),
       problems[0] ?? progress.find((one) => one?.error !== undefined)?.error?.message ?? '',
@@ -120,7 +120,7 @@ export const describe: Action<object> = async (context, [name]) => {
   const rows = topics.flatMap(({ topic, link, state, partitions }) =>
     partitions.map(({ progress, cut }, partition) => [
       ...[topic, String(partition), link, state],
-      ...[most([progress?.lag]), seconds([progress?.lagMs])],
+      ...[formatMax([progress?.lag]), seconds([progress?.lagMs])],
       cut === undefined ? '' : `${cut.fromOffset} to ${cut.toOffset - 1}`,
       progress?.error?.message ?? '',
     ]),
@@ -147,10 +147,10 @@ function changing(action: MirrorAction, effect: string): Action<object> {
   };
 }
 
-const LOOK_AGAIN_MS = 200;
+const POLL_INTERVAL_MS = 200;
 
 export const reverse: Action<ConfirmFlags> = async (context, [link = '', ...names], flags) => {
-  await mustConfirm(context, flags, `delete any records of ${names.join(', ')} that the source cluster does not have`);
+  await requireConfirmation(context, flags, `delete any records of ${names.join(', ')} that the source cluster does not have`);
   const topics = await context.withClient(async (client) => {
     const admin = client.admin();
     const before = cutsOf((await admin.describeMirrors()).topics);
@@ -193,17 +193,17 @@ function waitUntilFollowed(
   link: string,
   names: readonly string[],
 ): Promise<readonly DescribedTopic[]> {
-  const look = async () => {
+  const poll = async () => {
     const topics = (await described(admin, [link])).topics.filter(({ topic }) => names.includes(topic));
     const all = topics.flatMap(({ partitions }) => partitions);
     const done = all.filter(({ progress }) => (progress?.sourceEndOffset ?? -1) >= 0).length;
-    const refusal = all.find(({ progress }) => progress?.error?.retriable === false)?.progress?.error;
-    if (refusal !== undefined && refusal.errorName === 'INVALID_REQUEST') throw refusal;
+    const fatalError = all.find(({ progress }) => progress?.error?.retriable === false)?.progress?.error;
+    if (fatalError !== undefined && fatalError.errorName === 'INVALID_REQUEST') throw fatalError;
     const state = { done, total: all.length, text: 'partitions are mirroring' };
     return done < all.length ? state : { ...state, result: topics };
   };
   const interrupted = `Interrupted. Mirroring continues in the background. See "barnabas mirrors describe ${link}".`;
-  return waitUntilDone(context, look, { intervalMs: LOOK_AGAIN_MS, interrupted });
+  return waitUntilDone(context, poll, { intervalMs: POLL_INTERVAL_MS, interrupted });
 }
 
 interface DescribedPartition extends MirrorPartitionDescription {
@@ -233,12 +233,12 @@ async function described(admin: Admin, links: readonly string[]) {
 }
 
 /** The maximum, if all values are known. */
-function most(values: readonly (number | undefined)[]): string {
+function formatMax(values: readonly (number | undefined)[]): string {
   if (values.length === 0) return '0';
   return values.some((value) => value === undefined || value < 0) ? '?' : String(Math.max(...values.map(Number)));
 }
 
 function seconds(values: readonly (number | undefined)[]): string {
-  const ms = most(values);
+  const ms = formatMax(values);
   return ms === '?' ? ms : (Number(ms) / 1000).toFixed(1);
 }

@@ -13,7 +13,7 @@ import { until } from '../../../../../test/support/until.js';
 import { reservePorts } from '../../../../../test/support/ports.js';
 import { startTestNode } from '../../../../../test/support/test-node.js';
 import { run } from '../test-kit/captured-terminal.js';
-import { SmallKubernetes } from '../test-kit/small-kubernetes.js';
+import { FakeKubernetes } from '../test-kit/small-kubernetes.js';
 
 const API = '/apis/barnabas.internal/v1/namespaces/a';
 const SECRETS = '/api/v1/namespaces/a/secrets';
@@ -21,7 +21,7 @@ const interruption = new AbortController();
 const root = mkdtempSync(path.join(tmpdir(), 'barnabas-certificates-'));
 const authority = makeAuthority({ commonName: 'Nodes', days: 1 });
 const own = makeCertificate({ commonName: 'node', hosts: ['127.0.0.1'], days: 1 }, authority);
-let kubernetes: SmallKubernetes;
+let kubernetes: FakeKubernetes;
 let node: RunningNode;
 let kafkaPort = 0;
 let ended: ReturnType<typeof run>;
@@ -40,7 +40,7 @@ const becomes = (resource: string, reason: string) => until(() => conditionOf(re
 beforeAll(async () => {
   const [gateway = 0, broker = 0, kafka = 0] = await reservePorts(3);
   kafkaPort = kafka;
-  kubernetes = new SmallKubernetes(own);
+  kubernetes = new FakeKubernetes(own);
   const ca = file('ca.crt', authority.certificate);
   // The node's own certificate is included, as in the chart's pods. It does not authenticate a user.
   const admin = [
@@ -100,8 +100,8 @@ test('a user authenticates with its certificate and is authorized by its ACLs', 
   expect(await describes('orders', 'shop-barnabas')).toBe(true);
   expect(await describes('secrets', 'shop-barnabas')).toBe(false);
   const nobody = `bootstrap.servers=${node.bootstrap}\nsecurity.protocol=SSL\nssl.truststore.location=${root}/ca.crt\n`;
-  const stranger = await run(['topics', 'list', '--profile', file('nobody.properties', nobody)]);
-  expect(stranger.err).toContain('SASL_AUTHENTICATION_FAILED');
+  const unauthorized = await run(['topics', 'list', '--profile', file('nobody.properties', nobody)]);
+  expect(unauthorized.err).toContain('SASL_AUTHENTICATION_FAILED');
   // Trusted between nodes, but not on client listeners.
   const asNode = `${nobody}ssl.keystore.location=${root}/node.pem\n`;
   expect((await run(['topics', 'list', '--profile', file('as-node.properties', asNode)])).err).toContain(

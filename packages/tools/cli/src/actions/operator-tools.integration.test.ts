@@ -31,7 +31,7 @@ async function done(...argv: readonly string[]): Promise<string> {
   expect({ argv, code, err: unexpected }).toEqual({ argv, code: 0, err: '' });
   return out;
 }
-async function told(...argv: readonly string[]): Promise<readonly Readonly<Record<string, unknown>>[]> {
+async function runJson(...argv: readonly string[]): Promise<readonly Readonly<Record<string, unknown>>[]> {
   return JSON.parse(await done(...argv, '--json')) as readonly Readonly<Record<string, unknown>>[];
 }
 
@@ -42,7 +42,7 @@ test('acls lists the ACLs that match a topic or a principal, and removes them al
   await done('acls', 'add', '--topic', '*', '--principal', 'User:bob', '--operation', 'read,write');
   await done('acls', 'add', '--group', 'orders', ...ann);
   const names = async (...argv: readonly string[]) =>
-    (await told('acls', 'list', ...argv)).map((rule) => `${rule['resourceType']} ${rule['resourceName']}`).sort();
+    (await runJson('acls', 'list', ...argv)).map((rule) => `${rule['resourceType']} ${rule['resourceName']}`).sort();
 
   expect(await names('--topic', 'orders')).toEqual(['TOPIC *', 'TOPIC *', 'TOPIC ord', 'TOPIC orders']);
   expect(await names('--topic', 'or')).toEqual(['TOPIC *', 'TOPIC *']);
@@ -68,7 +68,7 @@ test('acls honours every repeated option, like kafka-acls', async () => {
   const topics = ['--topic', 'a', '--topic', 'b'];
   const denied = [...both, ...topics, '--operation', 'read', '--operation', 'write,delete', '--host', '10.0.0.1'];
   expect(await done('acls', 'add', '--deny', ...denied)).toBe('12 ACLs are in effect\n');
-  const rules = await told('acls', 'list', '--topic', 'a', '--topic', 'b', '--principal', 'User:bob');
+  const rules = await runJson('acls', 'list', '--topic', 'a', '--topic', 'b', '--principal', 'User:bob');
   expect(rules.map((rule) => `${rule['resourceName']} ${rule['operation']}`).sort()).toEqual([
     ...['a DELETE', 'a READ', 'a WRITE', 'b DELETE', 'b READ', 'b WRITE'],
   ]);
@@ -87,11 +87,11 @@ test('acls honours every repeated option, like kafka-acls', async () => {
 test('topics supports name patterns and shows topic-level overrides', async () => {
   await done('topics', 'create', 'visits.eu', 'visits.us');
   await done('topics', 'create', 'bills', '--config', 'retention.ms=60000');
-  const names = async (...argv: readonly string[]) => (await told('topics', ...argv)).map(({ name }) => name).sort();
+  const names = async (...argv: readonly string[]) => (await runJson('topics', ...argv)).map(({ name }) => name).sort();
   expect(await names('list', 'visits.*')).toEqual(['visits.eu', 'visits.us']);
   expect(await names('describe', '.*eu,bills')).toEqual(['bills', 'visits.eu']);
   expect(await names('describe', '--with-overrides')).toEqual(['bills']);
-  const [bills] = await told('topics', 'describe', 'bills');
+  const [bills] = await runJson('topics', 'describe', 'bills');
   expect(await names('describe', '--topic-id', String(bills?.['topicId']))).toEqual(['bills']);
   expect((await barnabas('topics', 'describe', '--topic-id', 'none')).err).toContain('No topic has the id none');
   expect((await barnabas('topics', 'describe', 'bills', '--topic-id', 'none')).code).toBe(2);
@@ -117,10 +117,10 @@ test('configs merges lists that are given in several options', async () => {
   await done('configs', 'alter', ...lists, 'max.message.bytes=9000');
   const keys = async () => (await done('configs', 'describe', '--topic', 'lists')).match(/^[a-z.]+/gm) ?? [];
   expect((await keys()).sort()).toEqual(['max.message.bytes', 'retention.ms', 'segment.ms']);
-  const ofAll = async (type: string) => done('configs', 'describe', '--entity-type', type);
-  expect(await ofAll('topics')).toMatch(/^lists +retention\.ms +70000 +dynamic topic$/m);
-  expect(await ofAll('topics')).not.toMatch(/^visits/m);
-  expect(await ofAll('brokers')).toMatch(/^ +1 +listeners /m);
+  const describeAll = async (type: string) => done('configs', 'describe', '--entity-type', type);
+  expect(await describeAll('topics')).toMatch(/^lists +retention\.ms +70000 +dynamic topic$/m);
+  expect(await describeAll('topics')).not.toMatch(/^visits/m);
+  expect(await describeAll('brokers')).toMatch(/^ +1 +listeners /m);
   expect((await barnabas('configs', 'alter', '--entity-type', 'topics', '--set', 'retention.ms=1')).code).toBe(2);
   const deleted = ['--delete-config', 'retention.ms', '--delete-config', 'segment.ms,max.message.bytes'];
   await done('configs', 'alter', '--topic', 'lists', ...deleted);
@@ -135,7 +135,7 @@ test('transactions lists the active producers of a partition', async () => {
     await producer.initTransactions();
     producer.beginTransaction();
     await producer.send({ topic: 'ledger', value: 'v' });
-    const open = await told('transactions', 'describe-producers', 'ledger:0');
+    const open = await runJson('transactions', 'describe-producers', 'ledger:0');
     expect(open).toMatchObject([{ topic: 'ledger', partition: 0, lastSequence: 0, transactionStartOffset: 0 }]);
     await producer.commitTransaction();
   } finally {
@@ -155,8 +155,8 @@ test.each([
   ],
   [['configs', 'alter', '--broker', '1', '--set', 'log.dir.s=/d'], 1, 'Unknown configuration key "log.dir.s"'],
 ])('rejects %j and names the invalid argument', async (argv, code, message) => {
-  const answer = await barnabas(...argv);
-  expect([answer.code, answer.out, answer.err]).toEqual([code, '', expect.stringContaining(message)]);
+  const response = await barnabas(...argv);
+  expect([response.code, response.out, response.err]).toEqual([code, '', expect.stringContaining(message)]);
 });
 
 test('configs exposes the log level of a broker as the level of its root logger', async () => {

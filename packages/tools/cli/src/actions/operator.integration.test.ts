@@ -11,25 +11,25 @@ import type { RunningNode } from '@barnabas/node';
 import { until } from '../../../../../test/support/until.js';
 import { startTestNode } from '../../../../../test/support/test-node.js';
 import { run } from '../test-kit/captured-terminal.js';
-import { SmallKubernetes } from '../test-kit/small-kubernetes.js';
+import { FakeKubernetes } from '../test-kit/small-kubernetes.js';
 
 const API = '/apis/barnabas.internal/v1/namespaces/a';
 const interruption = new AbortController();
 const tasks: object[] = [{ id: 0, state: 'RUNNING', worker_id: 'w:1' }];
-const told: string[] = [];
+const reported: string[] = [];
 let config: object | undefined;
 let root: string;
 let node: RunningNode;
-let kubernetes: SmallKubernetes;
+let kubernetes: FakeKubernetes;
 let workers: Server;
 let ended: ReturnType<typeof run>;
 
 /** Responds like a Connect worker, for the connector `files` only. */
-function answer(method: string, url: string, body: string): unknown {
+function reply(method: string, url: string, body: string): unknown {
   if (method === 'PUT' && url.endsWith('/config')) config = JSON.parse(body) as object;
-  else if (method === 'PUT') told.push(url);
+  else if (method === 'PUT') reported.push(url);
   if (url.endsWith('/status')) {
-    const state = told.at(-1)?.endsWith('/pause') === true ? 'PAUSED' : 'RUNNING';
+    const state = reported.at(-1)?.endsWith('/pause') === true ? 'PAUSED' : 'RUNNING';
     return { name: 'files', type: 'source', connector: { state, worker_id: 'w:1' }, tasks };
   }
   return url === '/connectors' ? (config === undefined ? [] : ['files']) : config;
@@ -41,12 +41,12 @@ beforeAll(async () => {
     dataDir: path.join(root, 'data'),
   });
   const authority = makeAuthority({ commonName: 'kubernetes', days: 1 });
-  kubernetes = new SmallKubernetes(makeCertificate({ commonName: 'server', hosts: ['127.0.0.1'], days: 1 }, authority));
+  kubernetes = new FakeKubernetes(makeCertificate({ commonName: 'server', hosts: ['127.0.0.1'], days: 1 }, authority));
   workers = createServer((request, response) => {
     const parts: Buffer[] = [];
     request.on('data', (part: Buffer) => parts.push(part));
     request.on('end', () => {
-      const body = answer(request.method ?? '', request.url ?? '', Buffer.concat(parts).toString());
+      const body = reply(request.method ?? '', request.url ?? '', Buffer.concat(parts).toString());
       response.end(JSON.stringify(body));
     });
   }).listen(0, '127.0.0.1');
@@ -111,7 +111,7 @@ test('a connector is ready while its tasks run, and is kept in its declared stat
   kubernetes.patch(`${API}/connectors/files`, { spec: { state: 'paused' } });
   await becomes('connectors/files', 'AsDeclared');
   expect(conditionOf('connectors/files')?.message).toBe('the cluster matches the spec; the connector is paused');
-  expect(told).toEqual(['/connectors/files/pause']);
+  expect(reported).toEqual(['/connectors/files/pause']);
 });
 
 test('the status of a topic resource shows the topic id', async () => {

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { PrometheusMetrics, createPinoLogger, systemClock } from '@barnabas/common/node';
 import { readTextFile } from '@barnabas/common/text';
-import { KubernetesApi, prepareAuthority, runOperator } from '@barnabas/operator';
+import { KubernetesApi, prepareClientsCa, runOperator } from '@barnabas/operator';
 import type { ClientSettings } from '@barnabas/operator';
 import type { Action, CommandContext } from '../command-context.js';
 import { connectorsAt } from '../declared/connectors.js';
@@ -28,7 +28,7 @@ interface Flags {
 
 /** How long to wait for the cluster before a condition reports it as unreachable. */
 const CALL_MS = 15_000;
-const AGAIN_MS = 3_000;
+const RETRY_DELAY_MS = 3_000;
 /** Time to finish in-flight work and release the lease. */
 const GRACE_MS = 10_000;
 
@@ -38,12 +38,12 @@ export const operator: Action<Flags> = async (context, _args, flags) => {
   const logger = createPinoLogger({ level: 'info' });
   const namespace = flags.namespace ?? namespaceOfPod(flags.kubernetesTokenFile);
   const url = flags.kubernetesUrl ?? urlOfPod(terminal.environment);
-  const authorityFile = flags.kubernetesCaFile;
-  for (const file of [flags.kubernetesTokenFile, authorityFile]) mustBeThere(file);
+  const caFile = flags.kubernetesCaFile;
+  for (const file of [flags.kubernetesTokenFile, caFile]) requireFile(file);
   const settings = () => settingsOf(context, flags.clientBootstrap ?? context.bootstrap);
   // Report missing settings at startup rather than in each resource.
   settings();
-  const api = new KubernetesApi({ url, tokenFile: flags.kubernetesTokenFile, authorityFile });
+  const api = new KubernetesApi({ url, tokenFile: flags.kubernetesTokenFile, caFile });
   let problem: string | undefined = 'the cluster has not responded yet';
   const metrics = new PrometheusMetrics({ processMetrics: true });
   const http = await startProbes(flags.http, metrics, () => problem);
@@ -68,9 +68,9 @@ export const operator: Action<Flags> = async (context, _args, flags) => {
     while (!interrupted.aborted) {
       try {
         // Create the CA first: nodes wait for it, and the cluster waits for the nodes.
-        await prepareAuthority(options);
+        await prepareClientsCa(options);
         const work = async (client: Parameters<Parameters<CommandContext['withClient']>[0]>[0]) => {
-          if (problem !== undefined) say(context, namespace, identity);
+          if (problem !== undefined) printStarted(context, namespace, identity);
           problem = undefined;
           await runOperator({ ...options, target: { client, connectors } }, interrupted);
         };
@@ -79,7 +79,7 @@ export const operator: Action<Flags> = async (context, _args, flags) => {
         if (interrupted.aborted) throw error;
         problem = error instanceof Error ? error.message : String(error);
         logger.warn('Restarting the operator', { action: 'check the health of the cluster', error: problem });
-        await unlessAborted(new Promise((resolve) => setTimeout(resolve, AGAIN_MS)), interrupted);
+        await unlessAborted(new Promise((resolve) => setTimeout(resolve, RETRY_DELAY_MS)), interrupted);
       }
     }
     return EXIT_OK;
@@ -89,13 +89,13 @@ export const operator: Action<Flags> = async (context, _args, flags) => {
   }
 };
 
-function say({ json, output }: CommandContext, namespace: string, identity: string): void {
+function printStarted({ json, output }: CommandContext, namespace: string, identity: string): void {
   if (json) output.json({ ready: true, pid: process.pid, identity });
   else output.line(`The operator is watching resources in namespace ${namespace}`);
   output.push();
 }
 
-function mustBeThere(file: string): string {
+function requireFile(file: string): string {
   try {
     return readTextFile(file);
   } catch (error) {
@@ -122,11 +122,11 @@ function urlOfPod({ KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port
 /** The operator's own connection settings without its credentials. Certificates are inlined. */
 function settingsOf({ security = {} }: CommandContext, bootstrap: readonly string[]): ClientSettings {
   const { 'security.protocol': protocol = 'PLAINTEXT', 'ssl.truststore.location': file } = security;
-  const authorities = security['ssl.truststore.certificates'] ?? (file === undefined ? undefined : mustBeThere(file));
+  const trustedCas = security['ssl.truststore.certificates'] ?? (file === undefined ? undefined : requireFile(file));
   return {
     'bootstrap.servers': bootstrap.join(','),
     'security.protocol': protocol.toUpperCase(),
     ...(protocol.toUpperCase().startsWith('SASL_') ? { 'sasl.mechanism': security['sasl.mechanism'] ?? 'PLAIN' } : {}),
-    ...(authorities === undefined ? {} : { 'ssl.truststore.type': 'PEM', 'ssl.truststore.certificates': authorities }),
+    ...(trustedCas === undefined ? {} : { 'ssl.truststore.type': 'PEM', 'ssl.truststore.certificates': trustedCas }),
   };
 }

@@ -138,11 +138,11 @@ describe('throttles', () => {
   test('keeps broker throttles while other reassignments are in progress', async () => {
     await reassign('execute', '--plan', fileOf(plan(['b', 0, [3, 2]])), '--throttle', '5');
     const file = fileOf(plan(['a', 0, [3, 2]]));
-    const beside = ['execute', '--plan', file, '--throttle', '7'];
-    const refused = await reassign(...beside);
+    const executeArgs = ['execute', '--plan', file, '--throttle', '7'];
+    const refused = await reassign(...executeArgs);
     expect([refused.code, refused.err]).toEqual([1, expect.stringContaining('or add --additional')]);
     expect([replicasOf('a', 0), await configsOf('topic', 'a')]).toEqual([[1, 2], []]);
-    expect((await reassign(...beside, '--additional')).code).toBe(0);
+    expect((await reassign(...executeArgs, '--additional')).code).toBe(0);
     cli.cluster.replicas.completeReassignments(cli.partition('a', 0));
     expect((await reassign('verify', '--plan', file)).code).toBe(0);
     expect([await configsOf('topic', 'a'), await configsOf('broker', '3')]).toEqual([
@@ -182,16 +182,16 @@ test('executing a running plan again with --additional changes its throttle', as
 
 test('--wait shows a progress bar and returns when the reassignment completes', async () => {
   const file = fileOf(plan(['a', 0, [3, 2]], ['b', 0, [1, 3]]));
-  let looks = 0;
+  let polls = 0;
   cli.cluster.intercept(({ method }) => {
-    if (method === 'ListPartitionReassignments' && ++looks > 2) cli.cluster.replicas.completeReassignments();
+    if (method === 'ListPartitionReassignments' && ++polls > 2) cli.cluster.replicas.completeReassignments();
     return undefined;
   });
   const argv = ['reassign', 'execute', '--plan', file, '--wait', '--interval-ms', '1'];
   const { code, out, err } = await cli.run(argv, { stderrIsTerminal: true });
   expect([code, out]).toEqual([0, '2 of 2 partitions match the plan\n']);
   expect(err).toContain('0%');
-  expect(looks).toBeGreaterThanOrEqual(3);
+  expect(polls).toBeGreaterThanOrEqual(3);
 });
 
 test('Ctrl-C stops waiting but does not cancel the reassignment', async () => {

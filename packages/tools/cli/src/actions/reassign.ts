@@ -11,11 +11,11 @@ import type { Action, CommandContext } from '../command-context.js';
 import { CliError, EXIT_FAILED, EXIT_OK, UsageError } from '../errors.js';
 import { formatPlan, parsePlan } from '../reassign/plan-file.js';
 import { begin, isEqual, nameOf, placesOf, standings, unthrottle } from '../reassign/moves.js';
-import type { BeginOptions, PlanState, Standing } from '../reassign/moves.js';
+import type { BeginOptions, PlanState, MoveStatus } from '../reassign/moves.js';
 import { count } from '../text/quantities.js';
 import { readText } from '../text/read-file.js';
 import { waitUntilDone } from './wait.js';
-import type { Looked } from './wait.js';
+import type { PollResult } from './wait.js';
 
 interface GenerateFlags {
   readonly topic?: readonly string[];
@@ -40,8 +40,8 @@ export const generate: Action<GenerateFlags> = async (context, _args, flags) => 
   const unknown = flags.brokers?.find((id) => !brokers.some((broker) => broker.id === id));
   if (unknown !== undefined) throw new UsageError(`Broker ${unknown} does not exist. See "barnabas brokers list".`);
   const allowed = brokers.filter(({ id, decommissioning }) => flags.brokers?.includes(id) ?? !decommissioning);
-  const most = Math.max(flags.replicationFactor ?? 0, ...before.map(({ replicas }) => replicas.length));
-  const wanted = flags.replicationFactor ?? most;
+  const max = Math.max(flags.replicationFactor ?? 0, ...before.map(({ replicas }) => replicas.length));
+  const wanted = flags.replicationFactor ?? max;
   if (allowed.length < wanted) {
     throw new UsageError(
       `Cannot place ${count(wanted, 'replica')}: the number of eligible brokers is ${allowed.length}`,
@@ -150,28 +150,28 @@ export const list: Action<object> = async (context) => {
 // ---- plan progress
 
 async function report(context: CommandContext, admin: Admin, state: PlanState, flags: WaitFlags): Promise<number> {
-  const of = (wanted: Standing) => state.standings.filter((one) => one.state === wanted);
-  const isOver = of('under way').length === 0;
-  if (isOver && flags.preserveThrottles !== true) await unthrottle(admin, state.plan);
+  const withStatus = (wanted: MoveStatus) => state.standings.filter((one) => one.state === wanted);
+  const isDone = withStatus('under way').length === 0;
+  if (isDone && flags.preserveThrottles !== true) await unthrottle(admin, state.plan);
   if (context.json) {
     const partitions = state.standings.map(({ topic, partition, replicas, current, state: standing }) => {
       return { topic, partition, replicas, current, state: standing };
     });
-    context.output.json({ complete: of('complete').length === partitions.length, partitions });
+    context.output.json({ complete: withStatus('complete').length === partitions.length, partitions });
   } else {
     const rows = state.standings
       .filter((one) => one.state !== 'complete')
       .map((one) => [one.topic, String(one.partition), one.replicas.join(','), one.current.join(','), one.state]);
     if (rows.length > 0) context.output.table(['topic', 'partition', 'wanted', 'replicas', 'state'], rows);
-    context.output.line(`${of('complete').length} of ${count(state.plan.length, 'partition')} match the plan`);
+    context.output.line(`${withStatus('complete').length} of ${count(state.plan.length, 'partition')} match the plan`);
   }
-  const stopped = of('not begun').length + of('no such partition').length;
-  if (isOver && stopped > 0) {
+  const stopped = withStatus('not begun').length + withStatus('no such partition').length;
+  if (isDone && stopped > 0) {
     context.note(
       `${count(stopped, 'partition')} neither matching the plan nor being reassigned; execute the plan again, or generate a new one`,
     );
   }
-  return of('complete').length === state.standings.length ? EXIT_OK : EXIT_FAILED;
+  return withStatus('complete').length === state.standings.length ? EXIT_OK : EXIT_FAILED;
 }
 
 async function finish(
@@ -180,14 +180,14 @@ async function finish(
   plan: readonly PartitionReplicas[],
   flags: WaitFlags,
 ): Promise<number> {
-  const look = async (): Promise<Looked<PlanState>> => {
+  const poll = async (): Promise<PollResult<PlanState>> => {
     const state = await standings(admin, plan);
     const busy = state.standings.filter((one) => one.state === 'under way').length;
     const progress = { done: plan.length - busy, total: plan.length, text: `${count(busy, 'partition')} moving` };
     return busy === 0 ? { ...progress, result: state } : progress;
   };
   const interrupted = 'Interrupted. The reassignment continues. See "barnabas reassign list".';
-  const state = await waitUntilDone(context, look, { intervalMs: flags.intervalMs, interrupted });
+  const state = await waitUntilDone(context, poll, { intervalMs: flags.intervalMs, interrupted });
   return report(context, admin, state, flags);
 }
 

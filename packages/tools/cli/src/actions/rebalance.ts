@@ -19,7 +19,7 @@ import { measureLoads } from '../rebalance/loads.js';
 import type { ClusterLoads } from '../rebalance/loads.js';
 import { count, formatBytes } from '../text/quantities.js';
 import { waitUntilDone } from './wait.js';
-import type { Looked } from './wait.js';
+import type { PollResult } from './wait.js';
 
 interface RebalanceFlags {
   readonly dryRun?: boolean;
@@ -62,14 +62,14 @@ async function once(context: CommandContext, admin: Admin, flags: RebalanceFlags
   }
   const { tolerance, maxBytes = Number.MAX_SAFE_INTEGER } = flags;
   const result = balance(loads.partitions, { brokers: loads.brokers, tolerance: tolerance / 100, maxBytes });
-  tell(context, loads, result, flags);
+  printPlan(context, loads, result, flags);
   if (result.changes.length === 0) return EXIT_OK;
   if (flags.plan !== undefined) await writePlan(flags.plan, result.changes);
   if (flags.dryRun === true || flags.plan !== undefined) return EXIT_OK;
-  return carryOut(context, admin, result.changes, flags);
+  return executeMoves(context, admin, result.changes, flags);
 }
 
-function tell(context: CommandContext, loads: ClusterLoads, result: Balance, flags: RebalanceFlags): void {
+function printPlan(context: CommandContext, loads: ClusterLoads, result: Balance, flags: RebalanceFlags): void {
   const { changes, copiedBytes, before, after } = result;
   if (context.json) {
     const brokers = loads.brokers.map(({ id }) => ({
@@ -115,7 +115,7 @@ async function writePlan(file: string, changes: readonly PartitionReplicas[]): P
 }
 
 /** Applies the plan in batches, so that an interruption leaves later batches unstarted. */
-async function carryOut(
+async function executeMoves(
   context: CommandContext,
   admin: Admin,
   changes: readonly PartitionReplicas[],
@@ -125,7 +125,7 @@ async function carryOut(
   for (let at = 0; at < changes.length; at += atOnce) {
     const portion = changes.slice(at, at + atOnce);
     await begin(admin, portion, { throttle, allowHealing: true });
-    const look = async (): Promise<Looked<number>> => {
+    const poll = async (): Promise<PollResult<number>> => {
       const states = (await standings(admin, portion)).standings.map(({ state }) => state);
       const moving = states.filter((state) => state === 'under way').length;
       const progress = { done: at + portion.length - moving, total: changes.length, text: `${moving} moving` };
@@ -133,7 +133,7 @@ async function carryOut(
     };
     const begun = `The reassignment of ${count(portion.length, 'partition')} continues`;
     const interrupted = `Interrupted. ${begun}, and no more will start. To revert it, run "barnabas reassign cancel --all".`;
-    done += await waitUntilDone(context, look, { intervalMs, interrupted });
+    done += await waitUntilDone(context, poll, { intervalMs, interrupted });
     if (throttle !== undefined) await unthrottle(admin, portion);
     await electPreferred(admin, portion);
   }

@@ -2,7 +2,7 @@
 import type { NewSchema, RegisteredSchema, SchemaAdmin, SchemaReference, SchemaType } from '@barnabas/client';
 import type { Action, CommandContext } from '../command-context.js';
 import { EXIT_FAILED, UsageError } from '../errors.js';
-import { mustConfirm } from '../terminal/confirm.js';
+import { requireConfirmation } from '../terminal/confirm.js';
 import type { ConfirmFlags } from '../terminal/confirm.js';
 import { readText } from '../text/read-file.js';
 
@@ -11,12 +11,12 @@ interface SchemaFlags {
   readonly reference?: readonly string[];
 }
 
-function ask<T>(context: CommandContext, use: (schemas: SchemaAdmin) => Promise<T>): Promise<T> {
+function withSchemaAdmin<T>(context: CommandContext, use: (schemas: SchemaAdmin) => Promise<T>): Promise<T> {
   return context.withClient((client) => use(client.admin().schemas()));
 }
 
 export const list: Action<{ readonly deleted?: boolean }> = async (context, [prefix = ''], { deleted = false }) => {
-  const versions = await ask(context, (schemas) => schemas.list({ prefix, includeDeleted: deleted }));
+  const versions = await withSchemaAdmin(context, (schemas) => schemas.list({ prefix, includeDeleted: deleted }));
   if (context.json) context.output.json(versions);
   else if (versions.length === 0) context.note('no schemas found; add one with "barnabas schemas register"');
   else {
@@ -33,7 +33,7 @@ export const list: Action<{ readonly deleted?: boolean }> = async (context, [pre
 
 export const register: Action<SchemaFlags> = async (context, [subject = '', file = ''], flags) => {
   const schema = await schemaOf(context, file, flags);
-  const registered = await ask(context, (schemas) => schemas.register(subject, schema));
+  const registered = await withSchemaAdmin(context, (schemas) => schemas.register(subject, schema));
   if (context.json) context.output.json(registered);
   else context.output.line(`${subject} version ${registered.version} has id ${registered.id}`);
   return undefined;
@@ -41,7 +41,7 @@ export const register: Action<SchemaFlags> = async (context, [subject = '', file
 
 export const check: Action<SchemaFlags> = async (context, [subject = '', file = ''], flags) => {
   const schema = await schemaOf(context, file, flags);
-  const problems = await ask(context, (schemas) => schemas.check(subject, schema));
+  const problems = await withSchemaAdmin(context, (schemas) => schemas.check(subject, schema));
   if (context.json) context.output.json({ compatible: problems.length === 0, problems });
   else if (problems.length === 0) context.output.line(`the schema is compatible with ${subject}`);
   else for (const problem of problems) context.output.line(problem);
@@ -52,7 +52,7 @@ export const check: Action<SchemaFlags> = async (context, [subject = '', file = 
 export const get: Action<object> = async (context, [name = '', given]) => {
   const version = given === undefined ? undefined : Number(given);
   const isId = /^\d{1,9}$/.test(name) && version === undefined;
-  const found = await ask(
+  const found = await withSchemaAdmin(
     context,
     (schemas): Promise<RegisteredSchema> => (isId ? schemas.byId(Number(name)) : schemas.version(name, version)),
   );
@@ -71,9 +71,9 @@ export const remove: Action<{ readonly permanent?: boolean } & ConfirmFlags> = a
   const [subject = '', given] = args;
   const { permanent = false } = flags;
   // A soft-deleted schema can be registered again, and its records remain readable.
-  if (permanent) await mustConfirm(context, flags, `permanently delete schemas of ${subject}`);
+  if (permanent) await requireConfirmation(context, flags, `permanently delete schemas of ${subject}`);
   const chosen = { permanent, ...(given === undefined ? {} : { version: Number(given) }) };
-  const versions = await ask(context, (schemas) => schemas.delete(subject, chosen));
+  const versions = await withSchemaAdmin(context, (schemas) => schemas.delete(subject, chosen));
   if (context.json) context.output.json({ subject, versions, permanent });
   else context.output.line(`deleted ${subject} version ${versions.join(', ')}${permanent ? ' permanently' : ''}`);
   return undefined;
@@ -86,7 +86,7 @@ interface ConfigFlags {
 
 export const config: Action<ConfigFlags> = async (context, [subject = ''], flags) => {
   const value = (text: string) => (text === 'default' ? '' : text.toUpperCase());
-  const settings = await ask(context, async (schemas) => {
+  const settings = await withSchemaAdmin(context, async (schemas) => {
     const changes = Object.entries(flags).map(([name, text]) => [name, value(String(text))] as const);
     if (changes.length > 0) await schemas.alterSettings(subject, Object.fromEntries(changes));
     return schemas.settings(subject);

@@ -5,7 +5,7 @@ import { CliError, UsageError, hasCode } from '../errors.js';
 import type { ShareGroupState } from '../groups/option-parsers.js';
 import { partitionsOf } from '../groups/topic-selection.js';
 import type { NamedPartition, SelectedTopic } from '../groups/topic-selection.js';
-import { mustConfirm } from '../terminal/confirm.js';
+import { requireConfirmation } from '../terminal/confirm.js';
 import type { ConfirmFlags } from '../terminal/confirm.js';
 import type { TableParts } from '../terminal/table.js';
 import { count } from '../text/quantities.js';
@@ -191,7 +191,7 @@ export const deleteShareGroups: Action<GroupsFlags & ConfirmFlags> = async (cont
     const admin = client.admin().shareGroups();
     const ids = await namedShareGroups(admin, args, flags);
     if (ids.length === 0) return ids;
-    await mustConfirm(context, flags, `delete these share groups and their delivery state: ${ids.join(', ')}`);
+    await requireConfirmation(context, flags, `delete these share groups and their delivery state: ${ids.join(', ')}`);
     await admin.delete(ids);
     return ids;
   });

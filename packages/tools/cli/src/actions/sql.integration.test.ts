@@ -137,19 +137,19 @@ test('ACLs limit what a SQL caller can list, read and write', async () => {
 
 test('merges streams with UNION ALL and with a query that inserts into a stream', async () => {
   const messages: string[] = [];
-  const say = (sql: string) => rowsOf(admin, sql, { onMessage: (message) => messages.push(message) });
-  await say(`CREATE STREAM web (user VARCHAR KEY, page VARCHAR) WITH (partitions=2);
+  const print = (sql: string) => rowsOf(admin, sql, { onMessage: (message) => messages.push(message) });
+  await print(`CREATE STREAM web (user VARCHAR KEY, page VARCHAR) WITH (partitions=2);
     CREATE STREAM app (screen VARCHAR, account VARCHAR) WITH (partitions=1);
     CREATE STREAM old (page VARCHAR, user VARCHAR) WITH (partitions=1);
     INSERT INTO web VALUES ('ann', '/'); INSERT INTO app VALUES ('home', 'bob');
     INSERT INTO old VALUES ('/old', 'eve')`);
   const both = "SELECT user, page FROM web UNION ALL SELECT account, 'app ' || screen FROM app";
-  expect(await say(`${both} ORDER BY user`)).toEqual([
+  expect(await print(`${both} ORDER BY user`)).toEqual([
     { user: 'ann', page: '/' },
     { user: 'bob', page: 'app home' },
   ]);
   messages.length = 0;
-  await say(`CREATE STREAM visits AS ${both}; INSERT INTO visits SELECT * FROM old EMIT CHANGES`);
+  await print(`CREATE STREAM visits AS ${both}; INSERT INTO visits SELECT * FROM old EMIT CHANGES`);
   expect(messages[1]).toMatch(/query insert_into_visits_1\b.* into visits\b.* TERMINATE insert_into_visits_1$/);
   const visits = () => rowsOf(admin, 'SELECT * FROM visits ORDER BY user');
   await until(async () => (await visits()).length === 3);
@@ -174,7 +174,7 @@ test('merges streams with UNION ALL and with a query that inserts into a stream'
   ] as const)
     await expect(rowsOf(admin, sql)).rejects.toThrow(why);
 
-  await say('TERMINATE insert_into_visits_1; TERMINATE visits');
+  await print('TERMINATE insert_into_visits_1; TERMINATE visits');
   expect(await rowsOf(admin, 'SHOW QUERIES')).toEqual([]);
   await rowsOf(admin, "INSERT INTO visits VALUES ('zoe', '/end')");
   expect((await visits()).length).toBe(4);

@@ -61,11 +61,11 @@ async function run(
     onDeleted: (key) => view.gone(key),
   });
   const stop = (): void => void rows.return();
-  const over = AbortSignal.any([terminal.interrupted, output.closed, ...(stopped === undefined ? [] : [stopped])]);
-  over.addEventListener('abort', stop);
+  const stopSignal = AbortSignal.any([terminal.interrupted, output.closed, ...(stopped === undefined ? [] : [stopped])]);
+  stopSignal.addEventListener('abort', stop);
   try {
     // Leaving the loop would wait for the pending row, which may never arrive.
-    const ended = new Promise<'ended'>((resolve) => over.addEventListener('abort', () => resolve('ended')));
+    const ended = new Promise<'ended'>((resolve) => stopSignal.addEventListener('abort', () => resolve('ended')));
     for (;;) {
       const next = await Promise.race([rows.next(), ended]);
       if (next === 'ended' || next.done === true) break;
@@ -73,7 +73,7 @@ async function run(
       if (output.full) await output.drained();
     }
   } finally {
-    over.removeEventListener('abort', stop);
+    stopSignal.removeEventListener('abort', stop);
     view.end();
   }
 }

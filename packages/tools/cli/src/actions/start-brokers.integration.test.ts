@@ -57,9 +57,9 @@ test('a node runs two brokers as one machine, restarts a killed one, and stops b
   const port = await twoFreePorts();
   const set = ['--set', `kafka.listener=127.0.0.1:${port}`];
   const ended = run(argv(...set), { stdout, interrupted: interruption.signal });
-  const said = once(stdout, 'data').then(([chunk]) => String(chunk));
+  const output = once(stdout, 'data').then(([chunk]) => String(chunk));
   const ready = JSON.parse(
-    await Promise.race([said, ended.then(({ err }) => Promise.reject(new Error(err)))]),
+    await Promise.race([output, ended.then(({ err }) => Promise.reject(new Error(err)))]),
   ) as Ready;
   expect(ready.brokers.map(({ id }) => id)).toEqual([1, 1001]);
 

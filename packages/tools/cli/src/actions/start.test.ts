@@ -25,14 +25,14 @@ async function start(argv: readonly string[], options: RunOptions = {}) {
   const stdout = new PassThrough();
   const free = ['port', 'http-port', 'broker-port', 'controller-port'].flatMap((name) => [`--${name}`, '0']);
   const ended = run(['start', '--data-dir', root, '--log-level', 'silent', ...free, ...argv], { stdout, ...options });
-  const said = once(stdout, 'data').then(([chunk]) => String(chunk));
-  return { ended, said: await Promise.race([said, ended.then(({ err }) => Promise.reject(new Error(err)))]) };
+  const output = once(stdout, 'data').then(([chunk]) => String(chunk));
+  return { ended, firstOutput: await Promise.race([output, ended.then(({ err }) => Promise.reject(new Error(err)))]) };
 }
 
 test('start prints its addresses, stops gracefully on interrupt, and releases its directory', async () => {
   const interruption = new AbortController();
-  const { ended, said } = await start(['--json'], { interrupted: interruption.signal });
-  const ready = JSON.parse(said) as Ready;
+  const { ended, firstOutput: output } = await start(['--json'], { interrupted: interruption.signal });
+  const ready = JSON.parse(output) as Ready;
   expect(ready).toMatchObject({ ready: true, nodeId: 1, pid: process.pid });
   expect(Object.keys(ready.roles)).toEqual(['controller', 'broker', 'gateway']);
   const list = await run(['topics', 'list', '--json', '--bootstrap', ready.bootstrap]);
@@ -45,10 +45,10 @@ test('start prints its addresses, stops gracefully on interrupt, and releases it
 
 test('start prints a readable summary with the console URL and next steps', async () => {
   const interruption = new AbortController();
-  const { ended, said } = await start([], { interrupted: interruption.signal });
-  expect(said).toMatch(/^Barnabas is running; data in .*\n {2}controller +127\.0\.0\.1:\d+\n {2}broker +127/);
-  expect(said).toMatch(/\n {2}console +http:\/\/127\.0\.0\.1:\d+\/ /);
-  expect(said).toMatch(/\n {2}echo hello \| .+ produce greetings\n {2}.+ consume greetings --from-beginning\n/);
+  const { ended, firstOutput: output } = await start([], { interrupted: interruption.signal });
+  expect(output).toMatch(/^Barnabas is running; data in .*\n {2}controller +127\.0\.0\.1:\d+\n {2}broker +127/);
+  expect(output).toMatch(/\n {2}console +http:\/\/127\.0\.0\.1:\d+\/ /);
+  expect(output).toMatch(/\n {2}echo hello \| .+ produce greetings\n {2}.+ consume greetings --from-beginning\n/);
   interruption.abort();
   await ended;
 });
@@ -62,9 +62,9 @@ test('a node started by "barnabas up" stops when its standard input closes', asy
 
 test('start can be interrupted while it waits for unreachable controllers', async () => {
   const interruption = new AbortController();
-  const nowhere = await reservePort();
+  const unusedPort = await reservePort();
   const argv = ['start', '--role', 'gateway', '--data-dir', root, '--log-level', 'silent', '--json'];
-  const addresses = ['--port', '0', '--http-port', '0', '--set', `controller.quorum.voters=1@127.0.0.1:${nowhere}`];
+  const addresses = ['--port', '0', '--http-port', '0', '--set', `controller.quorum.voters=1@127.0.0.1:${unusedPort}`];
   const ended = run([...argv, ...addresses], { interrupted: interruption.signal });
   interruption.abort();
   expect(await ended).toMatchObject({ code: 0, out: '' });
@@ -72,11 +72,11 @@ test('start can be interrupted while it waits for unreachable controllers', asyn
 
 test('--set overrides flags, flags override the environment, and a single role can be started', async () => {
   const interruption = new AbortController();
-  const { ended, said } = await start(
+  const { ended, firstOutput: output } = await start(
     ['--json', '--role', 'controller', '--cluster-id', 'flagged', '--set', 'cluster.id=set'],
     { interrupted: interruption.signal, environment: { BARNABAS_CLUSTER_ID: 'environment', BARNABAS_NODE_ID: '3' } },
   );
-  expect(JSON.parse(said)).toMatchObject({
+  expect(JSON.parse(output)).toMatchObject({
     clusterId: 'set',
     nodeId: 3,
     roles: { controller: expect.any(String) as string },

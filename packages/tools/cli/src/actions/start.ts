@@ -66,13 +66,13 @@ function announce(context: CommandContext, node: RunningNode): void {
 }
 
 /** The command that starts this program from the current directory. On npm, `barnabas` is another project. */
-function programFromHere(): string {
+function programName(): string {
   const script = path.relative('', process.argv[1] ?? '');
   return script === '' || script.startsWith('..') ? 'barnabas' : /\.c?js$/.test(script) ? `node ${script}` : script;
 }
 
 function examples(bootstrap: string): string {
-  const program = programFromHere();
+  const program = programName();
   const option = bootstrap === '127.0.0.1:7600' ? '' : ` --bootstrap ${bootstrap}`;
   return [
     '',

@@ -17,7 +17,7 @@ import { storesWith } from '@barnabas/node/encryption';
 import type { KeysFlag } from '@barnabas/node/encryption';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError } from '../errors.js';
-import { asksFirst, mustConfirm } from '../terminal/confirm.js';
+import { needsConfirmation, requireConfirmation } from '../terminal/confirm.js';
 import type { ConfirmFlags } from '../terminal/confirm.js';
 import { count } from '../text/quantities.js';
 import { endpointOf } from './storage.js';
@@ -36,7 +36,7 @@ interface Found {
   readonly brokers: ReadonlySet<number>;
 }
 
-const KEPT = '.before-recovery-';
+const BACKUP_SUFFIX = '.before-recovery-';
 
 export const recoverQuorum: Action<RecoverFlags> = async (context, _args, flags) => {
   const directory = openDataDirectory(flags.dataDir);
@@ -73,7 +73,7 @@ async function recover(context: CommandContext, directory: DataDirectory, flags:
     );
   }
   const endpoint = voters.find(({ id }) => id === nodeId)?.endpoint ?? endpointOf(controller);
-  const keepAs = existsSync(log) ? log + KEPT + new Date(nowMs).toISOString().replaceAll(/[-:.]/g, '') : undefined;
+  const keepAs = existsSync(log) ? log + BACKUP_SUFFIX + new Date(nowMs).toISOString().replaceAll(/[-:.]/g, '') : undefined;
   const withoutCopy = [...image.brokers.values()]
     .map(({ id }) => id)
     .filter((id) => !found.brokers.has(id))
@@ -81,9 +81,9 @@ async function recover(context: CommandContext, directory: DataDirectory, flags:
   const plan = { clusterId: image.clusterId, nodeId, endpoint, source: recovered.newest.name, keepAs, withoutCopy };
   if (!context.json) show(context, found, recovered, plan, flags);
   if (flags.dryRun !== true) {
-    if (flags.yes !== true && !asksFirst(context, flags))
+    if (flags.yes !== true && !needsConfirmation(context, flags))
       throw new CliError('Nothing was changed. Add --yes to recover the quorum.');
-    await mustConfirm(context, flags, `Make controller ${nodeId} the only voter`);
+    await requireConfirmation(context, flags, `Make controller ${nodeId} the only voter`);
     directory.claim({ clusterId: image.clusterId, nodeId });
     await writeNewQuorum({
       store: storesWith(keysFile),
@@ -105,7 +105,7 @@ async function find(
   places: { log: string; dataDir: string; keysFile: string | null; from: readonly string[] },
 ): Promise<Found> {
   const { dataDir, keysFile, from } = places;
-  const log = ownLog(places.log);
+  const log = findExistingLog(places.log);
   const own =
     log === undefined
       ? undefined
@@ -146,11 +146,11 @@ function sourceNamed({ sources }: Found, name: string): RecoverySource {
 }
 
 /** The log, or its latest earlier version if a recovery was interrupted between its two renames. */
-function ownLog(log: string): string | undefined {
+function findExistingLog(log: string): string | undefined {
   if (existsSync(log)) return log;
   const parent = path.dirname(log);
   const kept = existsSync(parent)
-    ? readdirSync(parent).filter((name) => name.startsWith(path.basename(log) + KEPT))
+    ? readdirSync(parent).filter((name) => name.startsWith(path.basename(log) + BACKUP_SUFFIX))
     : [];
   const latest = kept.sort().at(-1);
   return latest && path.join(parent, latest);

@@ -24,14 +24,14 @@ interface FormatFlags extends NodeFlags {
   readonly role?: readonly string[];
   readonly standalone?: boolean;
   /** False for --no-initial-controllers. */
-  readonly initialControllers?: readonly Founder[] | false;
+  readonly initialControllers?: readonly InitialVoter[] | false;
   readonly addScram?: readonly string[];
   readonly ignoreFormatted?: boolean;
 }
 
 type DirectoryFlags = Pick<NodeFlags, 'dataDir'> & KeysFlag;
 
-interface Founder {
+interface InitialVoter {
   readonly id: number;
   readonly endpoint: string;
   readonly directoryId?: string;
@@ -52,7 +52,7 @@ export const format: Action<FormatFlags> = async (context, _args, flags) => {
     });
     const isNew = directory.identity === undefined;
     // Validate before claiming the directory, so that an error leaves it unchanged.
-    const founders = config.controller === undefined ? [] : foundersOf(config.controller, flags);
+    const initialVoters = config.controller === undefined ? [] : initialVotersOf(config.controller, flags);
     directory.claim({ clusterId: flags.clusterId, nodeId: config.nodeId });
     const formatted =
       config.controller === undefined
@@ -62,7 +62,7 @@ export const format: Action<FormatFlags> = async (context, _args, flags) => {
             directory: config.controller['metadata.log.dir'],
             clusterId: flags.clusterId,
             nodeId: config.nodeId,
-            initialVoters: founders,
+            initialVoters,
             random: systemRandom,
             beforeFormat: () => writeFirstUsers(directory.path, firstUsers),
           });
@@ -109,7 +109,7 @@ async function firstUsersOf(
 const isSame = (one: NamedUser, two: NamedUser): boolean => one.name === two.name && one.mechanism === two.mechanism;
 
 /** The initial voters to store for this controller. */
-function foundersOf(config: ControllerConfig, flags: FormatFlags): readonly Founder[] {
+function initialVotersOf(config: ControllerConfig, flags: FormatFlags): readonly InitialVoter[] {
   const { standalone = false, initialControllers } = flags;
   const self = config['node.id'];
   if (standalone && initialControllers !== undefined) {
@@ -125,19 +125,19 @@ function foundersOf(config: ControllerConfig, flags: FormatFlags): readonly Foun
       'A joining controller must be able to find the quorum. Set controller.quorum.bootstrap.servers.',
     );
   }
-  const founders =
-    initialControllers ?? configured.map((voter): Founder => ({ id: voter.id, endpoint: formatAddress(voter) }));
+  const initialVoters =
+    initialControllers ?? configured.map((voter): InitialVoter => ({ id: voter.id, endpoint: formatAddress(voter) }));
   if (initialControllers === undefined && configured.length < 2) {
     throw new UsageError(
       'No initial voters specified. Use --standalone, --initial-controllers id@host:port:directoryId,… (including this controller), or --no-initial-controllers to join an existing quorum.',
     );
   }
-  if (!founders.some(({ id }) => id === self)) {
+  if (!initialVoters.some(({ id }) => id === self)) {
     throw new UsageError(
       `Controller ${self} is not one of the initial controllers. Correct the list, or use --no-initial-controllers.`,
     );
   }
-  return founders;
+  return initialVoters;
 }
 
 /** The address at which other controllers reach this one. */

@@ -48,8 +48,8 @@ test('reset prints a dry run by default, and resets the application with --execu
 test('reset reads offsets from a file, and resets and deletes only the named topics', async () => {
   const reset = (...argv: string[]) => cli.run(['streams', 'reset', 'app', ...argv]);
   const offset = (topic: string, partition: number) => cli.cluster.groups.committed('app', topic, partition);
-  const ofWords = ['--input-topics', 'words', '--internal-topics', 'app-counts-changelog'];
-  expect((await reset(...ofWords, '--execute')).out).toMatch(/words +0 +- +0\ndeleted app-counts-changelog\n$/);
+  const topicFlags = ['--input-topics', 'words', '--internal-topics', 'app-counts-changelog'];
+  expect((await reset(...topicFlags, '--execute')).out).toMatch(/words +0 +- +0\ndeleted app-counts-changelog\n$/);
   expect([offset('lines', 0), offset('words', 0), offset('app-counts-repartition', 0)]).toEqual([2, 0, 0]);
   expect(await topics()).toEqual(['app-counts-repartition', 'app-notes', 'lines', 'words']);
 

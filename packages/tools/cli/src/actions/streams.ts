@@ -9,8 +9,8 @@ import type { FileOffset } from '../groups/reset-file.js';
 import { partitionsOf } from '../groups/topic-selection.js';
 import type { NamedPartition, SelectedTopic } from '../groups/topic-selection.js';
 import { count } from '../text/quantities.js';
-import { committedOf, fileOffsets, mustBeEmpty, plan, scenarioOf } from './groups-reset.js';
-import type { Aim, TargetFlags } from './groups-reset.js';
+import { committedOf, fileOffsets, assertGroupEmpty, plan, scenarioOf } from './groups-reset.js';
+import type { ResetTarget, TargetFlags } from './groups-reset.js';
 
 type Kind = 'input' | 'repartition' | 'changelog';
 
@@ -18,8 +18,8 @@ type Kind = 'input' | 'repartition' | 'changelog';
 function internalKind(applicationId: string, topic: string): 'repartition' | 'changelog' | undefined {
   if (!topic.startsWith(`${applicationId}-`)) return undefined;
   if (topic.endsWith('-changelog')) return 'changelog';
-  const isOfJoin = /-KTABLE-FK-JOIN-SUBSCRIPTION-(REGISTRATION|RESPONSE)-\d{10}-topic$/.test(topic);
-  return topic.endsWith('-repartition') || isOfJoin ? 'repartition' : undefined;
+  const isJoinTopic = /-KTABLE-FK-JOIN-SUBSCRIPTION-(REGISTRATION|RESPONSE)-\d{10}-topic$/.test(topic);
+  return topic.endsWith('-repartition') || isJoinTopic ? 'repartition' : undefined;
 }
 
 async function internalTopics(admin: Admin, applicationId: string) {
@@ -53,11 +53,11 @@ export const describeApplication: Action<object> = async (context, [applicationI
     const topics = await Promise.all(
       named.map(async ({ name, kind }, index): Promise<TopicRow> => {
         const partitions = described[index]?.partitions.length ?? 0;
-        const ask = (spec: 'earliest' | 'latest') =>
+        const listOffsets = (spec: 'earliest' | 'latest') =>
           admin.listOffsets(Array.from({ length: partitions }, (_, partition) => ({ topic: name, partition, spec })));
         const sum = (offsets: readonly { readonly offset: number }[]) =>
           offsets.reduce((total, { offset }) => total + offset, 0);
-        const [starts, ends] = await Promise.all([ask('earliest'), ask('latest')]);
+        const [starts, ends] = await Promise.all([listOffsets('earliest'), listOffsets('latest')]);
         const lag = kind === 'changelog' ? null : (lags.get(name) ?? 0);
         return { topic: name, kind, partitions, records: sum(ends) - sum(starts), lag };
       }),
@@ -92,21 +92,21 @@ export const resetApplication: Action<ResetFlags> = async (context, [application
     const admin = client.admin();
     const file = flags.fromFile === undefined ? undefined : await fileOffsets(context, flags.fromFile);
     const members = force ? await membersOf(admin, applicationId) : 0;
-    if (!force) await mustBeEmpty(admin, applicationId);
+    if (!force) await assertGroupEmpty(admin, applicationId);
     const committed = await committedOf(admin, applicationId);
     const internal = await internalTopics(admin, applicationId);
     const isNamed = flags.inputTopics !== undefined || file !== undefined;
     if (committed.size === 0 && internal.length === 0 && !isNamed) {
       throw new CliError(`Application ${applicationId} has no committed offsets and no internal topics`);
     }
-    const ofFile = file === undefined ? undefined : aimsOfFile(applicationId, file, flags);
+    const fileTargets = file === undefined ? undefined : targetsFromFile(applicationId, file, flags);
     const selected =
-      ofFile?.map(({ topic, partition }) => ({ topic, partitions: [partition] })) ??
+      fileTargets?.map(({ topic, partition }) => ({ topic, partitions: [partition] })) ??
       flags.inputTopics?.map((topic) => ({ topic, partitions: undefined }));
     const inputs = await inputPartitions(admin, applicationId, committed, selected);
-    const aims = ofFile ?? inputs.map((one): Aim => ({ ...one, reset: scenario.reset }));
+    const targets = fileTargets ?? inputs.map((one): ResetTarget => ({ ...one, reset: scenario.reset }));
     const deleted = topicsToDelete(applicationId, internal, flags.internalTopics);
-    const offsets = await plan(admin, aims, committed, scenario.timestamp);
+    const offsets = await plan(admin, targets, committed, scenario.timestamp);
     for (const { warning } of offsets) if (warning !== undefined) context.note(`warning: ${warning}`);
     if (execute) {
       if (members > 0) await admin.removeGroupMembers(applicationId);
@@ -151,11 +151,11 @@ async function membersOf(admin: Admin, applicationId: string): Promise<number> {
 }
 
 /** Throws if a line refers to another application, or to a topic that is not in --input-topics. */
-function aimsOfFile(
+function targetsFromFile(
   applicationId: string,
   file: readonly FileOffset[],
   { fromFile, inputTopics }: ResetFlags,
-): readonly Aim[] {
+): readonly ResetTarget[] {
   return file.map(({ groupId = applicationId, topic, partition, offset }) => {
     if (groupId !== applicationId) throw new CliError(`${fromFile} contains offsets of another group: ${groupId}`);
     if (inputTopics?.includes(topic) === false) {
@@ -188,8 +188,8 @@ function topicsToDelete(
   named: readonly string[] | undefined,
 ): string[] {
   const all = internal.map(({ name }) => name);
-  const strange = named?.find((name) => !all.includes(name));
-  if (strange === undefined) return named === undefined ? all : [...new Set(named)];
+  const unexpected = named?.find((name) => !all.includes(name));
+  if (unexpected === undefined) return named === undefined ? all : [...new Set(named)];
   const choice = all.length === 0 ? 'It has none.' : `Choose from ${all.join(', ')}.`;
-  throw new CliError(`${strange} is not an internal topic of ${applicationId}. ${choice}`);
+  throw new CliError(`${unexpected} is not an internal topic of ${applicationId}. ${choice}`);
 }

@@ -130,15 +130,15 @@ function change(admin: Admin, name: string, ops: readonly AlterConfigOp[]): Prom
 function tableOf(tenants: readonly TenantDescription[]): TableParts {
   const rows = tenants.map(({ name, prefix, users, configs, ...uses }) => [
     ...[name, prefix, users.join(', ')],
-    ofLimit(uses.topics, configs['max.topics']),
-    ofLimit(uses.partitions, configs['max.partitions']),
-    ofLimit(uses.storedBytes, configs['max.stored.bytes'], formatBytes),
+    formatUsage(uses.topics, configs['max.topics']),
+    formatUsage(uses.partitions, configs['max.partitions']),
+    formatUsage(uses.storedBytes, configs['max.stored.bytes'], formatBytes),
     ...[uses.writeRate, uses.readRate].map((rate) => `${formatBytes(rate)}/s`),
   ]);
   return [['tenant', 'prefix', 'users', 'topics', 'partitions', 'stored', 'writes', 'reads'], rows];
 }
 
 /** `3 of 10`. */
-function ofLimit(used: number, limit: string | undefined, format: (value: number) => string = String): string {
+function formatUsage(used: number, limit: string | undefined, format: (value: number) => string = String): string {
   return limit === undefined ? format(used) : `${format(used)} of ${format(Number(limit))}`;
 }

@@ -18,7 +18,7 @@ export const copyTopic: Action<CopyFlags> = async (context, [from = '', to = '']
     const admin = client.admin();
     const [source] = await admin.describeTopics([from]);
     const partitions = source?.partitions ?? [];
-    await create(admin, to, partitions, { ...(await ownConfigs(admin, from)), ...config });
+    await create(admin, to, partitions, { ...(await configOverrides(admin, from)), ...config });
     noteRetention(context, config);
     const producer = client.producer();
     const delivery = new Delivery(producer);
@@ -66,7 +66,7 @@ async function create(
   }
 }
 
-async function ownConfigs(admin: Admin, name: string): Promise<Readonly<Record<string, string>>> {
+async function configOverrides(admin: Admin, name: string): Promise<Readonly<Record<string, string>>> {
   const [described] = await admin.describeConfigs([{ type: 'topic', name }]);
   const own = (described?.entries ?? []).filter(({ source }) => source === 'DYNAMIC_TOPIC_CONFIG');
   return Object.fromEntries(own.map(({ key, value }) => [key, value]));

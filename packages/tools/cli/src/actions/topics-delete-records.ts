@@ -6,7 +6,7 @@ import type { Admin, BarnabasClient, TopicPartition } from '@barnabas/client';
 import type { Action, CommandContext } from '../command-context.js';
 import { partitionsOf } from '../consume/start.js';
 import { CliError, UsageError } from '../errors.js';
-import { mustConfirm } from '../terminal/confirm.js';
+import { requireConfirmation } from '../terminal/confirm.js';
 import type { ConfirmFlags } from '../terminal/confirm.js';
 import { readText } from '../text/read-file.js';
 import { count } from '../text/quantities.js';
@@ -39,7 +39,7 @@ export const deleteRecords: Action<DeleteRecordsFlags> = async (context, args, f
     if (isDone && deleted.length > 0) {
       const offsets = deleted.reduce((sum, { from, to }) => sum + to - from, 0);
       const places = deleted.map(({ topic, partition }) => `${topic}-${partition}`).join(' ');
-      await mustConfirm(context, flags, `delete ${count(offsets, 'record')} of ${places}`);
+      await requireConfirmation(context, flags, `delete ${count(offsets, 'record')} of ${places}`);
       const results = await client
         .admin()
         .deleteRecords(deleted.map(({ topic, partition, to }) => ({ topic, partition, beforeOffset: to })));
@@ -85,11 +85,11 @@ async function fromArguments(
 
 /** Checks the offsets against the logs, so that one out of range is reported before anything is deleted. */
 async function checked(admin: Admin, wanted: readonly RecordsToDelete[]): Promise<readonly Cut[]> {
-  const ask = (spec: 'earliest' | 'latest') =>
+  const listOffsets = (spec: 'earliest' | 'latest') =>
     admin.listOffsets(wanted.map(({ topic, partition }) => ({ topic, partition, spec })));
-  const [beginnings, ends] = await Promise.all([ask('earliest'), ask('latest')]);
+  const [startOffsets, ends] = await Promise.all([listOffsets('earliest'), listOffsets('latest')]);
   return wanted.map(({ topic, partition, beforeOffset }, index) => {
-    const from = beginnings[index]?.offset ?? 0;
+    const from = startOffsets[index]?.offset ?? 0;
     const end = ends[index]?.offset ?? 0;
     if (beforeOffset > end) {
       throw new CliError(

@@ -19,11 +19,11 @@ interface DescribeFlags {
   readonly atMinIsr?: boolean;
 }
 
-type Shown = Awaited<ReturnType<typeof withReplicas>> & { readonly configs?: Readonly<Record<string, string>> };
+type TopicView = Awaited<ReturnType<typeof withReplicas>> & { readonly configs?: Readonly<Record<string, string>> };
 
 export const describeTopics: Action<DescribeFlags> = async (context, names, flags) => {
   let belowMinIsr = 0;
-  const described = await context.withClient(async (client): Promise<readonly Shown[]> => {
+  const described = await context.withClient(async (client): Promise<readonly TopicView[]> => {
     const admin = client.admin();
     // Health filters include internal topics, because groups stall without theirs.
     const named = await namedTopics(admin, names, flags);
@@ -33,7 +33,7 @@ export const describeTopics: Action<DescribeFlags> = async (context, names, flag
       belowMinIsr = below.filter(({ leader }) => leader >= 0).length;
     }
     if (flags.withOverrides !== true) return Promise.all(topics.map((topic) => withReplicas(admin, topic)));
-    const configs = await ownConfigs(admin, topics);
+    const configs = await configOverrides(admin, topics);
     const shown = topics.filter(({ name }) => configs.has(name));
     return Promise.all(
       shown.map(async (topic) => ({ ...(await withReplicas(admin, topic)), configs: configs.get(topic.name) ?? {} })),
@@ -111,13 +111,13 @@ async function chosen(
   const minimum = flags.underMinIsr === true || flags.atMinIsr === true ? await minIsrOf(admin, topics) : undefined;
   const offline = flags.unavailable === true ? await offlineNames(admin) : new Set<string>();
   const isChosen = (topic: TopicDescription, partition: PartitionDescription) => {
-    const least = minimum?.get(topic.name) ?? Number.NaN;
+    const minIsr = minimum?.get(topic.name) ?? Number.NaN;
     return (
       (flags.underReplicated === true && isUnderReplicated(partition)) ||
       (flags.unavailable === true && (partition.leader < 0 || (partition.lostReplicas ?? []).length > 0)) ||
       offline.has(`${topic.name}-${partition.partition}`) ||
-      (flags.underMinIsr === true && partition.isr.length < least) ||
-      (flags.atMinIsr === true && partition.isr.length === least)
+      (flags.underMinIsr === true && partition.isr.length < minIsr) ||
+      (flags.atMinIsr === true && partition.isr.length === minIsr)
     );
   };
   return topics
@@ -132,7 +132,7 @@ async function offlineNames(admin: Admin): Promise<ReadonlySet<string>> {
 }
 
 /** Each topic's overrides. Topics whose configuration the caller may not read have none. */
-async function ownConfigs(
+async function configOverrides(
   admin: Admin,
   topics: readonly TopicDescription[],
 ): Promise<ReadonlyMap<string, Readonly<Record<string, string>>>> {
@@ -176,16 +176,16 @@ async function withReplicas(admin: Admin, topic: TopicDescription) {
     const found = await admin.listOffsets(questions, { timeoutMs: LEADERS_TIMEOUT_MS }).catch(() => []);
     return new Map(found.map(({ partition, offset }) => [partition, offset]));
   };
-  const [beginnings, ends, replicas] = await Promise.all([find('earliest'), find('latest'), replicasOf(admin, topic)]);
+  const [startOffsets, ends, replicas] = await Promise.all([find('earliest'), find('latest'), replicasOf(admin, topic)]);
   const partitions = topic.partitions.map((partition): Described => {
-    const told = replicas.get(partition.partition);
+    const replicaStates = replicas.get(partition.partition);
     return {
       ...partition,
-      beginningOffset: beginnings.get(partition.partition) ?? null,
+      beginningOffset: startOffsets.get(partition.partition) ?? null,
       endOffset: ends.get(partition.partition) ?? null,
-      lag: lagOf(told),
-      replicaStates: told?.replicas ?? [],
-      ...offlineFact(told),
+      lag: lagOf(replicaStates),
+      replicaStates: replicaStates?.replicas ?? [],
+      ...offlineFact(replicaStates),
     };
   });
   return { ...topic, partitions };
@@ -194,14 +194,14 @@ async function withReplicas(admin: Admin, topic: TopicDescription) {
 async function replicasOf(admin: Admin, topic: TopicDescription): Promise<ReadonlyMap<number, PartitionReplicas>> {
   if (topic.partitions.length === 0) return new Map();
   const topics = [{ topic: topic.name, partitions: topic.partitions.map(({ partition }) => partition) }];
-  const told = await admin.describeReplicas({ topics, timeoutMs: LEADERS_TIMEOUT_MS }).catch(() => []);
-  return new Map(told.map((one) => [one.partition, one]));
+  const replicaStates = await admin.describeReplicas({ topics, timeoutMs: LEADERS_TIMEOUT_MS }).catch(() => []);
+  return new Map(replicaStates.map((one) => [one.partition, one]));
 }
 
 /** Ignores the leader, which has no lag even if it has not opened its log since it started. */
-function lagOf(told: PartitionReplicas | undefined): number | null {
-  if (told === undefined || told.error !== undefined) return null;
-  const lags = told.replicas.filter(({ brokerId }) => brokerId !== told.leader).map(({ lag }) => lag);
+function lagOf(replicaStates: PartitionReplicas | undefined): number | null {
+  if (replicaStates === undefined || replicaStates.error !== undefined) return null;
+  const lags = replicaStates.replicas.filter(({ brokerId }) => brokerId !== replicaStates.leader).map(({ lag }) => lag);
   return lags.some((lag) => lag < 0) ? null : Math.max(0, ...lags);
 }
 

@@ -5,14 +5,14 @@ import { EXIT_FAILED, EXIT_OK, hasCode } from '../errors.js';
 import { count } from '../text/quantities.js';
 import { chosenTopics } from '../topics/chosen-topics.js';
 import { verifyPartition } from '../verification/verify-partition.js';
-import type { ReplicaVerdict } from '../verification/verify-partition.js';
+import type { ReplicaCheckResult } from '../verification/verify-partition.js';
 
 interface VerifyFlags {
   readonly since?: number;
   readonly timeoutMs: number;
 }
 
-interface Asked {
+interface RequestedPartition {
   readonly topic: string;
   readonly topicId: string;
   readonly partition: number;
@@ -21,16 +21,16 @@ interface Asked {
   readonly isCompacted: boolean;
 }
 
-interface Verified extends Pick<Asked, 'topic' | 'partition' | 'leader'> {
+interface Verified extends Pick<RequestedPartition, 'topic' | 'partition' | 'leader'> {
   readonly fromOffset: number;
   readonly endOffset: number;
-  readonly replicas: readonly ReplicaVerdict[];
+  readonly replicas: readonly ReplicaCheckResult[];
   /** Why the replicas could not be compared. */
   readonly error?: Error;
 }
 
 /** The number of partitions that are read concurrently. */
-const AT_ONCE = 4;
+const CONCURRENCY = 4;
 /** Retention may delete records during the comparison, which then restarts for that partition. */
 const ATTEMPTS = 3;
 
@@ -40,35 +40,35 @@ export const verifyReplicas: Action<VerifyFlags> = async (context, names, flags)
     const topics = await chosenTopics(admin, names, true);
     const compacted = await compactedTopics(context, admin, topics);
     const all = topics.flatMap(({ name: topic, topicId, partitions }) =>
-      partitions.map(({ partition, leader, replicas }): Asked => {
+      partitions.map(({ partition, leader, replicas }): RequestedPartition => {
         return { topic, topicId, partition, leader, replicas, isCompacted: compacted(topic) };
       }),
     );
     const replicated = all.filter(({ replicas }) => replicas.length > 1);
     return { verified: await verifyAll(admin, replicated, flags), alone: all.length - replicated.length };
   });
-  const isGood = verified.every(({ replicas, error }) => error === undefined && replicas.every(isEqual));
+  const allMatch = verified.every(({ replicas, error }) => error === undefined && replicas.every(isEqual));
   if (context.json) context.output.json(verified.map(toJson));
   else print(context, verified);
   if (alone > 0) context.note(`${count(alone, 'partition')} with a single replica: nothing to compare`);
   if (!context.json && verified.length > 0) {
-    const verdict = isGood ? 'all replicas match up to the high watermark' : 'not all replicas match (see above)';
-    context.note(`compared ${count(verified.length, 'partition')}: ${verdict}`);
+    const summary = allMatch ? 'all replicas match up to the high watermark' : 'not all replicas match (see above)';
+    context.note(`compared ${count(verified.length, 'partition')}: ${summary}`);
   }
-  return isGood ? EXIT_OK : EXIT_FAILED;
+  return allMatch ? EXIT_OK : EXIT_FAILED;
 };
 
-async function verifyAll(admin: Admin, asked: readonly Asked[], flags: VerifyFlags): Promise<readonly Verified[]> {
+async function verifyAll(admin: Admin, asked: readonly RequestedPartition[], flags: VerifyFlags): Promise<readonly Verified[]> {
   const verified: Verified[] = [];
   const waiting = asked.entries();
   const work = async () => {
     for (const [index, one] of waiting) verified[index] = await verify(admin, one, flags);
   };
-  await Promise.all(Array.from({ length: AT_ONCE }, work));
+  await Promise.all(Array.from({ length: CONCURRENCY }, work));
   return verified;
 }
 
-async function verify(admin: Admin, asked: Asked, { since, timeoutMs }: VerifyFlags): Promise<Verified> {
+async function verify(admin: Admin, asked: RequestedPartition, { since, timeoutMs }: VerifyFlags): Promise<Verified> {
   const { topic, topicId, partition, leader } = asked;
   const place = { topic, partition };
   for (let attempt = 1; ; attempt++) {
@@ -114,10 +114,10 @@ async function compactedTopics(
   }
 }
 
-const isEqual = ({ lag, differences, error }: ReplicaVerdict) =>
+const isEqual = ({ lag, differences, error }: ReplicaCheckResult) =>
   lag === 0 && differences.length === 0 && error === undefined;
 
-function resultOf({ lag, differences, error }: ReplicaVerdict): string {
+function resultOf({ lag, differences, error }: ReplicaCheckResult): string {
   if (differences.length > 0) return 'differs';
   if (error !== undefined) return 'unreadable';
   return lag > 0 ? 'behind' : 'equal';
@@ -139,12 +139,12 @@ function print(context: CommandContext, verified: readonly Verified[]): void {
     const name = `${topic}-${partition}`;
     if (error !== undefined) context.note(`${name} could not be compared: ${error.message}`);
     for (const { brokerId, differences, error: why } of replicas) {
-      for (const difference of differences.slice(0, SHOWN)) {
+      for (const difference of differences.slice(0, MAX_SHOWN)) {
         const { fromOffset, toOffset } = difference;
         const where = fromOffset === toOffset ? `offset ${fromOffset}` : `offsets ${fromOffset} to ${toOffset}`;
         context.note(`${name}: broker ${brokerId} differs from its leader at ${where}: ${difference.why}`);
       }
-      const more = differences.length - SHOWN;
+      const more = differences.length - MAX_SHOWN;
       if (more > 0)
         context.note(`${name}: broker ${brokerId} differs in ${count(more, 'more range')}; use --json to list all`);
       if (why !== undefined) context.note(`${name}: broker ${brokerId} cannot be read: ${why.message}`);
@@ -153,7 +153,7 @@ function print(context: CommandContext, verified: readonly Verified[]): void {
 }
 
 /** The maximum number of ranges printed per replica. */
-const SHOWN = 10;
+const MAX_SHOWN = 10;
 
 function toJson({ replicas, error, ...partition }: Verified): object {
   return {

@@ -2,7 +2,7 @@
 import type { Admin } from '@barnabas/client';
 import type { Action } from '../command-context.js';
 import { CliError, UsageError, hasCode } from '../errors.js';
-import { mustConfirm } from '../terminal/confirm.js';
+import { requireConfirmation } from '../terminal/confirm.js';
 import type { ConfirmFlags } from '../terminal/confirm.js';
 import { count } from '../text/quantities.js';
 import { chosenTopics } from '../topics/chosen-topics.js';
@@ -10,7 +10,7 @@ import { confirmRecordLoss } from '../topics/retention-loss.js';
 import { noteRetention } from '../topics/retention-words.js';
 
 /** Time limit for counting records. A topic can be deleted without a count. */
-const LOOK_MS = 2_000;
+const LOOKUP_TIMEOUT_MS = 2_000;
 
 interface CreateFlags {
   readonly partitions?: number;
@@ -125,8 +125,8 @@ async function newAssignments(
 ): Promise<{ readonly assignments?: readonly (readonly number[])[] }> {
   if (given === undefined) return {};
   const [topic] = await admin.describeTopics([name]);
-  const there = topic?.partitions.length ?? 0;
-  return { assignments: given.length === partitions ? given.slice(there) : given };
+  const currentCount = topic?.partitions.length ?? 0;
+  return { assignments: given.length === partitions ? given.slice(currentCount) : given };
 }
 
 interface DeleteFlags extends ConfirmFlags {
@@ -136,7 +136,7 @@ interface DeleteFlags extends ConfirmFlags {
 export const deleteTopics: Action<DeleteFlags> = async (context, names, { ifExists = false, yes = false }) => {
   const outcomes = await context.withClient(async (client) => {
     const admin = client.admin();
-    await mustConfirm(context, { yes }, async () => `delete ${await withRecords(admin, names)}`);
+    await requireConfirmation(context, { yes }, async () => `delete ${await withRecords(admin, names)}`);
     return oneByOne(
       names,
       async (name) => {
@@ -156,15 +156,15 @@ export const deleteTopics: Action<DeleteFlags> = async (context, names, { ifExis
 /** `clicks (3 partitions, 1,200 records), orders (…)`. A topic that cannot be inspected is listed by name only. */
 function withRecords(admin: Admin, names: readonly string[]): Promise<string> {
   const described = names.map(async (name) => {
-    const ask = (spec: 'earliest' | 'latest', partitions: readonly { readonly partition: number }[]) =>
+    const listOffsets = (spec: 'earliest' | 'latest', partitions: readonly { readonly partition: number }[]) =>
       admin.listOffsets(
         partitions.map(({ partition }) => ({ topic: name, partition, spec })),
-        { timeoutMs: LOOK_MS },
+        { timeoutMs: LOOKUP_TIMEOUT_MS },
       );
     try {
       const [topic] = await admin.describeTopics([name]);
       const partitions = topic?.partitions ?? [];
-      const [starts, ends] = await Promise.all([ask('earliest', partitions), ask('latest', partitions)]);
+      const [starts, ends] = await Promise.all([listOffsets('earliest', partitions), listOffsets('latest', partitions)]);
       const records = ends.reduce((sum, { offset }, index) => sum + offset - (starts[index]?.offset ?? 0), 0);
       return `${name} (${count(partitions.length, 'partition')}, ${count(records, 'record')})`;
     } catch {

@@ -13,7 +13,7 @@ interface ConsumeFlags {
   readonly resetPolicy: 'earliest' | 'latest' | 'none';
 }
 
-type Tell = (name: string, facts?: object) => void;
+type EmitEvent = (name: string, facts?: object) => void;
 
 const POLL_MS = 1_000;
 /** After Ctrl-C, time for the member to commit and leave its group. */
@@ -22,7 +22,7 @@ const GRACE_MS = 10_000;
 export const verifiableConsume: Action<ConsumeFlags> = async (context, topics, flags) => {
   const { output, terminal } = context;
   const { maxMessages = Number.POSITIVE_INFINITY, enableAutocommit = false } = flags;
-  const tell: Tell = (name, facts = {}) => output.json({ timestamp: Date.now(), name, ...facts });
+  const emit: EmitEvent = (name, facts = {}) => output.json({ timestamp: Date.now(), name, ...facts });
   return context.withClient(
     async (client) => {
       const consumer = client.consumer({
@@ -31,31 +31,31 @@ export const verifiableConsume: Action<ConsumeFlags> = async (context, topics, f
         enableAutoCommit: enableAutocommit,
         autoOffsetReset: flags.resetPolicy,
       });
-      const told = (name: string) => (partitions: readonly TopicPartition[]) => {
-        tell(name, { partitions: partitions.map(({ topic, partition }) => ({ topic, partition })) });
+      const emitPartitions = (name: string) => (partitions: readonly TopicPartition[]) => {
+        emit(name, { partitions: partitions.map(({ topic, partition }) => ({ topic, partition })) });
         output.push();
       };
-      consumer.subscribe(topics, { onAssigned: told('partitions_assigned'), onRevoked: told('partitions_revoked') });
+      consumer.subscribe(topics, { onAssigned: emitPartitions('partitions_assigned'), onRevoked: emitPartitions('partitions_revoked') });
       const wake = (): void => consumer.wakeup();
       const signals = [terminal.interrupted, output.closed];
       for (const signal of signals) signal.addEventListener('abort', wake);
-      tell('startup_complete');
+      emit('startup_complete');
       try {
         for (let left = maxMessages; left > 0 && signals.every(({ aborted }) => !aborted); ) {
           output.push();
           const records = (await consumer.poll(POLL_MS)).slice(0, left);
           if (records.length === 0) continue;
           left -= records.length;
-          const ends = tellRecords(tell, records, flags.verbose === true);
+          const ends = emitRecords(emit, records, flags.verbose === true);
           if (enableAutocommit) continue;
-          await commit(consumer, tell, ends);
+          await commit(consumer, emit, ends);
           if (output.full) await output.drained();
         }
       } finally {
         for (const signal of signals) signal.removeEventListener('abort', wake);
         await consumer.close(GRACE_MS / 2);
       }
-      tell('shutdown_complete');
+      emit('shutdown_complete');
       return terminal.interrupted.aborted ? EXIT_INTERRUPTED : EXIT_OK;
     },
     { graceMs: GRACE_MS },
@@ -63,7 +63,7 @@ export const verifiableConsume: Action<ConsumeFlags> = async (context, topics, f
 };
 
 /** Returns the next offset of each partition. */
-function tellRecords(tell: Tell, records: readonly ConsumerRecord[], isVerbose: boolean) {
+function emitRecords(emit: EmitEvent, records: readonly ConsumerRecord[], isVerbose: boolean) {
   const sets = new Map<
     string,
     { topic: string; partition: number; count: number; minOffset: number; maxOffset: number }
@@ -74,22 +74,22 @@ function tellRecords(tell: Tell, records: readonly ConsumerRecord[], isVerbose: 
     sets.set(name, { ...set, count: set.count + 1, maxOffset: offset });
   }
   const partitions = [...sets.values()];
-  tell('records_consumed', { count: records.length, partitions });
+  emit('records_consumed', { count: records.length, partitions });
   if (isVerbose) {
     const text = (bytes: Uint8Array | null) => (bytes === null ? null : Buffer.from(bytes).toString());
     for (const { key, value, topic, partition, offset } of records)
-      tell('record_data', { key: text(key), value: text(value), topic, partition, offset });
+      emit('record_data', { key: text(key), value: text(value), topic, partition, offset });
   }
   return partitions.map(({ topic, partition, maxOffset }) => ({ topic, partition, offset: maxOffset + 1 }));
 }
 
 /** A failed commit is also reported as an event: the partitions may have been reassigned. */
-async function commit(consumer: Consumer, tell: Tell, offsets: ReturnType<typeof tellRecords>): Promise<void> {
+async function commit(consumer: Consumer, emit: EmitEvent, offsets: ReturnType<typeof emitRecords>): Promise<void> {
   try {
     await consumer.commit(offsets);
-    tell('offsets_committed', { offsets, success: true });
+    emit('offsets_committed', { offsets, success: true });
   } catch (error) {
     if (!(error instanceof BarnabasError)) throw error;
-    tell('offsets_committed', { offsets, error: error.errorName, success: false });
+    emit('offsets_committed', { offsets, error: error.errorName, success: false });
   }
 }

@@ -19,8 +19,8 @@ const GRACE_MS = 30_000;
 export const verifiableProduce: Action<ProduceFlags> = async (context, [topic = ''], flags) => {
   const { output, terminal } = context;
   const { maxMessages = Number.POSITIVE_INFINITY, throughput, repeatingKeys, valuePrefix, messageCreateTime } = flags;
-  const tell = (name: string, facts: object = {}): void => output.json({ timestamp: Date.now(), name, ...facts });
-  const isOver = (): boolean => terminal.interrupted.aborted || output.closed.aborted;
+  const emit = (name: string, facts: object = {}): void => output.json({ timestamp: Date.now(), name, ...facts });
+  const isDone = (): boolean => terminal.interrupted.aborted || output.closed.aborted;
   return context.withClient(
     async (client) => {
       const producer = client.producer({ acks: flags.acks });
@@ -28,19 +28,19 @@ export const verifiableProduce: Action<ProduceFlags> = async (context, [topic = 
       const passedMs = (): number => performance.now() - startedMs;
       let sent = 0;
       let acked = 0;
-      tell('startup_complete');
-      for (; sent < maxMessages && !isOver(); sent++) {
+      emit('startup_complete');
+      for (; sent < maxMessages && !isDone(); sent++) {
         const key = repeatingKeys === undefined ? null : String(sent % repeatingKeys);
         const value = valuePrefix === undefined ? String(sent) : `${valuePrefix}.${sent}`;
         const timestamp = messageCreateTime === undefined ? undefined : messageCreateTime + Math.floor(passedMs());
         producer.send({ topic, key, value, ...(timestamp === undefined ? {} : { timestamp }) }).then(
           ({ partition, offset }) => {
             acked += 1;
-            tell('producer_send_success', { key, value, topic, partition, offset });
+            emit('producer_send_success', { key, value, topic, partition, offset });
           },
           (error: unknown) => {
             const { errorName = 'Error', message } = error as { readonly errorName?: string; readonly message: string };
-            tell('producer_send_error', { key, value, topic, exception: errorName, message });
+            emit('producer_send_error', { key, value, topic, exception: errorName, message });
           },
         );
         if (!producer.writable) await producer.drained();
@@ -51,14 +51,14 @@ export const verifiableProduce: Action<ProduceFlags> = async (context, [topic = 
         await sleep(aheadMs, undefined, { signal: terminal.interrupted }).catch(() => undefined);
       }
       await producer.close(GRACE_MS);
-      tell('shutdown_complete');
+      emit('shutdown_complete');
       const summary = {
         sent,
         acked,
         target_throughput: throughput ?? -1,
         avg_throughput: (1_000 * acked) / passedMs(),
       };
-      tell('tool_data', summary);
+      emit('tool_data', summary);
       if (acked < sent) return EXIT_FAILED;
       return terminal.interrupted.aborted ? EXIT_INTERRUPTED : EXIT_OK;
     },

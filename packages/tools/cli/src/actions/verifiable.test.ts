@@ -12,12 +12,12 @@ type Event = Readonly<Record<string, unknown>> & { readonly name: string };
 /** Events without their timestamps and measurements. */
 async function events(...argv: readonly string[]): Promise<readonly [code: number, ...events: Event[]]> {
   const { code, out } = await cli.run(['verifiable', ...argv]);
-  const told = out
+  const reported = out
     .trim()
     .split('\n')
     .map((line) => JSON.parse(line) as Event);
-  expect(told.every(({ timestamp }) => typeof timestamp === 'number')).toBe(true);
-  return [code, ...told.map(({ timestamp: _, avg_throughput: __, ...event }) => event)] as never;
+  expect(reported.every(({ timestamp }) => typeof timestamp === 'number')).toBe(true);
+  return [code, ...reported.map(({ timestamp: _, avg_throughput: __, ...event }) => event)] as never;
 }
 
 test('the verifiable consumer reads and commits the records that the producer had acknowledged', async () => {
@@ -78,8 +78,8 @@ test('a failed commit is reported as an event', async () => {
   await events('produce', 't', '-n', '1');
   const refused: Interception = { kind: 'offsets', error: () => 'GROUP_AUTHORIZATION_FAILED' };
   cli.cluster.intercept(({ method }) => (method === 'CommitOffsets' ? refused : undefined));
-  const told = await events('consume', 't', '--group', 'g', '-n', '1');
-  expect(told).toContainEqual(
+  const reported = await events('consume', 't', '--group', 'g', '-n', '1');
+  expect(reported).toContainEqual(
     expect.objectContaining({ name: 'offsets_committed', error: 'GROUP_AUTHORIZATION_FAILED', success: false }),
   );
 });

@@ -4,7 +4,7 @@ import type { CommandContext } from '../command-context.js';
 import { CliError, EXIT_INTERRUPTED } from '../errors.js';
 import { startProgressBar } from '../terminal/progress-bar.js';
 
-export interface Looked<T> {
+export interface PollResult<T> {
   /** The final result, or undefined while the wait continues. */
   readonly result?: T;
   readonly done: number;
@@ -21,14 +21,14 @@ export interface WaitOptions {
 
 export async function waitUntilDone<T>(
   context: CommandContext,
-  look: () => Promise<Looked<T>>,
+  poll: () => Promise<PollResult<T>>,
   { intervalMs, interrupted }: WaitOptions,
 ): Promise<T> {
   const { interrupted: signal } = context.terminal;
   const bar = await startProgressBar(context.terminal);
   try {
     for (;;) {
-      const { result, done, total, text } = await look();
+      const { result, done, total, text } = await poll();
       bar.update(done, total, text);
       if (result !== undefined) return result;
       // An interrupted sleep rejects. The signal check below ends the loop.

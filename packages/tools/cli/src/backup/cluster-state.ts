@@ -164,7 +164,7 @@ export async function limitsOf(
     return Object.fromEntries((await Promise.all(all)).filter(([, set]) => Object.keys(set).length > 0));
   };
   const ids = groups.map(({ groupId }) => groupId);
-  const tenants = await admin.describeTenants().catch(noneBeforeThere);
+  const tenants = await admin.describeTenants().catch(emptyIfUnsupported);
   return {
     quotas: (await admin.describeClientQuotas()).map(({ entity, quotas }) => ({ entity, quotas: { ...quotas } })),
     tenants: Object.fromEntries(tenants.map(({ name, configs }) => [name, { ...configs }])),
@@ -178,7 +178,7 @@ export async function limitsOf(
 }
 
 /** Treats a feature that an older cluster does not support as empty. */
-function noneBeforeThere(error: unknown): readonly never[] {
+function emptyIfUnsupported(error: unknown): readonly never[] {
   if (error instanceof BarnabasError && error.errorName === 'UNSUPPORTED_VERSION') return [];
   throw error;
 }

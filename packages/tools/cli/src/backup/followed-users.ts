@@ -12,7 +12,7 @@ import { CliError } from '../errors.js';
 
 const TIMEOUT_MS = 20_000;
 
-export async function followedUsers(
+export async function usersFromMetadataLog(
   admin: Admin,
   configFile: string | undefined,
   dataDir: string,

@@ -24,7 +24,7 @@ export interface ConsumePlan {
 
 export async function measureConsume(consumer: Consumer, plan: ConsumePlan): Promise<ConsumeMeasurement> {
   const places = plan.partitions.map((partition) => ({ topic: plan.topic, partition }));
-  const wanted = Math.min(plan.records ?? Number.POSITIVE_INFINITY, await recordsThere(consumer, places));
+  const wanted = Math.min(plan.records ?? Number.POSITIVE_INFINITY, await countAvailableRecords(consumer, places));
   const stop = () => void consumer.close();
   plan.stop.addEventListener('abort', stop);
   const started = performance.now();
@@ -104,12 +104,12 @@ function sizeOf(batch: ConsumerBatch): number {
   return bytes;
 }
 
-async function recordsThere(
+async function countAvailableRecords(
   consumer: Consumer,
   places: readonly { readonly topic: string; readonly partition: number }[],
 ): Promise<number> {
-  const [beginnings, ends] = await Promise.all([consumer.beginningOffsets(places), consumer.endOffsets(places)]);
+  const [startOffsets, ends] = await Promise.all([consumer.beginningOffsets(places), consumer.endOffsets(places)]);
   const sum = (offsets: readonly { readonly offset: number }[]) =>
     offsets.reduce((total, { offset }) => total + offset, 0);
-  return sum(ends) - sum(beginnings);
+  return sum(ends) - sum(startOffsets);
 }

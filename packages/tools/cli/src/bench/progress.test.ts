@@ -9,15 +9,15 @@ test('reports statistics for each interval separately', () => {
 });
 
 test('stops reporting when the benchmark ends or fails', async () => {
-  const said: string[] = [];
+  const output: string[] = [];
   const twice = (progress: Progress | undefined) =>
     new Promise<string>((resolve) => {
       progress?.add(7, 70);
-      const look = () => (said.length < 2 ? void setImmediate(look) : resolve('done'));
-      look();
+      const poll = () => (output.length < 2 ? void setImmediate(poll) : resolve('done'));
+      poll();
     });
-  expect(await withReports(1, (text) => said.push(text), twice)).toBe('done');
-  expect(said[0]).toMatch(/^7 records, /);
+  expect(await withReports(1, (text) => output.push(text), twice)).toBe('done');
+  expect(output[0]).toMatch(/^7 records, /);
   await expect(
     withReports(
       1,

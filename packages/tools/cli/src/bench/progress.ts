@@ -23,7 +23,7 @@ export class Progress {
 /** Reports progress at each interval, or never if the interval is undefined. */
 export async function withReports<T>(
   intervalMs: number | undefined,
-  say: (text: string) => void,
+  print: (text: string) => void,
   work: (progress: Progress | undefined) => Promise<T>,
 ): Promise<T> {
   if (intervalMs === undefined) return work(undefined);
@@ -31,7 +31,7 @@ export async function withReports<T>(
   let last = performance.now();
   const timer = setInterval(() => {
     const now = performance.now();
-    say(progress.take(now - last));
+    print(progress.take(now - last));
     last = now;
   }, intervalMs);
   try {

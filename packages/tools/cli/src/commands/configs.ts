@@ -1,7 +1,7 @@
 /** Command and option definitions for `barnabas configs …`, with the options of kafka-configs and shorter forms. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { configList, gather, keyValue, setting, takesBoth, wholeNumber, yes } from '../option-parsers.js';
+import { configList, gather, keyValue, setting, addConfigOptions, wholeNumber, yes } from '../option-parsers.js';
 import type { Run } from './run.js';
 
 const actions = () => import('../actions/configs.js');
@@ -16,7 +16,7 @@ export function addConfigsCommands(program: Command, run: Run): void {
     .option('--all', 'include default values')
     .option('--key <key>', 'only this key; may be repeated', gather)
     .action(run(async () => (await actions()).describeConfigs));
-  takesBoth(withEntity(configs.command('alter').description('change configuration or quotas')), 'set')
+  addConfigOptions(withEntity(configs.command('alter').description('change configuration or quotas')), 'set')
     .option('--set <key=value>', 'set a key, such as retention.ms=7d; may be repeated', setting)
     .option('--delete <key>', 'reset a key to its default; may be repeated', gather)
     .option('--append <key=value>', 'add to a list; may be repeated', keyValue)

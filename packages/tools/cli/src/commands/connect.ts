@@ -1,7 +1,7 @@
 /** Command and option definitions for `barnabas connect …`. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { gather, keyValue, takesBoth, takesBothAndFile, wholeNumber } from '../option-parsers.js';
+import { gather, keyValue, addConfigOptions, addConfigOptionsWithFile, wholeNumber } from '../option-parsers.js';
 import type { Run } from './run.js';
 
 const actions = () => import('../actions/connect.js');
@@ -27,7 +27,7 @@ export function addConnectCommands(program: Command, run: Run): void {
     .option('--http <host:port>', 'address for probes and metrics, served without authentication')
     .addOption(new Option('--stop-with-stdin', 'stop when standard input ends').hideHelp())
     .action(run(async () => (await import('../actions/connect-start.js')).startWorker));
-  takesBothAndFile(start, keyValue);
+  addConfigOptionsWithFile(start, keyValue);
   const add = (name: string, description: string): Command =>
     connect
       .command(name)
@@ -38,7 +38,7 @@ export function addConnectCommands(program: Command, run: Run): void {
           .default('http://127.0.0.1:8083'),
       );
   add('list', 'list connectors and their state').action(run(async () => (await actions()).list));
-  takesBoth(add('create', 'create or update a connector from a file or from key=value pairs'), 'set', keyValue)
+  addConfigOptions(add('create', 'create or update a connector from a file or from key=value pairs'), 'set', keyValue)
     .argument('<file-or-name>', 'a properties, YAML or JSON file; or a name, with --set')
     .option('-s, --set <key=value>', 'a connector configuration key; may be repeated', keyValue)
     .action(run(async () => (await actions()).create));

@@ -1,13 +1,13 @@
 /** Command and option definitions for `barnabas mirrors …`. */
 import type { Command } from 'commander';
-import { gather, setting, takesBoth, yes } from '../option-parsers.js';
+import { gather, setting, addConfigOptions, yes } from '../option-parsers.js';
 import type { Run } from './run.js';
 
 const actions = () => import('../actions/mirrors.js');
 
 export function addMirrorsCommands(program: Command, run: Run): void {
   const mirrors = program.command('mirrors').description('mirror topics from another cluster, preserving offsets');
-  takesBoth(mirrors.command('create <link>'), 'set')
+  addConfigOptions(mirrors.command('create <link>'), 'set')
     .description('create a link and start mirroring another cluster')
     .requiredOption('--source <addresses>', 'comma-separated host:port addresses of the source cluster')
     .option('--from-kafka', 'the source is an Apache Kafka cluster')
@@ -16,13 +16,13 @@ export function addMirrorsCommands(program: Command, run: Run): void {
     .option('--prefix <text>', 'prefix for the names of mirrored topics')
     .option('--set <key=value>', 'another setting, such as security.protocol=SSL; may be repeated', setting)
     .action(run(async () => (await actions()).create));
-  takesBoth(mirrors.command('import <file>'), 'set')
+  addConfigOptions(mirrors.command('import <file>'), 'set')
     .description('create links from the flows into this cluster in a MirrorMaker 2 configuration file')
     .option('--into <alias>', "this cluster's alias in the file; required if the file has several targets")
     .option('--set <key=value>', 'a link setting that overrides the file; may be repeated', setting)
     .option('--dry-run', 'show the links without creating them')
     .action(run(async () => (await import('../actions/mirrors-import.js')).importFile));
-  takesBoth(mirrors.command('alter <link>'), 'set')
+  addConfigOptions(mirrors.command('alter <link>'), 'set')
     .description('change the settings of a link')
     .option('--set <key=value>', 'set a key; may be repeated', setting)
     .option('--delete <key>', 'reset a key to its default; may be repeated', gather)

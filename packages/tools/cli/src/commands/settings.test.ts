@@ -9,7 +9,7 @@ afterEach(() => cli.close());
 
 const VALUES = ['retention.ms=7d', 'retention.bytes=1GB'];
 
-async function ownConfig(topic: string): Promise<Record<string, string>> {
+async function configOverrides(topic: string): Promise<Record<string, string>> {
   const { entries } = (await cli.json(['configs', 'describe', '--topic', topic])) as {
     readonly entries: readonly { readonly key: string; readonly value: string }[];
   };
@@ -26,7 +26,7 @@ test.each([
     code: 0,
     err: expect.stringMatching(/deleted after 7 days\n.*newest 1.00 GB\n$/),
   });
-  expect(await ownConfig(topic)).toEqual({ 'retention.ms': '604800000', 'retention.bytes': '1000000000' });
+  expect(await configOverrides(topic)).toEqual({ 'retention.ms': '604800000', 'retention.bytes': '1000000000' });
 });
 
 test.each([

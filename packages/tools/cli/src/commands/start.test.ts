@@ -33,8 +33,8 @@ test('a node starts even if client environment variables are set', () => {
   const variables = [...variablesOf(program), 'BARNABAS_PROFILE', 'BARNABAS_CA', 'BARNABAS_LOGIN'];
   expect(variables).toEqual(expect.arrayContaining(['BARNABAS_BOOTSTRAP', 'BARNABAS_CONNECT_URL']));
   // Commands that read a node's files take the encryption keys from the same source as the node.
-  const ofNodes = 'BARNABAS_ENCRYPTION_KEYS_LOCATION';
-  const environment = Object.fromEntries(variables.filter((name) => name !== ofNodes).map((name) => [name, 'x']));
+  const nodeVariable = 'BARNABAS_ENCRYPTION_KEYS_LOCATION';
+  const environment = Object.fromEntries(variables.filter((name) => name !== nodeVariable).map((name) => [name, 'x']));
   const found = layersOf({ dataDir: 'data' }, environment).find(({ source }) => source === 'environment');
   expect(found?.values).toEqual({});
 });

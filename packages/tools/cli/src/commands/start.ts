@@ -1,7 +1,7 @@
 /** Command and option definitions for `barnabas start`. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { gather, port, takesBothAndFile, wholeNumber } from '../option-parsers.js';
+import { gather, port, addConfigOptionsWithFile, wholeNumber } from '../option-parsers.js';
 import type { Run } from './run.js';
 
 export function addStartCommand(program: Command, run: Run): void {
@@ -49,5 +49,5 @@ export function addStartCommand(program: Command, run: Run): void {
     )
     .addOption(new Option('--stop-with-stdin', 'stop when standard input ends').hideHelp())
     .action(run(async () => (await import('../actions/start.js')).start));
-  takesBothAndFile(start, gather);
+  addConfigOptionsWithFile(start, gather);
 }

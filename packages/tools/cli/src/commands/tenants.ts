@@ -1,6 +1,6 @@
 /** Command and option definitions for `barnabas tenants …`. */
 import type { Command } from 'commander';
-import { gather, setting, takesBoth, wholeNumber } from '../option-parsers.js';
+import { gather, setting, addConfigOptions, wholeNumber } from '../option-parsers.js';
 import type { Run } from './run.js';
 
 const actions = () => import('../actions/tenants.js');
@@ -10,7 +10,7 @@ export function addTenantsCommands(program: Command, run: Run): void {
     .command('tenants')
     .description('manage tenants: teams that share the cluster, each with its own name prefix');
   const withLimits = (command: Command): Command =>
-    takesBoth(command, 'set')
+    addConfigOptions(command, 'set')
       .option('--max-topics <n>', 'maximum number of topics', wholeNumber(0))
       .option('--max-partitions <n>', 'maximum total number of partitions', wholeNumber(0))
       .option('--max-stored-bytes <n>', 'maximum total bytes stored, not counting replicas', wholeNumber(0))

@@ -2,7 +2,7 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { momentFlag } from '../consume/start.js';
-import { gather, replicaAssignment, setting, takesBoth, uuid, wholeNumber, yes } from '../option-parsers.js';
+import { gather, replicaAssignment, setting, addConfigOptions, uuid, wholeNumber, yes } from '../option-parsers.js';
 import type { Run } from './run.js';
 
 /** Ordered as Kafka numbers them: -1, -2 and so on. */
@@ -20,7 +20,7 @@ const actions = () => import('../actions/topics.js');
 
 export function addTopicsCommands(program: Command, run: Run): void {
   const topics = program.command('topics').description('create, list, describe, change and delete topics');
-  takesBoth(topics.command('create'), 'config')
+  addConfigOptions(topics.command('create'), 'config')
     .description('create topics')
     .argument('<name...>')
     .option(
@@ -110,7 +110,7 @@ a compacted topic must agree on the records that both have and on the latest val
 if a replica differs, is behind, or cannot be read.`,
     )
     .action(run(async () => (await import('../actions/topics-verify-replicas.js')).verifyReplicas));
-  takesBoth(topics.command('copy'), 'config')
+  addConfigOptions(topics.command('copy'), 'config')
     .description("copy a topic's partitions, configuration and records to a new topic")
     .argument('<from>')
     .argument('<to>', 'the new topic')
@@ -123,7 +123,7 @@ Records keep their keys, headers, timestamps and partitions, but get new offsets
 not included.`,
     )
     .action(run(async () => (await import('../actions/topics-copy.js')).copyTopic));
-  takesBoth(topics.command('alter'), 'config')
+  addConfigOptions(topics.command('alter'), 'config')
     .description('add partitions or change the configuration of a topic')
     .argument('<name>')
     .option('-p, --partitions <n>', 'the new number of partitions; it can only grow', wholeNumber(1, 2 ** 31 - 1))

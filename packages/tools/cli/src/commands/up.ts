@@ -1,11 +1,11 @@
 /** Command and option definitions for `barnabas up`. */
 import { usableProcessors } from '@barnabas/common/system';
 import type { Command } from 'commander';
-import { gather, port, takesBoth, wholeNumber } from '../option-parsers.js';
+import { gather, port, addConfigOptions, wholeNumber } from '../option-parsers.js';
 import type { Run } from './run.js';
 
 export function addUpCommand(program: Command, run: Run): void {
-  takesBoth(program.command('up'), 'set', gather)
+  addConfigOptions(program.command('up'), 'set', gather)
     .description('run a local cluster with one process per node, and report events as JSON lines')
     .option('--brokers <n>', 'number of brokers; auto starts one per CPU core', brokerCount, 3)
     .option('--controllers <n>', 'number of controllers', wholeNumber(1, 9), 1)

@@ -7,11 +7,11 @@ export interface Candidate {
 }
 
 /** Completion sources that are looked up at runtime. */
-export type Wanted = 'files' | 'topics' | 'groups' | 'brokers' | 'profiles' | 'explained';
+export type CompletionSource = 'files' | 'topics' | 'groups' | 'brokers' | 'profiles' | 'explained';
 
 export interface Completion {
   readonly candidates: readonly Candidate[];
-  readonly wanted: Wanted | undefined;
+  readonly wanted: CompletionSource | undefined;
   /** Connection options found in the preceding words. */
   readonly bootstrap: string | undefined;
   readonly profile: string | undefined;
@@ -41,7 +41,7 @@ export function complete(program: Command, words: readonly string[]): Completion
   const matching = (all: readonly Candidate[]) => all.filter(({ value }) => value.startsWith(typed));
   if (pending !== undefined) {
     const choices = (pending.argChoices ?? []).map((value) => ({ value, description: '' }));
-    return { candidates: matching(choices), wanted: wantedOf(pending.name(), command), ...place };
+    return { candidates: matching(choices), wanted: sourceOf(pending.name(), command), ...place };
   }
   if (typed.startsWith('-')) {
     const options = optionsOf(command).filter(({ hidden }) => !hidden);
@@ -62,7 +62,7 @@ export function complete(program: Command, words: readonly string[]): Completion
   }
   const argument = argumentAt(command, operands);
   const choices = (argument?.argChoices ?? []).map((value) => ({ value, description: '' }));
-  return { candidates: matching(choices), wanted: argument && wantedOf(argument.name(), command), ...place };
+  return { candidates: matching(choices), wanted: argument && sourceOf(argument.name(), command), ...place };
 }
 
 function argumentAt({ registeredArguments }: Command, index: number): Argument | undefined {
@@ -74,7 +74,7 @@ function optionsOf(command: Command): readonly Option[] {
   return command.parent === null ? command.options : [...command.options, ...optionsOf(command.parent)];
 }
 
-const WANTED: Readonly<Record<string, Wanted>> = {
+const SOURCES: Readonly<Record<string, CompletionSource>> = {
   topic: 'topics',
   group: 'groups',
   broker: 'brokers',
@@ -89,11 +89,11 @@ const WANTED: Readonly<Record<string, Wanted>> = {
 };
 
 /** Selects the completion source by option or argument name. For `name` and `config`, it depends on the command. */
-function wantedOf(name: string, command: Command): Wanted | undefined {
+function sourceOf(name: string, command: Command): CompletionSource | undefined {
   if (command.name() === 'explain') return 'explained';
   const group = command.parent?.name();
   if (name === 'name')
     return group === 'topics' && command.name() !== 'create' ? 'topics' : group === 'profiles' ? 'profiles' : undefined;
   if (name === 'config' && group === 'topics') return undefined;
-  return Object.hasOwn(WANTED, name) ? WANTED[name] : undefined;
+  return Object.hasOwn(SOURCES, name) ? SOURCES[name] : undefined;
 }

@@ -3,11 +3,11 @@
  */
 import { createRequire } from 'node:module';
 
-const BOX = '@barnabas/connectors';
+const CONNECTORS_PACKAGE = '@barnabas/connectors';
 
-export function box(): readonly string[] {
+export function bundledConnectors(): readonly string[] {
   try {
-    return [createRequire(__filename).resolve(BOX)];
+    return [createRequire(__filename).resolve(CONNECTORS_PACKAGE)];
   } catch {
     return [];
   }

@@ -25,8 +25,8 @@ export function readConnector(file: string): NewConnector {
   const config = isRequest ? Object.fromEntries(inner.map(([key, value]) => [key.slice(7), value])) : keys;
   if (config['connector.class'] === undefined) throw new UsageError(`${file} has no connector.class`);
   try {
-    const ownName = path.basename(file, path.extname(file));
-    const read = toNewConnector(isRequest ? { ...Object.fromEntries(others), config } : config, ownName);
+    const defaultName = path.basename(file, path.extname(file));
+    const read = toNewConnector(isRequest ? { ...Object.fromEntries(others), config } : config, defaultName);
     return { ...read, config: { ...read.config, name: read.name } };
   } catch (error) {
     throw new UsageError(`${file}: ${error instanceof Error ? error.message : String(error)}`);

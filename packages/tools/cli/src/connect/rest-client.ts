@@ -8,7 +8,7 @@ export type Method = 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
 const TIMEOUT_MS = 90_000;
 
 /** An error response from the worker, with its HTTP status. */
-export class WorkerRefusal extends CliError {
+export class WorkerError extends CliError {
   constructor(
     message: string,
     readonly status: number,
@@ -25,7 +25,7 @@ export function splitCredentials(url: string): { readonly url: string; readonly 
   return { url: scheme + rest, headers: { authorization } };
 }
 
-export async function callWorker<Answer>(given: string, method: Method, path: string, body?: unknown): Promise<Answer> {
+export async function callWorker<Result>(given: string, method: Method, path: string, body?: unknown): Promise<Result> {
   const { url, headers } = splitCredentials(given);
   const where = `${url.replace(/\/$/, '')}${path}`;
   let response: Response;
@@ -48,10 +48,10 @@ export async function callWorker<Answer>(given: string, method: Method, path: st
     );
   }
   const text = await response.text();
-  const answer: unknown = text === '' ? undefined : parseJsonExactly(text);
-  if (response.ok) return answer as Answer;
-  const { message = response.statusText } = (answer ?? {}) as { readonly message?: string };
-  throw new WorkerRefusal(message, response.status);
+  const reply: unknown = text === '' ? undefined : parseJsonExactly(text);
+  if (response.ok) return reply as Result;
+  const { message = response.statusText } = (reply ?? {}) as { readonly message?: string };
+  throw new WorkerError(message, response.status);
 }
 
 export const connectorPath = (name: string): string => `/connectors/${encodeURIComponent(name)}`;

@@ -18,7 +18,7 @@ const OPEN_TO_WORKERS =
   /^((producer|consumer|admin|(key|value|header)\.converter|config\.providers|listeners\.https|(config|offset|status)\.storage|ssl|sasl)\.|security\.protocol$)/;
 
 /** Kafka Connect worker keys for things that Barnabas workers handle automatically. */
-const NEEDLESS =
+const IGNORED_KEYS =
   /^((session|rebalance|request|offset\.flush)\.timeout\.ms|heartbeat\.interval\.ms|(connections|metadata|retry|reconnect|socket)\..*|client\.(id|dns\.lookup)|connect\.protocol|scheduled\.rebalance\..*|(inter\.)?worker\..*|(send|receive)\.buffer\.bytes|plugin\.discovery|metrics?\..*|auto\.include\.jmx\.reporter|internal\..*|topic\.tracking\.enable|offset\.storage\.file\.filename)$/;
 
 /** Kafka Connect worker keys that have no equivalent. */
@@ -30,8 +30,8 @@ const MISSING =
  */
 export function unknownWorkerKeys(given: readonly string[]): readonly string[] {
   const known = WORKER_KEYS.map(({ name }) => name);
-  const needless = given.filter((key) => NEEDLESS.test(key));
-  const others = given.filter((key) => !known.includes(key) && !OPEN_TO_WORKERS.test(key) && !NEEDLESS.test(key));
+  const needless = given.filter((key) => IGNORED_KEYS.test(key));
+  const others = given.filter((key) => !known.includes(key) && !OPEN_TO_WORKERS.test(key) && !IGNORED_KEYS.test(key));
   return [
     ...(needless.length === 0 ? [] : [`these keys are not needed in Barnabas: ${needless.join(', ')}`]),
     ...others.map((key) =>

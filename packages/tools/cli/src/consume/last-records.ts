@@ -18,13 +18,13 @@ export async function lastRecords(
   partitions: readonly TopicPartition[],
   count: number,
 ): Promise<readonly PlacedRecord[]> {
-  const beginnings = await consumer.beginningOffsets(partitions);
+  const startOffsets = await consumer.beginningOffsets(partitions);
   const ends = await consumer.endOffsets(partitions);
   const read = ends.map(({ topic, partition, offset }, index) => ({
     topic,
     partition,
     end: offset,
-    begin: beginnings[index]?.offset ?? 0,
+    begin: startOffsets[index]?.offset ?? 0,
     records: [] as readonly PlacedRecord[],
     isDone: false,
   }));

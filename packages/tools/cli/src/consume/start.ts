@@ -44,9 +44,9 @@ export async function partitionsOf(
   for (const { topic, numbers } of asked) {
     const all = described.get(topic) ?? [];
     for (const partition of numbers ?? wanted ?? all.keys()) {
-      const there = all[partition];
-      if (there === undefined) throw noSuchPartition(topic, partition, all.length);
-      found.set(`${topic}-${partition}`, { topic, partition, hasLeader: there.leader >= 0 });
+      const existing = all[partition];
+      if (existing === undefined) throw noSuchPartition(topic, partition, all.length);
+      found.set(`${topic}-${partition}`, { topic, partition, hasLeader: existing.leader >= 0 });
     }
   }
   return [...found.values()];
@@ -88,13 +88,13 @@ async function beforeEnds(
   partitions: readonly TopicPartition[],
   count: number,
 ): Promise<readonly Assignment[]> {
-  const [beginnings, ends] = await Promise.all([
+  const [startOffsets, ends] = await Promise.all([
     consumer.beginningOffsets(partitions),
     consumer.endOffsets(partitions),
   ]);
   return ends.map(({ topic, partition, offset }: FoundOffset, index) => ({
     topic,
     partition,
-    position: { offset: Math.max(beginnings[index]?.offset ?? 0, offset - count) },
+    position: { offset: Math.max(startOffsets[index]?.offset ?? 0, offset - count) },
   }));
 }

@@ -1,7 +1,7 @@
 /** Reads up to the end offsets that the partitions had when reading began. */
 import type { Consumer, ConsumerBatch, TopicPartition } from '@barnabas/client';
 
-const LOOK_MS = 50;
+const POLL_INTERVAL_MS = 50;
 
 /**
  * Yields the existing batches of partitions that are assigned to the consumer. The last offsets may have no batch: see
@@ -17,11 +17,11 @@ export async function* batchesToEnds(
   if (isAtEnds()) return;
   let isWoken = false;
   // Transaction markers and compacted ranges deliver no batch, so only the position reveals that the end was reached.
-  const looking = setInterval(() => {
+  const pollTimer = setInterval(() => {
     if (isWoken || !isAtEnds()) return;
     isWoken = true;
     consumer.wakeup();
-  }, LOOK_MS);
+  }, POLL_INTERVAL_MS);
   try {
     for await (const batch of consumer.batches()) {
       yield batch;
@@ -29,6 +29,6 @@ export async function* batchesToEnds(
       if (!isWoken && isAtEnds()) return;
     }
   } finally {
-    clearInterval(looking);
+    clearInterval(pollTimer);
   }
 }

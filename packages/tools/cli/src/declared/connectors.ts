@@ -1,6 +1,6 @@
 /** Gives declared state access to the connectors on Connect workers. */
 import type { Connectors } from '@barnabas/state';
-import { callWorker, connectorPath, createConnector, WorkerRefusal } from '../connect/rest-client.js';
+import { callWorker, connectorPath, createConnector, WorkerError } from '../connect/rest-client.js';
 import { CliError } from '../errors.js';
 
 type Config = Readonly<Record<string, string>>;
@@ -30,7 +30,7 @@ export function connectorsAt(url: string): Connectors {
         return run.connector && { ...run, connector: run.connector, tasks: run.tasks ?? [] };
       } catch (error) {
         // A newly created connector has no status yet.
-        if (error instanceof WorkerRefusal && error.status === 404) return undefined;
+        if (error instanceof WorkerError && error.status === 404) return undefined;
         throw error;
       }
     },

@@ -1,18 +1,18 @@
 /** Reads the files passed to `barnabas apply`, and resolves the references in their documents. */
 import { readdirSync, statSync } from 'node:fs';
 import path from 'node:path';
-import type { DeclaredHere, NamedText, ReadDocuments, Sources } from '@barnabas/state';
+import type { LocatedDeclaration, NamedText, ReadDocuments, Sources } from '@barnabas/state';
 import type { CommandContext } from '../command-context.js';
 import { CliError } from '../errors.js';
 import { readText } from '../text/read-file.js';
 
 const DOCUMENTS = /\.(ya?ml|json)$/i;
-const MAKE = 'Specify a file, a directory, or - for standard input.';
+const USAGE_HINT = 'Specify a file, a directory, or - for standard input.';
 
 export async function readFiles(context: CommandContext, names: readonly string[]): Promise<readonly NamedText[]> {
   const texts: NamedText[] = [];
   for (const name of names.flatMap((one) => (one === '-' ? [one] : filesOf(one)))) {
-    const { text, where } = await readText(context, name, { what: 'the documents in', make: MAKE });
+    const { text, where } = await readText(context, name, { what: 'the documents in', make: USAGE_HINT });
     texts.push({ file: where, text });
   }
   return texts;
@@ -24,7 +24,7 @@ function filesOf(name: string): readonly string[] {
   try {
     isDirectory = statSync(name).isDirectory();
   } catch (error) {
-    throw new CliError(`Cannot read ${name} (${(error as NodeJS.ErrnoException).code ?? 'failed'}). ${MAKE}`);
+    throw new CliError(`Cannot read ${name} (${(error as NodeJS.ErrnoException).code ?? 'failed'}). ${USAGE_HINT}`);
   }
   if (!isDirectory) return [name];
   return readdirSync(name, { withFileTypes: true })
@@ -37,7 +37,7 @@ function filesOf(name: string): readonly string[] {
 export function sourcesOf(
   context: CommandContext,
   { secrets }: ReadDocuments,
-): (declared: Pick<DeclaredHere, 'file'>) => Sources {
+): (declared: Pick<LocatedDeclaration, 'file'>) => Sources {
   return ({ file: document }) => ({
     async file(name) {
       const file = path.resolve(path.dirname(document), name);
@@ -54,7 +54,7 @@ export function sourcesOf(
         ? refused(`${problem} among the documents; add it with another -f, or use password.env or password.file`)
         : Promise.resolve(value);
     },
-    ownPassword: () => Promise.resolve(undefined),
+    generatedPassword: () => Promise.resolve(undefined),
   });
 }
 

@@ -14,7 +14,7 @@ import {
   WORKER_KEYS,
 } from '@barnabas/connect/keys';
 import type { ConfigKey } from '@barnabas/connect/keys';
-import { box } from '../connect/box.js';
+import { bundledConnectors } from '../connect/box.js';
 import type { KeyEntry, Section } from './entries.js';
 
 export function connectSections(): readonly Section[] {
@@ -40,7 +40,7 @@ export function connectSections(): readonly Section[] {
 
 /** The bundled connectors. */
 function connectors(): readonly Section[] {
-  return box().flatMap((module) =>
+  return bundledConnectors().flatMap((module) =>
     Object.entries((createRequire(__filename)(module) as ConnectorModule).connectors).map(
       ([className, { type, config }]) => {
         const name = shortName(className);

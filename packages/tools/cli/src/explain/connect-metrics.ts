@@ -1,5 +1,5 @@
 /** Kafka Connect metrics that a worker exposes in a different form, and what to monitor instead. */
-export const OF_CONNECT: readonly (readonly [names: readonly string[], instead: string])[] = [
+export const CONNECT_METRIC_ALTERNATIVES: readonly (readonly [names: readonly string[], instead: string])[] = [
   [['source-record-poll-rate'], 'rate(barnabas_connect_source_polled_records_total[5m])'],
   [['source-record-write-rate'], 'rate(barnabas_connect_source_written_records_total[5m])'],
   [['sink-record-read-rate'], 'rate(barnabas_connect_sink_read_records_total[5m])'],

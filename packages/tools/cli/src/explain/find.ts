@@ -18,12 +18,12 @@ export interface Found {
   readonly longer: readonly string[];
 }
 
-export const NOTHING: Found = { isExact: false, matches: [], longer: [] };
+export const NO_MATCHES: Found = { isExact: false, matches: [], longer: [] };
 
 /** Matches whole names first, then falls back to partial names, and finally to words in the description. */
 export function find(sections: readonly Section[], asked: string): Found {
-  const ofKafka = namesInJmx(asked.trim());
-  if (ofKafka.length > 0) return findMetric(sections, ofKafka);
+  const jmxNames = namesInJmx(asked.trim());
+  if (jmxNames.length > 0) return findMetric(sections, jmxNames);
   const wanted = spellingsOf(asked);
   const exact = sections.flatMap((section): Match[] => {
     const isWhole = namesOf(section).some((name) => wanted.has(plain(name)) || wanted.has(`${plain(name)}s`));
@@ -34,25 +34,25 @@ export function find(sections: readonly Section[], asked: string): Found {
   const part = plain(asked);
   if (exact.length > 0)
     return { isExact: true, matches: exact, longer: part.includes('.') ? longer(sections, part) : [] };
-  if (part === '') return NOTHING;
+  if (part === '') return NO_MATCHES;
   const byName = some(sections, (entry) => namesOf(entry).some((name) => plain(name).includes(part)), part);
-  if (byName.length > 0) return { ...NOTHING, matches: byName };
+  if (byName.length > 0) return { ...NO_MATCHES, matches: byName };
   const text = asked.toLowerCase();
-  return { ...NOTHING, matches: some(sections, ({ meaning }) => meaning.toLowerCase().includes(text)) };
+  return { ...NO_MATCHES, matches: some(sections, ({ meaning }) => meaning.toLowerCase().includes(text)) };
 }
 
 /** Looks up the first of the names that matches a metric. */
 function findMetric(sections: readonly Section[], names: readonly string[]): Found {
   for (const name of names.map(squeezed)) {
     const matches = sections.flatMap((section): Match[] => {
-      const isMeant = (entry: Entry) =>
+      const isMatch = (entry: Entry) =>
         /metric$/.test(entry.kind) && namesOf(entry).some((one) => squeezed(one) === name);
-      const entries = section.entries.filter(isMeant);
+      const entries = section.entries.filter(isMatch);
       return entries.length === 0 ? [] : [{ section, entries, isWhole: false }];
     });
-    if (matches.length > 0) return { ...NOTHING, isExact: true, matches };
+    if (matches.length > 0) return { ...NO_MATCHES, isExact: true, matches };
   }
-  return NOTHING;
+  return NO_MATCHES;
 }
 
 function longer(sections: readonly Section[], part: string): readonly string[] {
@@ -61,10 +61,10 @@ function longer(sections: readonly Section[], part: string): readonly string[] {
   return [...new Set(names)].filter((name) => plain(name).endsWith(`.${part}`));
 }
 
-function some(sections: readonly Section[], isMeant: (entry: Entry) => boolean, part?: string): readonly Match[] {
+function some(sections: readonly Section[], isMatch: (entry: Entry) => boolean, part?: string): readonly Match[] {
   return sections.flatMap((section) => {
     const isNamed = part !== undefined && namesOf(section).some((name) => plain(name).includes(part));
-    const entries = section.entries.filter(isMeant);
+    const entries = section.entries.filter(isMatch);
     return isNamed || entries.length > 0 ? [{ section, entries, isWhole: isNamed }] : [];
   });
 }
@@ -82,9 +82,9 @@ const plain = (name: string): string =>
 function spellingsOf(asked: string): ReadonlySet<string> {
   const name = asked.trim();
   const [, variable = name] = /^BARNABAS_([A-Z0-9_]+)$/.exec(name) ?? [];
-  const [, ofListener = name] = /^listener\.name\.\w+\.(.+)$/i.exec(name) ?? [];
+  const [, unprefixedName = name] = /^listener\.name\.\w+\.(.+)$/i.exec(name) ?? [];
   // Strip a series' labels and a histogram's suffix.
   const metric = name.replace(/\{.*$/, '');
   const histogram = metric.replace(/_(bucket|sum|count)$/, '');
-  return new Set([name, variable, ofListener, metric, histogram].map(plain));
+  return new Set([name, variable, unprefixedName, metric, histogram].map(plain));
 }

@@ -16,8 +16,8 @@ export function namesInJmx(text: string): readonly string[] {
   // An attribute follows the object name: `…,client-id=a:records-lag-max`, or `… Attribute: records-lag-max`.
   const attribute = /[:\s]([\w-]+)\s*$/.exec(rest)?.[1];
   // These types belong to quota metrics, and are too generic to search for.
-  const meant = /^(?:Produce|Fetch|Request)$/.test(type) ? 'throttle-time' : type;
-  return [name, attribute, meant].filter((one) => one !== undefined);
+  const resolvedType = /^(?:Produce|Fetch|Request)$/.test(type) ? 'throttle-time' : type;
+  return [name, attribute, resolvedType].filter((one) => one !== undefined);
 }
 
 /** Tries every suffix, because underscores both separate the type from the name and can occur within either. */

@@ -80,7 +80,7 @@ export function keySections(): readonly Section[] {
 }
 
 /** Descriptions of allowed values that only restate the type. */
-const OF_THE_TYPE =
+const TYPE_ONLY_DESCRIPTION =
   /^(a text|a text that is not empty|true or false|a comma-separated list, each a text that is not empty)$/;
 
 function toEntry({ key, type, defaultValue, required, allowed, dynamic, doc }: KeyDescription): KeyEntry {
@@ -92,6 +92,6 @@ function toEntry({ key, type, defaultValue, required, allowed, dynamic, doc }: K
     dynamic,
     default: defaultValue,
     meaning: doc,
-    ...(OF_THE_TYPE.test(allowed) ? {} : { allowed }),
+    ...(TYPE_ONLY_DESCRIPTION.test(allowed) ? {} : { allowed }),
   };
 }

@@ -3,12 +3,12 @@
  * that are exposed in a different form.
  */
 import { METRICS } from './metric-list.js';
-import { OF_CONNECT } from './connect-metrics.js';
+import { CONNECT_METRIC_ALTERNATIVES } from './connect-metrics.js';
 import type { MetricEntry, Section } from './entries.js';
 
 /** Kafka metric names, and what to monitor instead. */
 const DERIVED: readonly (readonly [names: readonly string[], instead: string])[] = [
-  ...OF_CONNECT,
+  ...CONNECT_METRIC_ALTERNATIVES,
   [
     ['RequestHandlerAvgIdlePercent', 'NetworkProcessorAvgIdlePercent'],
     '1 - rate(barnabas_event_loop_busy_seconds_total[5m])',

@@ -21,9 +21,9 @@ test('an exported offsets file can be imported again', () => {
       expect(parseOffsets(formatOffsets(offsets, false), 'f')).toEqual(offsets);
     }),
   );
-  const ofOne = fc.uniqueArray(row, { minLength: 1, selector: ({ topic, partition }) => `${topic}/${partition}` });
+  const singleGroupRows = fc.uniqueArray(row, { minLength: 1, selector: ({ topic, partition }) => `${topic}/${partition}` });
   fc.assert(
-    fc.property(ofOne, (offsets) => {
+    fc.property(singleGroupRows, (offsets) => {
       const bare = offsets.map((one) => ({ ...one, groupId: undefined }));
       expect(parseOffsets(formatOffsets(offsets, true), 'f')).toEqual(bare);
     }),

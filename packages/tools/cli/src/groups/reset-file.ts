@@ -17,12 +17,12 @@ export interface FileOffset {
 
 export function formatOffsets(
   offsets: readonly (FileOffset & { readonly groupId: string })[],
-  isOfOne: boolean,
+  isSingleGroup: boolean,
 ): string {
   return offsets
     .map(({ groupId, topic, partition, offset }) => {
       const fields = [topic, partition, offset];
-      return csvLine(isOfOne ? fields : [groupId, ...fields]);
+      return csvLine(isSingleGroup ? fields : [groupId, ...fields]);
     })
     .join('\n');
 }
@@ -57,8 +57,8 @@ interface Columns {
   readonly offset: number;
 }
 
-const OF_ONE: Columns = { group: -1, topic: 0, partition: 1, offset: 2 };
-const OF_SEVERAL: Columns = { group: 0, topic: 1, partition: 2, offset: 3 };
+const SINGLE_GROUP_COLUMNS: Columns = { group: -1, topic: 0, partition: 1, offset: 2 };
+const MULTI_GROUP_COLUMNS: Columns = { group: 0, topic: 1, partition: 2, offset: 3 };
 
 /** Uses the header's columns, or Kafka's column order without a header. Rows above the header are ignored. */
 function dataOf(rows: readonly CsvRow[]): readonly { readonly row: CsvRow; readonly columns: Columns }[] {
@@ -66,7 +66,7 @@ function dataOf(rows: readonly CsvRow[]): readonly { readonly row: CsvRow; reado
   const named = titles === -1 ? undefined : titledColumns(rows[titles]);
   return rows
     .slice(titles + 1)
-    .map((row) => ({ row, columns: named ?? (row.cells.length === 3 ? OF_ONE : OF_SEVERAL) }));
+    .map((row) => ({ row, columns: named ?? (row.cells.length === 3 ? SINGLE_GROUP_COLUMNS : MULTI_GROUP_COLUMNS) }));
 }
 
 function titledColumns(row: CsvRow | undefined): Columns | undefined {
@@ -85,7 +85,7 @@ function offsetOf({ cells, line }: CsvRow, columns: Columns, where: string): Fil
   const topic = withoutFormulaGuard(cells[columns.topic] ?? '');
   const partition = wholeNumberCell(cells[columns.partition] ?? '');
   const offset = wholeNumberCell(cells[columns.offset] ?? '');
-  const isTooLong = columns === OF_SEVERAL && cells.length > 4;
+  const isTooLong = columns === MULTI_GROUP_COLUMNS && cells.length > 4;
   if (topic === '' || partition === undefined || offset === undefined || isTooLong) {
     throw bad(where, `line ${line} is ${JSON.stringify(cells.join(','))}${lostDigits(cells)}`);
   }

@@ -51,9 +51,9 @@ test('shifting by N and then by -N restores the offset, unless it was clamped', 
   fc.assert(
     fc.property(facts, fc.integer({ min: -500, max: 500 }), (at, by) => {
       fc.pre(at.committed !== undefined && at.committed >= at.logStartOffset && at.committed <= at.logEndOffset);
-      const there = planOffset({ to: 'shift', by }, at);
-      fc.pre(there?.warning === undefined);
-      const back = planOffset({ to: 'shift', by: -by }, { ...at, committed: there?.offset });
+      const shifted = planOffset({ to: 'shift', by }, at);
+      fc.pre(shifted?.warning === undefined);
+      const back = planOffset({ to: 'shift', by: -by }, { ...at, committed: shifted?.offset });
       expect(back?.offset).toBe(at.committed);
     }),
   );

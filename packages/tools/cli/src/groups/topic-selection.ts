@@ -18,8 +18,8 @@ export interface NamedPartition {
 export function gatherTopics(text: string, before: readonly SelectedTopic[] | undefined): readonly SelectedTopic[] {
   const [topic = '', list, ...rest] = text.split(':');
   const numbers = list?.split(',').map((part) => (/^\d{1,10}$/.test(part.trim()) ? Number(part) : Number.NaN));
-  const isSound = numbers?.every((number) => number < 2 ** 31) ?? true;
-  if (topic === '' || rest.length > 0 || !isSound) {
+  const isValid = numbers?.every((number) => number < 2 ** 31) ?? true;
+  if (topic === '' || rest.length > 0 || !isValid) {
     throw new InvalidArgumentError('Must be a topic, or a topic with partitions, as in clicks:0,2.');
   }
   return [...(before ?? []), { topic, partitions: numbers }];

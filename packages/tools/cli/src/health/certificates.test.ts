@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { createServer } from 'node:tls';
 import { makeAuthority, makeCertificate } from '@barnabas/auth';
-import { judgeReach, reach } from './machine.js';
+import { checkReachability, reach } from './machine.js';
 
 const DAY_MS = 86_400_000;
 
@@ -16,7 +16,7 @@ test('reports certificates that expire soon, have expired, or do not match the h
     const found = await reach({ name: 'broker 1', address }, true);
     server.close();
     const now = jest.spyOn(Date, 'now').mockReturnValue(Date.now() + laterMs);
-    const findings = judgeReach([found]);
+    const findings = checkReachability([found]);
     now.mockRestore();
     return findings.map(({ severity, text }) => `${severity}: ${text.replace(/ for 127.*/, '')}`);
   };

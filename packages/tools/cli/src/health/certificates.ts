@@ -3,7 +3,7 @@ import { isIP } from 'node:net';
 import { checkServerIdentity, connect } from 'node:tls';
 import type { Finding } from './judge.js';
 
-export interface ShownCertificate {
+export interface PresentedCertificate {
   readonly validFromMs: number;
   readonly validToMs: number;
   /** Why the certificate is not valid for the node's host name, or undefined if it is. */
@@ -13,10 +13,10 @@ export interface ShownCertificate {
 const CONNECT_TIMEOUT_MS = 5_000;
 const DAY_MS = 86_400_000;
 /** The same threshold as the BarnabasCertificateExpires alert. */
-const LEAST_DAYS = 14;
+const MIN_VALIDITY_DAYS = 14;
 
 /** Fetches a server's certificate without verifying its CA, which clients do. Rejects with an error that has a code. */
-export function certificateOf(address: string): Promise<ShownCertificate> {
+export function certificateOf(address: string): Promise<PresentedCertificate> {
   const at = address.lastIndexOf(':');
   const host = address.slice(0, at).replace(/^\[(.*)\]$/, '$1');
   const servername = isIP(host) === 0 ? { servername: host } : {};
@@ -39,10 +39,10 @@ export function certificateOf(address: string): Promise<ShownCertificate> {
   });
 }
 
-export function judgeCertificate(
+export function checkCertificate(
   name: string,
   address: string,
-  { validFromMs, validToMs, wrongName }: ShownCertificate,
+  { validFromMs, validToMs, wrongName }: PresentedCertificate,
   nowMs: number,
 ): readonly Finding[] {
   const items = [address];
@@ -62,7 +62,7 @@ export function judgeCertificate(
       about('critical', `the certificate of ${name} is not valid until ${when}`, 'synchronize both clocks with NTP'),
     );
   } else if (nowMs >= validToMs) findings.push(about('critical', `the certificate of ${name} has expired`));
-  else if (days < LEAST_DAYS) findings.push(about('warning', `the certificate of ${name} expires in ${days} days`));
+  else if (days < MIN_VALIDITY_DAYS) findings.push(about('warning', `the certificate of ${name} expires in ${days} days`));
   if (wrongName !== undefined) {
     const text = `the certificate of ${name} is not valid for ${address}: ${wrongName}`;
     findings.push(

@@ -3,18 +3,18 @@ import { count } from '../text/quantities.js';
 import { about } from './judge.js';
 import type { ClusterFacts, Finding } from './judge.js';
 
-export function judgeConfiguration({ brokers, quorum, topics, minIsr }: ClusterFacts): readonly Finding[] {
+export function checkConfiguration({ brokers, quorum, topics, minIsr }: ClusterFacts): readonly Finding[] {
   const sizes = topics.map(({ name, partitions }) => ({
     name,
-    least: minIsr.get(name) ?? 1,
+    requiredIsr: minIsr.get(name) ?? 1,
     replicas: Math.min(...partitions.map(({ replicas }) => replicas.length)),
   }));
-  const named = (isWrong: (size: { readonly least: number; readonly replicas: number }) => boolean) =>
+  const named = (isWrong: (size: { readonly requiredIsr: number; readonly replicas: number }) => boolean) =>
     sizes.filter(isWrong).map(({ name }) => name);
   const voters = quorum?.voters.length ?? 0;
   return [
     ...about(
-      named(({ least, replicas }) => least > replicas),
+      named(({ requiredIsr, replicas }) => requiredIsr > replicas),
       'topic',
       {
         check: 'min-isr-unreachable',
@@ -30,7 +30,7 @@ export function judgeConfiguration({ brokers, quorum, topics, minIsr }: ClusterF
       advice: 'add replicas with "barnabas reassign generate --replication-factor 3"',
     }),
     ...about(
-      named(({ least, replicas }) => replicas > 1 && least === replicas),
+      named(({ requiredIsr, replicas }) => replicas > 1 && requiredIsr === replicas),
       'topic',
       {
         check: 'min-isr-all',

@@ -5,10 +5,10 @@ import { minIsrOf } from '../topics/replication-state.js';
 import type { ClusterFacts } from './judge.js';
 
 /** An unhealthy cluster responds late or not at all. */
-const ANSWER_MS = 8_000;
+const RESPONSE_TIMEOUT_MS = 8_000;
 
 export async function clusterFacts(admin: Admin): Promise<ClusterFacts & { readonly clusterId: string }> {
-  const options = { timeoutMs: ANSWER_MS };
+  const options = { timeoutMs: RESPONSE_TIMEOUT_MS };
   const [cluster, topics, quorum] = await Promise.all([
     admin.describeCluster(options),
     admin.listTopics({ ...options, internal: true }),
@@ -20,7 +20,7 @@ export async function clusterFacts(admin: Admin): Promise<ClusterFacts & { reado
     listOfflinePartitions(admin, options).catch(() => []),
     brokers.length === 0 ? [] : listStalledCleanups(admin, { ...options, brokers }).catch(() => []),
   ]);
-  const answer =
+  const response =
     typeof quorum === 'string' ? { quorum: undefined, quorumError: quorum } : { quorum, quorumError: undefined };
-  return { clusterId: cluster.clusterId, brokers: cluster.brokers, topics, minIsr, offline, stalled, ...answer };
+  return { clusterId: cluster.clusterId, brokers: cluster.brokers, topics, minIsr, offline, stalled, ...response };
 }

@@ -1,6 +1,6 @@
 import type { QuorumReplica } from '@barnabas/client';
 import { BarnabasError } from '@barnabas/protocol';
-import { judge } from './judge.js';
+import { diagnose } from './judge.js';
 import type { ClusterFacts } from './judge.js';
 
 const voter = (id: number, lastContactMs: number): QuorumReplica => ({
@@ -45,10 +45,10 @@ function facts(changes: Partial<ClusterFacts> = {}): ClusterFacts {
   };
 }
 const checks = (changes: Partial<ClusterFacts>) =>
-  judge(facts(changes)).map(({ check, severity }) => `${severity} ${check}`);
+  diagnose(facts(changes)).map(({ check, severity }) => `${severity} ${check}`);
 
 test('reports each kind of problem, and nothing for a healthy cluster', () => {
-  expect(judge(facts())).toEqual([]);
+  expect(diagnose(facts())).toEqual([]);
   expect(checks({ brokers: [] })).toEqual(['critical brokers']);
   expect(checks({ brokers: [broker(1, false), broker(2, true)] })).toEqual(['warning fenced-brokers']);
   expect(checks({ quorum: undefined })).toEqual(['critical quorum']);
@@ -65,7 +65,7 @@ test('reports a partition as offline, once, if its leader accepts no records', (
   const dead = { ...partition([1, 2, 3]), partition: 1, leader: -1 };
   const topics = [{ name: 't', topicId: '', internal: false, partitions: [partition([1, 2, 3]), dead] }];
   const offline = [0, 1].map((number) => ({ topic: 't', partition: number, reason }));
-  expect(judge(facts({ topics, offline })).map(({ check, items }) => [check, items])).toEqual([
+  expect(diagnose(facts({ topics, offline })).map(({ check, items }) => [check, items])).toEqual([
     ['offline-partitions', ['t-1']],
     ['offline-partitions', ['t-0']],
   ]);
@@ -74,7 +74,7 @@ test('reports a partition as offline, once, if its leader accepts no records', (
 test('reports an unresponsive controller, and that the quorum cannot tolerate another failure', () => {
   const { quorum } = facts();
   if (quorum === undefined) throw new Error('there is one');
-  const silent = judge(facts({ quorum: { ...quorum, voters: [voter(1, 0), voter(2, 11_000), voter(3, 100)] } }));
+  const silent = diagnose(facts({ quorum: { ...quorum, voters: [voter(1, 0), voter(2, 11_000), voter(3, 100)] } }));
   expect(silent.map(({ text }) => text)).toEqual([
     '1 controller (2) unresponsive for 10 s; one more failure would lose the quorum',
   ]);
@@ -84,17 +84,17 @@ test('reports replicas that share one machine when another machine is available'
   const on = (machines: readonly string[]) => machines.map((machine, at) => ({ ...broker(at + 1, false), machine }));
   const spread = { ...partition([1, 2, 3]), partition: 1, replicas: [1, 4], isr: [1, 4] };
   const topics = [{ name: 't', topicId: '', internal: false, partitions: [partition([1, 2, 3]), spread] }];
-  const found = judge(facts({ topics, brokers: on(['a', 'a', 'a', 'b']) }));
+  const found = diagnose(facts({ topics, brokers: on(['a', 'a', 'a', 'b']) }));
   expect(found.map(({ check, severity, items }) => [check, severity, items])).toEqual([
     ['one-machine', 'warning', ['t-0']],
   ]);
-  expect(judge(facts({ topics, brokers: on(['a', 'a', 'a', 'a']) }))).toEqual([]);
+  expect(diagnose(facts({ topics, brokers: on(['a', 'a', 'a', 'a']) }))).toEqual([]);
 });
 
 test('stalled background work is one finding for each task, with the reason of the longest stall', () => {
   const stall = { task: 'tiering', topic: 't', partition: 0, brokerId: 1, stalledMs: 5, reason: 'timeout' };
   const stalled = [stall, { ...stall, brokerId: 2, stalledMs: 9, reason: 'denied' }, { ...stall, task: 'compaction' }];
-  expect(judge(facts({ stalled }))).toMatchObject([
+  expect(diagnose(facts({ stalled }))).toMatchObject([
     { check: 'tiering-stalled', items: ['t-0 on broker 2', 't-0 on broker 1'], advice: 't-0 on broker 2: denied' },
     { check: 'compaction-stalled', severity: 'warning' },
   ]);

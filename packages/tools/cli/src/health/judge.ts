@@ -40,16 +40,16 @@ export interface ClusterFacts {
 
 /** A controller that has been silent for this long counts as down. */
 const SILENT_MS = 10_000;
-const SHOWN_ITEMS = 5;
+const MAX_SHOWN_ITEMS = 5;
 
 /** Returns the findings, most severe first. */
-export function judge(facts: ClusterFacts): readonly Finding[] {
+export function diagnose(facts: ClusterFacts): readonly Finding[] {
   const { brokers, topics, minIsr } = facts;
   const partitions = topics.flatMap(({ name, partitions: all }) =>
-    all.map((partition) => ({ name: `${name}-${partition.partition}`, partition, least: minIsr.get(name) ?? 1 })),
+    all.map((partition) => ({ name: `${name}-${partition.partition}`, partition, requiredIsr: minIsr.get(name) ?? 1 })),
   );
-  const named = (isWrong: (partition: PartitionDescription, least: number) => boolean) =>
-    partitions.filter(({ partition, least }) => isWrong(partition, least)).map(({ name }) => name);
+  const named = (isWrong: (partition: PartitionDescription, requiredIsr: number) => boolean) =>
+    partitions.filter(({ partition, requiredIsr }) => isWrong(partition, requiredIsr)).map(({ name }) => name);
   const leaderless = new Set(named(isOffline));
   const unwritable = (facts.offline ?? []).filter((one) => !leaderless.has(`${one.topic}-${one.partition}`));
   const findings = [
@@ -73,7 +73,7 @@ export function judge(facts: ClusterFacts): readonly Finding[] {
       },
     ),
     ...about(
-      named((one, least) => !isOffline(one) && one.isr.length < least),
+      named((one, requiredIsr) => !isOffline(one) && one.isr.length < requiredIsr),
       'partition',
       {
         check: 'under-min-isr',
@@ -191,6 +191,6 @@ export function about(
   { text, ...rest }: Omit<Finding, 'items'>,
 ): readonly Finding[] {
   if (items.length === 0) return [];
-  const shown = items.slice(0, SHOWN_ITEMS).join(', ') + (items.length > SHOWN_ITEMS ? ', …' : '');
+  const shown = items.slice(0, MAX_SHOWN_ITEMS).join(', ') + (items.length > MAX_SHOWN_ITEMS ? ', …' : '');
   return [{ ...rest, text: `${count(items.length, noun)} (${shown}) ${text}`, items }];
 }

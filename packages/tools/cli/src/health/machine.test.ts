@@ -2,10 +2,10 @@ import { once } from 'node:events';
 import { createServer } from 'node:http2';
 import { createServer as createTcpServer } from 'node:net';
 import type { AddressInfo, Server } from 'node:net';
-import { mustAnswer } from '../reachability.js';
-import { judgeConfiguration } from './configuration.js';
+import { assertReachable } from '../reachability.js';
+import { checkConfiguration } from './configuration.js';
 import type { ClusterFacts } from './judge.js';
-import { judgeMachine, judgeReach, reach } from './machine.js';
+import { checkMachine, checkReachability, reach } from './machine.js';
 
 async function addressOf(server: Server): Promise<string> {
   server.listen(0, '127.0.0.1');
@@ -20,35 +20,35 @@ test('a probe returns the clock of a node, and distinguishes other servers from 
   const [address, wrong] = [await addressOf(node), await addressOf(other)];
   const found = await reach({ name: 'broker 1', address });
   expect(found).toMatchObject({ problem: undefined, clockMs: [expect.any(Number), expect.any(Number)] });
-  expect(judgeReach([found])).toEqual([]);
-  await expect(mustAnswer([wrong, address])).resolves.toBeUndefined();
-  await expect(mustAnswer([wrong])).rejects.toThrow(`${wrong} does not respond like a Barnabas node`);
+  expect(checkReachability([found])).toEqual([]);
+  await expect(assertReachable([wrong, address])).resolves.toBeUndefined();
+  await expect(assertReachable([wrong])).rejects.toThrow(`${wrong} does not respond like a Barnabas node`);
   node.close();
   other.close();
   await Promise.all([once(node, 'close'), once(other, 'close')]);
-  expect(judgeReach([await reach({ name: 'broker 1', address })])).toMatchObject([
+  expect(checkReachability([await reach({ name: 'broker 1', address })])).toMatchObject([
     { check: 'addresses', text: `broker 1 does not respond at ${address} (ECONNREFUSED)` },
   ]);
 });
 
 test('reports clock skew and host names that do not resolve', () => {
   const place = { name: 'broker 2', address: 'b:1', problem: undefined, code: undefined };
-  const texts = (clockMs: readonly [number, number]) => judgeReach([{ ...place, clockMs }]).map(({ text }) => text);
+  const texts = (clockMs: readonly [number, number]) => checkReachability([{ ...place, clockMs }]).map(({ text }) => text);
   expect(texts([-900, 200])).toEqual([]);
   expect(texts([60_000, 61_000])).toEqual(["the clock of broker 2 is 60 s ahead of this machine's"]);
   expect(texts([-61_000, -60_000])).toEqual(["the clock of broker 2 is 60 s behind this machine's"]);
   const nameless = { ...place, problem: 'name' as const, code: 'ENOTFOUND', clockMs: undefined };
-  expect(judgeReach([nameless])).toMatchObject([{ check: 'names', severity: 'critical' }]);
+  expect(checkReachability([nameless])).toMatchObject([{ check: 'names', severity: 'critical' }]);
 });
 
 test('reports low disk space and a low open file limit', () => {
   const disk = (freeBytes: number) => ({ directory: '/d', freeBytes, totalBytes: 100e9 });
-  expect(judgeMachine({ disk: disk(50e9), openFiles: 100_000 })).toEqual([]);
-  expect(judgeMachine({ disk: disk(5e9), openFiles: 1024 })).toMatchObject([
+  expect(checkMachine({ disk: disk(50e9), openFiles: 100_000 })).toEqual([]);
+  expect(checkMachine({ disk: disk(5e9), openFiles: 1024 })).toMatchObject([
     { check: 'disk', severity: 'warning' },
     { check: 'open-files', severity: 'warning' },
   ]);
-  expect(judgeMachine({ disk: disk(1e6), openFiles: undefined })).toMatchObject([{ severity: 'critical' }]);
+  expect(checkMachine({ disk: disk(1e6), openFiles: undefined })).toMatchObject([{ severity: 'critical' }]);
 });
 
 test('reports settings that cannot tolerate a broker failure', () => {
@@ -90,10 +90,10 @@ test('reports settings that cannot tolerate a broker failure', () => {
       ['never', 3],
     ]),
   };
-  expect(judgeConfiguration(facts).map(({ check, items }) => `${check} ${items.join()}`)).toEqual([
+  expect(checkConfiguration(facts).map(({ check, items }) => `${check} ${items.join()}`)).toEqual([
     'min-isr-unreachable never',
     'single-replicas one',
     'min-isr-all all',
   ]);
-  expect(judgeConfiguration({ ...facts, brokers: [broker(1)], topics: [topic('one', [1])] })).toEqual([]);
+  expect(checkConfiguration({ ...facts, brokers: [broker(1)], topics: [topic('one', [1])] })).toEqual([]);
 });

@@ -3,9 +3,9 @@ import { lookup } from 'node:dns/promises';
 import { readFileSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import path from 'node:path';
-import { askNode } from '../reachability.js';
-import { certificateOf, judgeCertificate } from './certificates.js';
-import type { ShownCertificate } from './certificates.js';
+import { probeNode } from '../reachability.js';
+import { certificateOf, checkCertificate } from './certificates.js';
+import type { PresentedCertificate } from './certificates.js';
 import { formatBytes } from '../text/quantities.js';
 import type { Finding } from './judge.js';
 
@@ -22,7 +22,7 @@ export interface ReachedNode extends NodePlace {
   /** A system error code. */
   readonly code: string | undefined;
   /** The node's certificate, or undefined without TLS. */
-  readonly certificate?: ShownCertificate | undefined;
+  readonly certificate?: PresentedCertificate | undefined;
   /** Lower and upper bounds on how far the node's clock is ahead of this machine's. Undefined if unknown. */
   readonly clockMs: readonly [from: number, to: number] | undefined;
 }
@@ -45,7 +45,7 @@ export async function reach(place: NodePlace, isTls = false): Promise<ReachedNod
       const certificate = await certificateOf(place.address);
       return { ...place, problem: undefined, code: undefined, certificate, clockMs: undefined };
     }
-    const { dateMs } = await askNode(place.address);
+    const { dateMs } = await probeNode(place.address);
     // The date is truncated to the second, and was generated between the request and the response.
     const clockMs = dateMs === undefined ? undefined : ([dateMs - Date.now(), dateMs + 1_000 - before] as const);
     return { ...place, problem: undefined, code: undefined, clockMs };
@@ -57,7 +57,7 @@ export async function reach(place: NodePlace, isTls = false): Promise<ReachedNod
 /** Group sessions, transactions and record timestamps tolerate less skew than this. */
 const CLOCK_LIMIT_MS = 5_000;
 
-export function judgeReach(nodes: readonly ReachedNode[]): readonly Finding[] {
+export function checkReachability(nodes: readonly ReachedNode[]): readonly Finding[] {
   return nodes.flatMap(({ name, address, problem, code, certificate, clockMs }): readonly Finding[] => {
     const items = [address];
     if (problem === 'name') {
@@ -70,7 +70,7 @@ export function judgeReach(nodes: readonly ReachedNode[]): readonly Finding[] {
       const advice = 'start the node, open its port in the firewall, or correct its advertised.listeners';
       return [{ check: 'addresses', severity: 'critical', text, advice, items }];
     }
-    if (certificate !== undefined) return judgeCertificate(name, address, certificate, Date.now());
+    if (certificate !== undefined) return checkCertificate(name, address, certificate, Date.now());
     const [from, to] = clockMs ?? [0, 0];
     const ahead = from > 0 ? from : Math.min(to, 0);
     if (Math.abs(ahead) < CLOCK_LIMIT_MS) return [];
@@ -109,24 +109,24 @@ function openFilesLimit(): number | undefined {
   }
 }
 
-const LEAST_FREE_BYTES = 1_000_000_000;
-const LEAST_FREE_PART = 0.1;
+const MIN_FREE_BYTES = 1_000_000_000;
+const MIN_FREE_FRACTION = 0.1;
 /** Each partition keeps about ten files open, and each client needs a connection. */
-const LEAST_OPEN_FILES = 10_000;
+const MIN_OPEN_FILES = 10_000;
 
-export function judgeMachine({ disk, openFiles }: MachineFacts): readonly Finding[] {
+export function checkMachine({ disk, openFiles }: MachineFacts): readonly Finding[] {
   const findings: Finding[] = [];
-  if (disk !== undefined && (disk.freeBytes < LEAST_FREE_BYTES || disk.freeBytes < disk.totalBytes * LEAST_FREE_PART)) {
+  if (disk !== undefined && (disk.freeBytes < MIN_FREE_BYTES || disk.freeBytes < disk.totalBytes * MIN_FREE_FRACTION)) {
     findings.push({
       check: 'disk',
-      severity: disk.freeBytes < LEAST_FREE_BYTES ? 'critical' : 'warning',
+      severity: disk.freeBytes < MIN_FREE_BYTES ? 'critical' : 'warning',
       text: `${formatBytes(disk.freeBytes)} of ${formatBytes(disk.totalBytes)} are free for ${disk.directory}`,
       advice:
         "free up space, lower the topics' retention.ms or retention.bytes, or choose another disk with --data-dir",
       items: [disk.directory],
     });
   }
-  if (openFiles !== undefined && openFiles < LEAST_OPEN_FILES) {
+  if (openFiles !== undefined && openFiles < MIN_OPEN_FILES) {
     findings.push({
       check: 'open-files',
       severity: 'warning',

@@ -20,7 +20,7 @@ export async function securityFacts({ router }: BarnabasClient): Promise<v1.Desc
   }
 }
 
-export function judgeSecurity({ metricsRequireCredentials }: v1.DescribeSecurityResponse): readonly Finding[] {
+export function checkSecurity({ metricsRequireCredentials }: v1.DescribeSecurityResponse): readonly Finding[] {
   if (metricsRequireCredentials) return [];
   return [
     {

@@ -26,7 +26,7 @@ export interface ShellOptions {
 
 export class MetadataShell {
   #at: readonly string[] = [];
-  #isOver = false;
+  #isDone = false;
   readonly #json: boolean;
 
   constructor(
@@ -38,7 +38,7 @@ export class MetadataShell {
 
   /** The user has entered exit. */
   get isOver(): boolean {
-    return this.#isOver;
+    return this.#isDone;
   }
 
   /** Runs a line and returns its output. Throws a UsageError if the line is invalid. */
@@ -68,7 +68,7 @@ export class MetadataShell {
 
   readonly #commands = new Map<string, Command>([
     ['ls', { usage: 'ls [PATH…]', does: 'list a directory', run: (words) => this.#list(words) }],
-    ['cd', { usage: 'cd [PATH]', does: 'change the current directory', run: (words) => this.#go(words) }],
+    ['cd', { usage: 'cd [PATH]', does: 'change the current directory', run: (words) => this.#changeDirectory(words) }],
     ['pwd', { usage: 'pwd', does: 'print the current directory', run: () => [this.#line(pathOf(this.#at))] }],
     [
       'cat',
@@ -99,7 +99,7 @@ export class MetadataShell {
     }
   }
 
-  #go(words: readonly string[]): readonly string[] {
+  #changeDirectory(words: readonly string[]): readonly string[] {
     const [place, ...more] = words.length === 0 ? [{ names: [], node: this.root }] : this.#places(words);
     if (place === undefined || more.length > 0) throw new UsageError('cd takes one directory');
     if (place.node.kind === 'file')
@@ -146,7 +146,7 @@ export class MetadataShell {
   }
 
   #exit(): readonly string[] {
-    this.#isOver = true;
+    this.#isDone = true;
     return [];
   }
 

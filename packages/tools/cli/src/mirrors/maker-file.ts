@@ -5,17 +5,17 @@
 import { nearNames } from '@barnabas/common/config';
 import { loginOf, parseJaas } from '@barnabas/rpc';
 import { UsageError } from '../errors.js';
-import { makerAnswer } from './maker-keys.js';
+import { mirrorMakerKeyHint } from './maker-keys.js';
 
 type Keys = Readonly<Record<string, string>>;
 
-export interface MakerLink {
+export interface MirrorMakerLink {
   readonly name: string;
   readonly settings: Keys;
 }
 
-export interface MakerPlan {
-  readonly links: readonly MakerLink[];
+export interface MirrorMakerPlan {
+  readonly links: readonly MirrorMakerLink[];
   /** Notes on the keys that were not imported, one per reason. */
   readonly notes: readonly string[];
 }
@@ -38,23 +38,23 @@ const CONNECTION = [
   'sasl.oauthbearer.token.endpoint.url',
 ];
 const INTERVAL = /^(?:refresh|sync|emit\.checkpoints)\b.*\.interval\.seconds$/;
-const LEAST_INTERVAL_MS = 100;
+const MIN_INTERVAL_MS = 100;
 
 /** Throws a UsageError if the file has no flow to this cluster, or if it is ambiguous which cluster this is. */
-export function planOf(file: Keys, into: string | undefined, set: Keys = {}): MakerPlan {
+export function planOf(file: Keys, into: string | undefined, set: Keys = {}): MirrorMakerPlan {
   const clusters = listOf(file['clusters']);
   if (clusters.length < 2)
     throw new UsageError('Not a MirrorMaker configuration file: "clusters" must list at least two clusters');
   const flows = clusters.flatMap((source) =>
     clusters.filter((target) => isEnabled(file, source, target)).map((target) => ({ source, target })),
   );
-  const here = into ?? onlyOne(clusters.filter((one) => flows.some(({ target }) => target === one)));
-  if (!clusters.includes(here)) throw new UsageError(`The file has no cluster ${here}, only ${clusters.join(', ')}`);
-  const sources = flows.filter(({ target }) => target === here).map(({ source }) => source);
-  if (sources.length === 0) throw new UsageError(`Nothing is mirrored to ${here}: no flow to it has enabled=true`);
-  const links = sources.map((source) => ({ name: source, settings: { ...linkOf(file, source, here), ...set } }));
+  const localCluster = into ?? onlyOne(clusters.filter((one) => flows.some(({ target }) => target === one)));
+  if (!clusters.includes(localCluster)) throw new UsageError(`The file has no cluster ${localCluster}, only ${clusters.join(', ')}`);
+  const sources = flows.filter(({ target }) => target === localCluster).map(({ source }) => source);
+  if (sources.length === 0) throw new UsageError(`Nothing is mirrored to ${localCluster}: no flow to it has enabled=true`);
+  const links = sources.map((source) => ({ name: source, settings: { ...linkOf(file, source, localCluster), ...set } }));
   for (const { name, settings } of links) check(name, settings);
-  return { links, notes: notesOf(file, clusters, here) };
+  return { links, notes: notesOf(file, clusters, localCluster) };
 }
 
 const listOf = (text = ''): readonly string[] =>
@@ -117,14 +117,14 @@ function intervalOf(file: Keys, flow: string): string | undefined {
     .map(([key, value]) => [key.startsWith(flow) ? key.slice(flow.length) : key, Number(value)] as const)
     .filter(([key, value]) => INTERVAL.test(key) && value > 0)
     .map(([, value]) => value);
-  return seconds.length === 0 ? undefined : String(Math.max(LEAST_INTERVAL_MS, Math.min(...seconds) * 1000));
+  return seconds.length === 0 ? undefined : String(Math.max(MIN_INTERVAL_MS, Math.min(...seconds) * 1000));
 }
 
 /** Rejects settings that require the user to prepare files on the brokers. */
 function check(name: string, settings: Keys): void {
   if (settings['bootstrap.servers'] === undefined) throw new UsageError(`The file has no ${name}.bootstrap.servers`);
-  const isLogin = settings['sasl.username'] !== undefined && settings['sasl.password.location'] === undefined;
-  if (isLogin) {
+  const usesSasl = settings['sasl.username'] !== undefined && settings['sasl.password.location'] === undefined;
+  if (usesSasl) {
     throw new UsageError(
       `Links do not store secrets. Write the password of ${settings['sasl.username']} to a file on every broker, and use --set sasl.password.location=FILE.`,
     );
@@ -138,24 +138,24 @@ function check(name: string, settings: Keys): void {
 }
 
 /** Lists the keys that were not imported, grouped by the advice that applies to them. */
-function notesOf(file: Keys, clusters: readonly string[], here: string): readonly string[] {
+function notesOf(file: Keys, clusters: readonly string[], localCluster: string): readonly string[] {
   const taken = new Set(['clusters', 'enabled', ...CONNECTION, ...SAME, ...PATTERNS]);
-  const byAnswer = new Map<string, string[]>();
+  const keysByHint = new Map<string, string[]>();
   for (const whole of Object.keys(file)) {
     const [, target, flowKey] = /^[^.]*->([^.]*)\.(.+)$/.exec(whole) ?? [];
     // Other clusters have links of their own.
-    if (target !== undefined && target !== here) continue;
+    if (target !== undefined && target !== localCluster) continue;
     const cluster = clusters.find((one) => whole.startsWith(`${one}.`));
-    if (cluster === here) continue;
+    if (cluster === localCluster) continue;
     const key = (flowKey ?? (cluster === undefined ? whole : whole.slice(cluster.length + 1))).replace(
       /^source\.cluster\./,
       '',
     );
     if (taken.has(key) || INTERVAL.test(key) || key.startsWith('replication.policy.')) continue;
-    const answer = makerAnswer(key) ?? unknown(key, [...taken]);
-    byAnswer.set(answer, [...(byAnswer.get(answer) ?? []), whole]);
+    const hint = mirrorMakerKeyHint(key) ?? unknown(key, [...taken]);
+    keysByHint.set(hint, [...(keysByHint.get(hint) ?? []), whole]);
   }
-  return [...byAnswer].map(([answer, keys]) => `${keys.join(', ')}: ${answer}`);
+  return [...keysByHint].map(([hint, keys]) => `${keys.join(', ')}: ${hint}`);
 }
 
 function unknown(key: string, known: readonly string[]): string {

@@ -1,8 +1,8 @@
 /** MirrorMaker 2 keys that are not valid for a link, and what to use instead. Pure. */
 
-type Answers = readonly (readonly [keys: RegExp, answer: string])[];
+type Hints = readonly (readonly [keys: RegExp, answer: string])[];
 
-const OWN: Answers = [
+const MIRROR_MAKER_HINTS: Hints = [
   [/^clusters$/, 'each link specifies its source cluster in bootstrap.servers'],
   [/^replication\.policy\./, 'use topic.prefix; if it is empty, mirror topics keep their source names'],
   [
@@ -26,7 +26,7 @@ const OWN: Answers = [
 ];
 
 /** Kafka Connect and client keys, which have a different meaning outside MirrorMaker. */
-const COMMON: Answers = [
+const COMMON: Hints = [
   [
     /^(tasks\.max|((offset|status|config)\.storage|(key|value|header)\.converter|dedicated\.mode|exactly\.once|worker|task|listeners|rest|plugin|producer|admin)(\..*)?|(admin|consumer\.poll)\.timeout\.ms|use\.defaults\.from|group\.id|client\.id|name|connector\.class|metric.*)$/,
     'brokers replicate directly, so there are no workers, tasks or producers to configure',
@@ -40,9 +40,9 @@ const COMMON: Answers = [
 ];
 
 /** Covers only keys that are specific to MirrorMaker. */
-export const ownMakerAnswer = (key: string): string | undefined => answerIn(OWN, key);
+export const mirrorMakerOnlyKeyHint = (key: string): string | undefined => findHint(MIRROR_MAKER_HINTS, key);
 
 /** Returns undefined if the key is not a known MirrorMaker key. */
-export const makerAnswer = (key: string): string | undefined => ownMakerAnswer(key) ?? answerIn(COMMON, key);
+export const mirrorMakerKeyHint = (key: string): string | undefined => mirrorMakerOnlyKeyHint(key) ?? findHint(COMMON, key);
 
-const answerIn = (answers: Answers, key: string): string | undefined => answers.find(([keys]) => keys.test(key))?.[1];
+const findHint = (hints: Hints, key: string): string | undefined => hints.find(([keys]) => keys.test(key))?.[1];

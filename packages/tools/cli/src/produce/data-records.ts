@@ -7,7 +7,7 @@ import type { DataItem, DataReader } from '@barnabas/file-formats';
 import { RecordInputError, readJsonRecord } from '@barnabas/protocol';
 import type { InputRecord } from '@barnabas/protocol';
 import { CliError } from '../errors.js';
-import type { RecordSource, Take } from './record-source.js';
+import type { RecordSource, RecordHandler } from './record-source.js';
 
 const MAX_REPORTED = 20;
 const ENVELOPE_FIELDS = new Set([
@@ -41,16 +41,16 @@ export class DataRecords implements RecordSource {
     return this.reader.isHolding;
   }
 
-  push(chunk: Buffer, take: Take): Promise<void> {
-    return this.#give(() => this.reader.push(chunk), take);
+  push(chunk: Buffer, onRecord: RecordHandler): Promise<void> {
+    return this.#emit(() => this.reader.push(chunk), onRecord);
   }
 
-  flush(take: Take): Promise<void> {
-    return this.#give(() => this.reader.flush(false), take);
+  flush(onRecord: RecordHandler): Promise<void> {
+    return this.#emit(() => this.reader.flush(false), onRecord);
   }
 
-  async end(take: Take): Promise<void> {
-    await this.#give(() => this.reader.end(), take);
+  async end(onRecord: RecordHandler): Promise<void> {
+    await this.#emit(() => this.reader.end(), onRecord);
     this.#hasEnded = true;
   }
 
@@ -58,7 +58,7 @@ export class DataRecords implements RecordSource {
     return this.#hasEnded && this.line === 0 && this.badRows === 0 ? ['the input has no data rows'] : [];
   }
 
-  async #give(read: () => readonly DataItem[], take: Take): Promise<void> {
+  async #emit(read: () => readonly DataItem[], onRecord: RecordHandler): Promise<void> {
     for (const item of explained(read)) {
       if (item.kind === 'note') this.note(item.message);
       else if (item.kind === 'bad') this.#skip(item.message);
@@ -66,7 +66,7 @@ export class DataRecords implements RecordSource {
         this.line = item.line;
         const value = Buffer.from(item.json);
         const record = this.#recordOf(item, value);
-        const busy = record === undefined ? undefined : take(record, value.length);
+        const busy = record === undefined ? undefined : onRecord(record, value.length);
         if (busy !== undefined) await busy;
       }
     }

@@ -5,7 +5,7 @@ import { UsageError } from '../errors.js';
 import type { InputFormat } from '../text/record-input.js';
 import { DataRecords } from './data-records.js';
 import { RecordLines } from './record-lines.js';
-import type { RecordSource, Take } from './record-source.js';
+import type { RecordSource, RecordHandler } from './record-source.js';
 
 type CsvFlags = Pick<
   DataOptions,
@@ -48,8 +48,8 @@ export function openInput(flags: InputFlags, note: (text: string) => void): Reco
     const defaultDelimiter = format === 'tsv' ? '\t' : undefined;
     return new DataRecords(new CsvReader({ ...options, defaultDelimiter }), note);
   }
-  const stray = CSV_ONLY.find((name) => flags[name] !== undefined);
-  if (stray !== undefined) throw new UsageError(`${OPTION_NAMES[stray]} requires --format csv or --format tsv`);
+  const csvOnlyFlag = CSV_ONLY.find((name) => flags[name] !== undefined);
+  if (csvOnlyFlag !== undefined) throw new UsageError(`${OPTION_NAMES[csvOnlyFlag]} requires --format csv or --format tsv`);
   if (keyField !== undefined && format !== undefined && format !== 'json') {
     throw new UsageError(
       '--key-field cannot be used with a format string. Use %k in the string, or --format csv, tsv or json.',
@@ -81,13 +81,13 @@ abstract class Forwarding implements RecordSource {
     return this.source.isHolding;
   }
 
-  abstract push(chunk: Buffer, take: Take): Promise<void>;
+  abstract push(chunk: Buffer, onRecord: RecordHandler): Promise<void>;
 
-  flush(take: Take): Promise<void> {
-    return this.source.flush(take);
+  flush(onRecord: RecordHandler): Promise<void> {
+    return this.source.flush(onRecord);
   }
 
-  abstract end(take: Take): Promise<void>;
+  abstract end(onRecord: RecordHandler): Promise<void>;
 
   remarks(): readonly string[] {
     return this.source.remarks();
@@ -106,18 +106,18 @@ class ArrayOrLines extends Forwarding {
     super(lines);
   }
 
-  async push(chunk: Buffer, take: Take): Promise<void> {
-    if (this.#start === undefined) return this.source.push(chunk, take);
+  async push(chunk: Buffer, onRecord: RecordHandler): Promise<void> {
+    if (this.#start === undefined) return this.source.push(chunk, onRecord);
     const start = Buffer.concat([this.#start, chunk]);
     const isArray = startsJsonArray(start);
     this.#start = isArray === undefined && start.length < START_BYTES ? start : undefined;
     if (isArray === true) this.source = this.array;
-    if (this.#start === undefined) await this.source.push(start, take);
+    if (this.#start === undefined) await this.source.push(start, onRecord);
   }
 
-  async end(take: Take): Promise<void> {
-    if (this.#start !== undefined && this.#start.length > 0) await this.source.push(this.#start, take);
-    await this.source.end(take);
+  async end(onRecord: RecordHandler): Promise<void> {
+    if (this.#start !== undefined && this.#start.length > 0) await this.source.push(this.#start, onRecord);
+    await this.source.end(onRecord);
   }
 }
 
@@ -133,17 +133,17 @@ class HintingLines extends Forwarding {
     super(lines);
   }
 
-  push(chunk: Buffer, take: Take): Promise<void> {
+  push(chunk: Buffer, onRecord: RecordHandler): Promise<void> {
     if (this.#start !== undefined) {
       this.#start = Buffer.concat([this.#start, chunk.subarray(0, START_BYTES)]);
       if (this.#start.length >= START_BYTES) this.#examine(false);
     }
-    return this.source.push(chunk, take);
+    return this.source.push(chunk, onRecord);
   }
 
-  end(take: Take): Promise<void> {
+  end(onRecord: RecordHandler): Promise<void> {
     this.#examine(true);
-    return this.source.end(take);
+    return this.source.end(onRecord);
   }
 
   #examine(isWhole: boolean): void {

@@ -7,7 +7,7 @@ import { FormatError } from '../text/record-format.js';
 import { compileInputFormat } from '../text/record-input.js';
 import type { InputFormat, RecordReader } from '../text/record-input.js';
 import { RecordInputError } from '@barnabas/protocol';
-import type { RecordSource, Take } from './record-source.js';
+import type { RecordSource, RecordHandler } from './record-source.js';
 
 export interface RecordLinesOptions extends InputFormat {
   readonly encoding: string;
@@ -42,15 +42,15 @@ export class RecordLines implements RecordSource {
     return this.#lines.lines;
   }
 
-  /** Calls `take` for each record that ends in this chunk. If it returns a promise, the promise is awaited. */
-  push(chunk: Buffer, take: Take): Promise<void> {
-    return this.#give(() => this.#lines.push(chunk), take);
+  /** Calls `onRecord` for each record that ends in this chunk. If it returns a promise, the promise is awaited. */
+  push(chunk: Buffer, onRecord: RecordHandler): Promise<void> {
+    return this.#emit(() => this.#lines.push(chunk), onRecord);
   }
 
   async flush(): Promise<void> {}
 
-  end(take: Take): Promise<void> {
-    return this.#give(() => this.#lines.end(), take);
+  end(onRecord: RecordHandler): Promise<void> {
+    return this.#emit(() => this.#lines.end(), onRecord);
   }
 
   /** Notes for the user about how the input was read. */
@@ -59,13 +59,13 @@ export class RecordLines implements RecordSource {
     return [...skipped, ...this.#lines.remarks()];
   }
 
-  async #give(lines: () => Iterable<Buffer>, take: Take): Promise<void> {
+  async #emit(lines: () => Iterable<Buffer>, onRecord: RecordHandler): Promise<void> {
     try {
       for (const line of lines()) {
         const record = this.#read(line);
         if (record === undefined) this.#skipped += 1;
         else {
-          const busy = take(record, line.length);
+          const busy = onRecord(record, line.length);
           if (busy !== undefined) await busy;
         }
       }

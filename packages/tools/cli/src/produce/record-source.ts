@@ -2,7 +2,7 @@
 import type { InputRecord } from '@barnabas/protocol';
 
 /** Receives a record and its size in the input. A returned promise is awaited before the next record. */
-export type Take = (record: InputRecord, bytes: number) => Promise<void> | undefined;
+export type RecordHandler = (record: InputRecord, bytes: number) => Promise<void> | undefined;
 
 /** The methods reject with a CliError that names the line and the remedy. */
 export interface RecordSource {
@@ -12,10 +12,10 @@ export interface RecordSource {
   readonly badRows: number;
   /** Whether `flush` may deliver more records. */
   readonly isHolding: boolean;
-  push(chunk: Buffer, take: Take): Promise<void>;
+  push(chunk: Buffer, onRecord: RecordHandler): Promise<void>;
   /** Called when the input pauses. */
-  flush(take: Take): Promise<void>;
-  end(take: Take): Promise<void>;
+  flush(onRecord: RecordHandler): Promise<void>;
+  end(onRecord: RecordHandler): Promise<void>;
   /** Notes about how the input was read, printed at the end. */
   remarks(): readonly string[];
 }

@@ -14,7 +14,7 @@ const TIMEOUT_MS = 3_000;
 /** How long to wait for the metadata of a topic that is known to exist. */
 const EXISTING_TIMEOUT_MS = 30_000;
 /** A larger partition number in the input is treated as a mistake. */
-const MOST_PARTITIONS = 1_000;
+const MAX_PARTITIONS = 1_000;
 
 export class TargetTopic {
   /** 0 until the partition count is known. */
@@ -29,7 +29,7 @@ export class TargetTopic {
 
   /** Whether the topic can be expanded to include the partition. */
   mayGrowTo(partition: number): boolean {
-    return this.#isNew && partition < MOST_PARTITIONS;
+    return this.#isNew && partition < MAX_PARTITIONS;
   }
 
   /**
@@ -38,28 +38,28 @@ export class TargetTopic {
   async open(): Promise<void> {
     const admin = this.client.admin();
     let timeoutMs = TIMEOUT_MS;
-    const isThere = await admin.describeTopics([this.name]).then(
+    const exists = await admin.describeTopics([this.name]).then(
       () => {
         timeoutMs = EXISTING_TIMEOUT_MS;
         return true;
       },
       (error: unknown) => !hasCode(error, 'UNKNOWN_TOPIC_OR_PARTITION'),
     );
-    const others = isThere ? [] : await admin.listTopics().catch(() => []);
+    const others = exists ? [] : await admin.listTopics().catch(() => []);
     const { view } = this.client.router;
     const { partitions } = await view.ensureTopic(this.name, { timeoutMs, allowAutoTopicCreation: true });
     this.partitions = partitions.length;
-    if (isThere) return;
+    if (exists) return;
     this.#isNew = true;
-    const meant = meantName(
+    const suggestion = meantName(
       this.name,
       others.map(({ name }) => name),
     );
-    const doubt =
-      meant === undefined
+    const suggestionText =
+      suggestion === undefined
         ? ''
-        : `. If you meant ${meant}, remove the new topic with "barnabas topics delete ${this.name}"`;
-    this.note(`created topic ${this.name}, which did not exist, with ${count(partitions.length, 'partition')}${doubt}`);
+        : `. If you meant ${suggestion}, remove the new topic with "barnabas topics delete ${this.name}"`;
+    this.note(`created topic ${this.name}, which did not exist, with ${count(partitions.length, 'partition')}${suggestionText}`);
   }
 
   /** Adds partitions up to this one. */

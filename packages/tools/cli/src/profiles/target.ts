@@ -29,8 +29,8 @@ const CLIENT_ID = 'barnabas-cli';
  */
 export function targetOf({ bootstrap, bootstrapSource, profile, environment }: TargetParts): Target {
   const named = profile ?? (environment['BARNABAS_PROFILE'] || undefined);
-  const isThere = () => listProfiles(environment).some(({ name }) => name === DEFAULT_PROFILE);
-  const name = named ?? (isThere() ? DEFAULT_PROFILE : undefined);
+  const exists = () => listProfiles(environment).some(({ name }) => name === DEFAULT_PROFILE);
+  const name = named ?? (exists() ? DEFAULT_PROFILE : undefined);
   if (name === undefined) return { bootstrap, clientId: CLIENT_ID, security: undefined };
   const connection = connectionOf(readProfile(name, environment));
   const isOverruled = bootstrapSource === 'cli' || (bootstrapSource === 'env' && profile === undefined);

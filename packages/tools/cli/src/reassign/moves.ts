@@ -29,12 +29,12 @@ export async function begin(
   const before = await currentPlaces(admin, plan);
   const moves = plan.map((one) => ({ ...one, before: (before.get(nameOf(one)) ?? missing(one)).settled }));
   const ongoing = await admin.listPartitionReassignments();
-  if (!additional) mustBeAlone(ongoing);
+  if (!additional) assertNoOngoingMoves(ongoing);
   // Set the directories first, so that brokers create new logs in the requested place.
   const directories = plan.flatMap(directoriesOf);
   if (directories.length > 0) await admin.alterReplicaLogDirs(directories);
   if (throttle !== undefined) {
-    const throttled = [...moves, ...besides(plan, ongoing)];
+    const throttled = [...moves, ...otherMovesOfTopics(plan, ongoing)];
     await admin.incrementalAlterConfigs(throttlesFor(throttled, throttle));
   }
   try {
@@ -54,7 +54,7 @@ function directoriesOf({ topic, partition, replicas, logDirs = [] }: PartitionRe
 }
 
 /** As in Kafka's tool, rejects concurrent reassignments, whose disk and network load the user may not expect. */
-function mustBeAlone(ongoing: readonly OngoingReassignment[]): void {
+function assertNoOngoingMoves(ongoing: readonly OngoingReassignment[]): void {
   if (ongoing.length === 0) return;
   const advice =
     'Wait for them to finish ("barnabas reassign list"), or add --additional to run this plan concurrently';
@@ -64,7 +64,7 @@ function mustBeAlone(ongoing: readonly OngoingReassignment[]): void {
 }
 
 /** Other ongoing moves of the plan's topics. A topic lists all its throttled replicas in one value. */
-function besides(plan: readonly PartitionReplicas[], ongoing: readonly OngoingReassignment[]): readonly Move[] {
+function otherMovesOfTopics(plan: readonly PartitionReplicas[], ongoing: readonly OngoingReassignment[]): readonly Move[] {
   const topics = new Set(plan.map(({ topic }) => topic));
   const planned = new Set(plan.map(nameOf));
   return ongoing
@@ -79,12 +79,12 @@ function besides(plan: readonly PartitionReplicas[], ongoing: readonly OngoingRe
 
 // ---- plan progress
 
-export type Standing = 'complete' | 'under way' | 'not begun' | 'no such partition';
+export type MoveStatus = 'complete' | 'under way' | 'not begun' | 'no such partition';
 
 export interface PlanState {
   readonly plan: readonly PartitionReplicas[];
   readonly standings: readonly (PartitionReplicas & {
-    readonly state: Standing;
+    readonly state: MoveStatus;
     readonly current: readonly number[];
   })[];
 }
@@ -97,12 +97,12 @@ export async function standings(admin: Admin, plan: readonly PartitionReplicas[]
     plan,
     standings: plan.map((one) => {
       const place = places.get(nameOf(one));
-      return { ...one, current: place?.replicas ?? [], state: standingOf(one, place, ongoing.has(nameOf(one))) };
+      return { ...one, current: place?.replicas ?? [], state: moveStatusOf(one, place, ongoing.has(nameOf(one))) };
     }),
   };
 }
 
-function standingOf(one: PartitionReplicas, place: Place | undefined, isOngoing: boolean): Standing {
+function moveStatusOf(one: PartitionReplicas, place: Place | undefined, isOngoing: boolean): MoveStatus {
   if (place === undefined) return 'no such partition';
   // The node that returned the assignment may not know yet that the move has finished.
   if (isOngoing || place.isMoving) return 'under way';

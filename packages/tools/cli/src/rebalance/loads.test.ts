@@ -1,5 +1,5 @@
 import type { BrokerLogDirs } from '@barnabas/client';
-import { roomOf } from './loads.js';
+import { freeBytesOf } from './loads.js';
 
 const onDisk = (brokerId: number, usableBytes: number, totalBytes = 1_000): BrokerLogDirs => ({
   brokerId,
@@ -9,8 +9,8 @@ const onDisk = (brokerId: number, usableBytes: number, totalBytes = 1_000): Brok
 
 test('brokers on the same disk share its free space', () => {
   const [one, other, apart] = [onDisk(1, 600), onDisk(2, 598), onDisk(3, 300)];
-  expect(roomOf(one, [one])).toBe(600);
-  expect(roomOf(one, [one, other, apart])).toBe(300);
-  expect(roomOf(apart, [one, other, apart])).toBe(300);
-  expect(roomOf(undefined, [])).toBe(0);
+  expect(freeBytesOf(one, [one])).toBe(600);
+  expect(freeBytesOf(one, [one, other, apart])).toBe(300);
+  expect(freeBytesOf(apart, [one, other, apart])).toBe(300);
+  expect(freeBytesOf(undefined, [])).toBe(0);
 });

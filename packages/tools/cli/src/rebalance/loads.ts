@@ -23,11 +23,11 @@ export async function measureLoads(admin: Admin, measureMs: number, signal: Abor
     admin.listTopics({ internal: true }),
     admin.describeLogDirs(),
   ]);
-  const answered = new Map(directories.filter(({ error }) => error === undefined).map((one) => [one.brokerId, one]));
+  const reachable = new Map(directories.filter(({ error }) => error === undefined).map((one) => [one.brokerId, one]));
   const serving = cluster.brokers.filter(({ id, decommissioning, inControlledShutdown, fenced }) => {
-    return answered.has(id) && !(decommissioning || inControlledShutdown || fenced);
+    return reachable.has(id) && !(decommissioning || inControlledShutdown || fenced);
   });
-  const sizes = sizesOf([...answered.values()]);
+  const sizes = sizesOf([...reachable.values()]);
   const partitions = topics.flatMap((topic) =>
     placesOf(topic).map((place): PartitionLoad => {
       const { isr = [] } = topic.partitions[place.partition] ?? {};
@@ -46,9 +46,9 @@ export async function measureLoads(admin: Admin, measureMs: number, signal: Abor
     brokers: serving.map((broker) => {
       const { id, rack, machine } = broker;
       const neighbours = serving.filter((other) => machineOf(other) === machineOf(broker));
-      const diskBytes = roomOf(
-        answered.get(id),
-        neighbours.flatMap((other) => answered.get(other.id) ?? []),
+      const diskBytes = freeBytesOf(
+        reachable.get(id),
+        neighbours.flatMap((other) => reachable.get(other.id) ?? []),
       );
       return { id, rack, machine, diskBytes };
     }),
@@ -79,17 +79,17 @@ const SAME_DISK = 0.01;
  * same sizes are assumed to be on one disk. Brokers on the same machine (`neighbours`, which includes this one) that
  * use that disk share its free space.
  */
-export function roomOf(broker: BrokerLogDirs | undefined, neighbours: readonly BrokerLogDirs[]): number | undefined {
+export function freeBytesOf(broker: BrokerLogDirs | undefined, neighbours: readonly BrokerLogDirs[]): number | undefined {
   const disks = new Map<string, number>();
   let used = 0;
   for (const { totalBytes, usableBytes, replicas } of broker?.logDirs ?? []) {
     if (totalBytes === undefined || usableBytes === undefined) return undefined;
-    const isThere = (other: BrokerLogDirs) =>
+    const sharesDisk = (other: BrokerLogDirs) =>
       other.logDirs.some(
         (one) =>
           one.totalBytes === totalBytes && Math.abs((one.usableBytes ?? 0) - usableBytes) <= SAME_DISK * totalBytes,
       );
-    disks.set(`${totalBytes}/${usableBytes}`, usableBytes / Math.max(1, neighbours.filter(isThere).length));
+    disks.set(`${totalBytes}/${usableBytes}`, usableBytes / Math.max(1, neighbours.filter(sharesDisk).length));
     for (const { sizeBytes } of replicas) used += sizeBytes;
   }
   return [...disks.values()].reduce((sum, free) => sum + free, used);
@@ -105,15 +105,15 @@ async function writtenRecords(
   const led = (await admin.listTopics({ internal: true })).flatMap(({ name, partitions }) =>
     partitions.filter(({ leader }) => leader >= 0).map(({ partition }) => ({ topic: name, partition })),
   );
-  const ask = async (spec: OffsetQuery['spec']): Promise<ReadonlyMap<string, number>> => {
+  const listOffsets = async (spec: OffsetQuery['spec']): Promise<ReadonlyMap<string, number>> => {
     const found = led.length === 0 ? [] : await admin.listOffsets(led.map((place) => ({ ...place, spec })));
     return new Map(found.map((one) => [nameOf(one), one.offset]));
   };
-  const [starts, before, startedMs] = [await ask('earliest'), await ask('latest'), performance.now()];
+  const [starts, before, startedMs] = [await listOffsets('earliest'), await listOffsets('latest'), performance.now()];
   await sleep(measureMs, undefined, { signal }).catch(() => {
     throw new CliError('Interrupted before anything was moved');
   });
-  const after = await ask('latest');
+  const after = await listOffsets('latest');
   const seconds = (performance.now() - startedMs) / 1000;
   return new Map(
     [...after].map(([name, end]) => {

@@ -18,8 +18,8 @@ const typed = (text: string) => ({
   environment: { NO_COLOR: '1' },
 });
 
-test.each(['n\n', '\n', '', 'yesterday\n'])('the reply %j does not confirm a deletion', async (answer) => {
-  const { code, out, err } = await cli.run(['topics', 'delete', 't'], typed(answer));
+test.each(['n\n', '\n', '', 'yesterday\n'])('the reply %j does not confirm a deletion', async (response) => {
+  const { code, out, err } = await cli.run(['topics', 'delete', 't'], typed(response));
   expect(err).toBe(
     'delete t (2 partitions, 1 record)? This cannot be undone. [y/N] barnabas: Nothing was changed. Answer y to confirm, or use --yes.\n',
   );

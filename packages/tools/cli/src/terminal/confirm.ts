@@ -9,23 +9,23 @@ export interface ConfirmFlags {
 }
 
 /** CI systems often attach a terminal that nobody types at. */
-export function asksFirst({ terminal }: CommandContext, { yes = false }: ConfirmFlags): boolean {
+export function needsConfirmation({ terminal }: CommandContext, { yes = false }: ConfirmFlags): boolean {
   return !yes && terminal.stdinIsTerminal === true && terminal.stderrIsTerminal && !terminal.environment['CI'];
 }
 
 /** Throws unless the user confirms. `what` describes the action, as in "delete topic clicks". */
-export async function mustConfirm(
+export async function requireConfirmation(
   context: CommandContext,
   flags: ConfirmFlags,
   what: string | (() => Promise<string>),
 ): Promise<void> {
-  if (!asksFirst(context, flags)) return;
+  if (!needsConfirmation(context, flags)) return;
   const { terminal, output } = context;
   const text = typeof what === 'string' ? what : await what();
   output.push();
   terminal.stderr.write(`${text}? This cannot be undone. [y/N] `);
-  const answer = await firstLine(terminal);
-  if (/^\s*y(es)?\s*$/i.test(answer)) return;
+  const response = await firstLine(terminal);
+  if (/^\s*y(es)?\s*$/i.test(response)) return;
   throw new CliError('Nothing was changed. Answer y to confirm, or use --yes.');
 }
 

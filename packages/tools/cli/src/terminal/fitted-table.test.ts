@@ -20,8 +20,8 @@ test.each([
   [75, HEAD.slice(0, 7)],
   [50, ['group', 'topic', 'partition', 'current-offset', 'lag']],
   [10, ['group', 'topic', 'partition', 'lag']],
-])('a width of %d fits the columns %j', (room, titles) => {
-  expect(fittingColumns(HEAD, [ROW], room).map((column) => HEAD[column])).toEqual(titles);
+])('a width of %d fits the columns %j', (maxWidth, titles) => {
+  expect(fittingColumns(HEAD, [ROW], maxWidth).map((column) => HEAD[column])).toEqual(titles);
 });
 
 test('essential and unlisted columns are never omitted', () => {

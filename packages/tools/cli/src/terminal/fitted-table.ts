@@ -19,23 +19,23 @@ const SECONDARY = [
 const totalWidth = (widths: readonly number[]): number => widths.reduce((sum, width) => sum + width + GAP, -GAP);
 
 /** The indexes of the columns to show. The first column is always among them. */
-export function fittingColumns(head: Row, rows: readonly Row[], room: number, essential: Row = []): readonly number[] {
+export function fittingColumns(head: Row, rows: readonly Row[], maxWidth: number, essential: Row = []): readonly number[] {
   const widths = columnWidths(head, rows);
   let kept = [...head.keys()];
   for (const title of SECONDARY.filter((one) => !essential.includes(one))) {
-    if (totalWidth(kept.map((column) => widths[column] ?? 0)) <= room) break;
+    if (totalWidth(kept.map((column) => widths[column] ?? 0)) <= maxWidth) break;
     kept = kept.filter((column) => column === 0 || head[column] !== title);
   }
   return kept;
 }
 
 /** For screens that are redrawn, and so cannot wrap: also shortens the longest names until the table fits. */
-export function fittedTable(head: Row, rows: readonly Row[], room: number): readonly [Row, readonly Row[]] {
-  const kept = fittingColumns(head, rows, room);
+export function fittedTable(head: Row, rows: readonly Row[], maxWidth: number): readonly [Row, readonly Row[]] {
+  const kept = fittingColumns(head, rows, maxWidth);
   const keptOf = (row: Row) => kept.map((column) => row[column] ?? '');
   const widths = [...columnWidths(keptOf(head), rows.map(keptOf))];
   const names = [...kept.keys()].filter((at) => ['group', 'topic'].includes(keptOf(head)[at] ?? ''));
-  while (totalWidth(widths) > room) {
+  while (totalWidth(widths) > maxWidth) {
     const [widest] = names.toSorted((one, other) => (widths[other] ?? 0) - (widths[one] ?? 0));
     if (widest === undefined || (widths[widest] ?? 0) <= MIN_NAME_WIDTH) break;
     widths[widest] = (widths[widest] ?? 0) - 1;

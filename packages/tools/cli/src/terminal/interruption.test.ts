@@ -35,8 +35,8 @@ test.each([
   ['CreateTopics', ['topics', 'create', 'new'], UNDONE],
 ])(
   'while %s has no response, Ctrl-C stops %j',
-  async (method, argv, said) => {
-    expect(await interruptedAt(method, argv)).toEqual([130, said]);
+  async (method, argv, output) => {
+    expect(await interruptedAt(method, argv)).toEqual([130, output]);
   },
   30_000,
 );

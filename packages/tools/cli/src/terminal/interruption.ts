@@ -23,7 +23,7 @@ export async function unlessAborted(work: Promise<unknown>, signal: AbortSignal)
 /** Returns the work's result, or rejects `graceMs` after the signal is aborted, leaving the work running. */
 export async function interruptible<T>(work: Promise<T>, signal: AbortSignal, graceMs: number): Promise<T> {
   let stop = (): void => undefined;
-  const over = new Promise<never>((_, reject) => {
+  const interruption = new Promise<never>((_, reject) => {
     let timer: NodeJS.Timeout | undefined;
     const onAbort = (): void => {
       timer = setTimeout(() => reject(new CliError('Interrupted before completion', EXIT_INTERRUPTED)), graceMs);
@@ -36,7 +36,7 @@ export async function interruptible<T>(work: Promise<T>, signal: AbortSignal, gr
     };
   });
   try {
-    return await Promise.race([work, over]);
+    return await Promise.race([work, interruption]);
   } finally {
     stop();
   }

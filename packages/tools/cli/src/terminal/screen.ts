@@ -18,9 +18,9 @@ export class Screen {
 
   draw(lines: readonly string[]): void {
     // Reserve the last line for the cursor.
-    const room = Math.max(1, (this.terminal.rows || DEFAULT_ROWS) - 1);
+    const maxLines = Math.max(1, (this.terminal.rows || DEFAULT_ROWS) - 1);
     const shown =
-      lines.length <= room ? lines : [...lines.slice(0, room - 1), `… ${lines.length - room + 1} more lines`];
+      lines.length <= maxLines ? lines : [...lines.slice(0, maxLines - 1), `… ${lines.length - maxLines + 1} more lines`];
     // Truncate long lines, because a wrapped line would be counted only once when the cursor moves back up.
     const cut = shown.map((line) => line.slice(0, this.columns));
     const up = this.#drawn === 0 ? '' : `\u001B[${this.#drawn}A`;

@@ -26,19 +26,19 @@ export function formatTable(head: Row, rows: readonly Row[]): string {
 /** The display width of each column. */
 export function columnWidths(head: Row, rows: readonly Row[]): readonly number[] {
   return head.map((title, column) =>
-    rows.reduce((most, row) => Math.max(most, widthOf(row[column] ?? '')), widthOf(title)),
+    rows.reduce((max, row) => Math.max(max, widthOf(row[column] ?? '')), widthOf(title)),
   );
 }
 
 /** Formats one row, which spans several lines if any of its cells does. */
-export function formatRow(cells: Row, widths: readonly number[], isRight: readonly boolean[] = []): string {
+export function formatRow(cells: Row, widths: readonly number[], isRightAligned: readonly boolean[] = []): string {
   const parts = widths.map((_, column) => (cells[column] ?? '').split('\n'));
-  const height = parts.reduce((most, { length }) => Math.max(most, length), 1);
+  const height = parts.reduce((max, { length }) => Math.max(max, length), 1);
   return Array.from({ length: height }, (_, at) => {
     const padded = widths.map((width, column) => {
       const text = parts[column]?.[at] ?? '';
       const space = ' '.repeat(Math.max(0, width - widthOf(text)));
-      return isRight[column] === true ? space + text : text + space;
+      return isRightAligned[column] === true ? space + text : text + space;
     });
     return padded.join(GAP).trimEnd();
   }).join('\n');
@@ -47,5 +47,5 @@ export function formatRow(cells: Row, widths: readonly number[], isRight: readon
 function widthOf(text: string): number {
   if (/^[ -~]*$/.test(text)) return text.length;
   const lines = stripVTControlCharacters(text).replace(NO_PLACE, '').split('\n');
-  return lines.reduce((most, line) => Math.max(most, [...line].length + (line.match(TWO_PLACES)?.length ?? 0)), 0);
+  return lines.reduce((max, line) => Math.max(max, [...line].length + (line.match(TWO_PLACES)?.length ?? 0)), 0);
 }

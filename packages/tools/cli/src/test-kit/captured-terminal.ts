@@ -17,7 +17,7 @@ class Capture extends Writable {
   }
 }
 
-export interface Ran {
+export interface CommandResult {
   readonly code: number;
   readonly out: string;
   readonly bytes: Buffer;
@@ -39,7 +39,7 @@ export interface RunOptions extends Omit<MainDependencies, 'terminal'> {
 }
 
 /** Runs a command line to completion. */
-export async function run(argv: readonly string[], options: RunOptions = {}): Promise<Ran> {
+export async function run(argv: readonly string[], options: RunOptions = {}): Promise<CommandResult> {
   const stdout = new Capture();
   const stderr = new Capture();
   if (options.stderrIsTerminal === true) Object.assign(stderr, { isTTY: true, columns: 80 });

@@ -4,7 +4,7 @@ import type { ClientOptions } from '@barnabas/client';
 import { FakeCluster } from '@barnabas/client/testing';
 import type { FakeClusterOptions, FakePartition } from '@barnabas/client/testing';
 import { run } from './captured-terminal.js';
-import type { Ran, RunOptions } from './captured-terminal.js';
+import type { CommandResult, RunOptions } from './captured-terminal.js';
 
 export class FakeClusterCli {
   readonly cluster: FakeCluster;
@@ -16,7 +16,7 @@ export class FakeClusterCli {
   }
 
   /** Runs a command line to completion. */
-  run(argv: readonly string[], options: RunOptions = {}): Promise<Ran> {
+  run(argv: readonly string[], options: RunOptions = {}): Promise<CommandResult> {
     return run(argv, { connect: (given) => this.client(given.environment), ...options });
   }
 

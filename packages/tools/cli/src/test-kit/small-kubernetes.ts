@@ -27,7 +27,7 @@ export interface StoredResource {
   stringData?: Readonly<Record<string, string>>;
 }
 
-interface Answer {
+interface ApiResponse {
   readonly status: number;
   readonly body: object;
 }
@@ -35,7 +35,7 @@ interface Answer {
 const COLLECTION = /\/namespaces\/[^/]+\/[^/]+$/;
 const folderOf = (path: string): string => path.slice(0, path.lastIndexOf('/'));
 
-export class SmallKubernetes {
+export class FakeKubernetes {
   readonly #objects = new Map<string, StoredResource>();
   readonly #watches = new Set<{ readonly path: string; readonly response: ServerResponse }>();
   readonly #server;
@@ -108,7 +108,7 @@ export class SmallKubernetes {
       return;
     }
     const hasBody = request.method !== 'GET' && request.method !== 'DELETE';
-    const { status, body } = this.#answer(
+    const { status, body } = this.#response(
       request.method ?? '',
       pathname,
       hasBody ? ((await json(request)) as StoredResource) : undefined,
@@ -116,7 +116,7 @@ export class SmallKubernetes {
     response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body));
   }
 
-  #answer(method: string, url: string, given: StoredResource | undefined): Answer {
+  #response(method: string, url: string, given: StoredResource | undefined): ApiResponse {
     const path = url.replace(/\/status$/, '');
     if (method === 'GET' && COLLECTION.test(path)) {
       const items = [...this.#objects].filter(([one]) => folderOf(one) === path).map(([, object]) => object);

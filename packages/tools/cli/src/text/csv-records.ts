@@ -120,8 +120,8 @@ function fieldsOf({ value }: PrintedRecord): Fields {
 }
 
 function memberOf(object: unknown, name: string): unknown {
-  const isThere = typeof object === 'object' && object !== null && Object.hasOwn(object, name);
-  return isThere ? (object as Fields)[name] : undefined;
+  const exists = typeof object === 'object' && object !== null && Object.hasOwn(object, name);
+  return exists ? (object as Fields)[name] : undefined;
 }
 
 /** `a.b` is either the field with that exact name or the field `b` nested in `a`. */

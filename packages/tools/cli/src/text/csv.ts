@@ -19,9 +19,9 @@ const LINE_END = /\r\n|\r|\n/g;
 /** Returns the non-empty rows. Throws only CsvError. */
 export function parseCsv(text: string): readonly CsvRow[] {
   // Excel reads the separator from a first line like this.
-  const told = /^\s*"?sep=([^\r\n"])"?[ \t]*(?:\r\n|\r|\n|$)/i.exec(text);
-  const separator = told?.[1] ?? likeliestSeparator(text);
-  const start = told?.[0] ?? '';
+  const separatorLine = /^\s*"?sep=([^\r\n"])"?[ \t]*(?:\r\n|\r|\n|$)/i.exec(text);
+  const separator = separatorLine?.[1] ?? likeliestSeparator(text);
+  const start = separatorLine?.[0] ?? '';
   const rows = rowsOf(text.slice(start.length), separator, start === '' ? 1 : 2);
   return rows.filter(({ cells }) => cells.length > 0);
 }

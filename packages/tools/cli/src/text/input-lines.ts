@@ -20,7 +20,7 @@ const CARRIAGE_RETURN = 0x0d;
 /** The first bytes of the byte order marks. */
 const MARK_STARTS = new Set([0xef, 0xfe, 0xff, 0]);
 /** This many bytes of characters paired with NULs identify UTF-16. */
-const SURE_BYTES = 8;
+const DETECTION_BYTES = 8;
 
 /** Returns the canonical name of an encoding, or undefined if it is unknown. */
 export function encodingOf(name: string): string | undefined {
@@ -39,7 +39,7 @@ export class InputLines {
   #isBinary = false;
   #holdsReturns = false;
   /** The first line that is text but not valid UTF-8, or 0 if there is none. */
-  #firstForeign = 0;
+  #firstNonUtf8Line = 0;
 
   /** `encoding` is a name returned by encodingOf. */
   constructor(
@@ -60,18 +60,18 @@ export class InputLines {
   /** Yields the lines that end in this chunk. The generator must be exhausted before the next call. */
   *push(chunk: Buffer): Generator<Buffer, void, undefined> {
     const bytes = this.#decoded(chunk, false);
-    for (const line of this.#splitter.push(bytes)) yield this.#looked(this.#withoutReturn(line));
+    for (const line of this.#splitter.push(bytes)) yield this.#inspect(this.#withoutReturn(line));
   }
 
   /** The last lines, if the input did not end with a newline. */
   *end(): Generator<Buffer, void, undefined> {
     for (const line of this.#splitter.push(this.#decoded(Buffer.alloc(0), true))) {
-      yield this.#looked(this.#withoutReturn(line));
+      yield this.#inspect(this.#withoutReturn(line));
     }
     const last = this.#splitter.end();
     if (last === undefined) return;
     this.#holdsReturns = this.lines === 1 && !this.#isBinary && last.includes(CARRIAGE_RETURN);
-    yield this.#looked(last);
+    yield this.#inspect(last);
   }
 
   /** Notes for the user about how the input was read. */
@@ -82,8 +82,8 @@ export class InputLines {
       const text = `line 1 has no Windows line ending, so the values include ${what} (first: line ${this.#firstKept})`;
       remarks.push(`${text}; if the input is text, add --encoding utf-8`);
     }
-    if (this.#firstForeign > 0) {
-      const text = `line ${this.#firstForeign} is not valid UTF-8 and was sent as raw bytes`;
+    if (this.#firstNonUtf8Line > 0) {
+      const text = `line ${this.#firstNonUtf8Line} is not valid UTF-8 and was sent as raw bytes`;
       remarks.push(`${text}; if it is text, specify its encoding, such as --encoding windows-1252`);
     }
     if (this.#holdsReturns) {
@@ -94,9 +94,9 @@ export class InputLines {
     return remarks;
   }
 
-  #looked(line: Buffer): Buffer {
-    if (this.#firstForeign === 0 && !this.#isBinary && !isUtf8(line) && !line.some(isControl)) {
-      this.#firstForeign = this.lines;
+  #inspect(line: Buffer): Buffer {
+    if (this.#firstNonUtf8Line === 0 && !this.#isBinary && !isUtf8(line) && !line.some(isControl)) {
+      this.#firstNonUtf8Line = this.lines;
     }
     return line;
   }
@@ -117,9 +117,9 @@ export class InputLines {
     if (this.#decode !== undefined) return this.#decode(chunk, isLast);
     this.#start = this.#start.length === 0 ? chunk : Buffer.concat([this.#start, chunk]);
     const start = this.#start;
-    if (!isLast && mayTellMore(start)) return Buffer.alloc(0);
+    if (!isLast && needsMoreBytes(start)) return Buffer.alloc(0);
     this.#start = Buffer.alloc(0);
-    const unmarked = start.length < SURE_BYTES ? undefined : unmarkedUtf16(start.subarray(0, SURE_BYTES));
+    const unmarked = start.length < DETECTION_BYTES ? undefined : unmarkedUtf16(start.subarray(0, DETECTION_BYTES));
     if (unmarked !== undefined) {
       throw new InputError(
         `The input looks like UTF-16 without a byte order mark. Add --encoding ${unmarked}, or --encoding binary to send raw bytes.`,
@@ -161,9 +161,9 @@ function isControl(byte: number): boolean {
 }
 
 /** Whether more bytes could still reveal UTF-16 or a byte order mark. Never true after a complete line. */
-function mayTellMore(start: Buffer): boolean {
+function needsMoreBytes(start: Buffer): boolean {
   if (start.length < 4 && MARK_STARTS.has(start[0] ?? 0) && detectEncoding(start) === undefined) return true;
-  return start.length < SURE_BYTES && unmarkedUtf16(start) !== undefined;
+  return start.length < DETECTION_BYTES && unmarkedUtf16(start) !== undefined;
 }
 
 /** Detects UTF-16 without a byte order mark: every character so far is an ASCII byte paired with a NUL. */

@@ -1,20 +1,20 @@
 /** Validates user-supplied JSON against a schema, and reports an error in one line with its location. */
 import type { z } from 'zod';
 
-/** `refuse` builds the error from a description of the problem. */
+/** `toError` builds the error from a description of the problem. */
 export function parseJson<Schema extends z.ZodType>(
   text: string,
   schema: Schema,
-  refuse: (problem: string) => Error,
+  toError: (problem: string) => Error,
 ): z.infer<Schema> {
   let json: unknown;
   try {
     json = JSON.parse(text);
   } catch (error) {
-    throw refuse(`it is not valid JSON (${error instanceof Error ? error.message : String(error)})`);
+    throw toError(`it is not valid JSON (${error instanceof Error ? error.message : String(error)})`);
   }
   const parsed = schema.safeParse(json);
   if (parsed.success) return parsed.data;
   const [first] = parsed.error.issues;
-  throw refuse(`at ${first?.path.join('.') || 'the top level'}: ${first?.message ?? 'invalid value'}`);
+  throw toError(`at ${first?.path.join('.') || 'the top level'}: ${first?.message ?? 'invalid value'}`);
 }

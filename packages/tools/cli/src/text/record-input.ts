@@ -72,8 +72,8 @@ function fieldOf(object: unknown, whole: string, names: readonly string[]): unkn
 }
 
 function memberOf(object: unknown, name: string): unknown {
-  const isThere = typeof object === 'object' && object !== null && Object.hasOwn(object, name);
-  return isThere ? (object as Readonly<Record<string, unknown>>)[name] : undefined;
+  const exists = typeof object === 'object' && object !== null && Object.hasOwn(object, name);
+  return exists ? (object as Readonly<Record<string, unknown>>)[name] : undefined;
 }
 
 function keyedReader(keySeparator: string, orNull: (bytes: Buffer) => Buffer | null): RecordReader {

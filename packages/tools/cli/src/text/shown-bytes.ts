@@ -11,7 +11,7 @@ function asText(value: Uint8Array): string | undefined {
 }
 
 /** Quoted text, `0x…`, or `null`. */
-export function shownBytes(value: Uint8Array | null): string {
+export function displayBytes(value: Uint8Array | null): string {
   if (value === null) return 'null';
   const text = asText(value);
   return text === undefined ? `0x${bufferOf(value).toString('hex')}` : JSON.stringify(text);

@@ -28,15 +28,15 @@ export interface RecordsToDelete {
 
 /** `where` identifies the file in error messages. Throws only CliError. */
 export function parseRecordsToDelete(text: string, where: string): readonly RecordsToDelete[] {
-  const refuse = (problem: string) => {
+  const toError = (problem: string) => {
     const form = '{"partitions":[{"topic":"t","partition":0,"offset":100}],"version":1}';
     return new CliError(
       `${where} is not a valid list of records to delete: ${problem}. The expected format is ${form}.`,
     );
   };
-  const { partitions } = parseJson(text, schema, refuse);
+  const { partitions } = parseJson(text, schema, toError);
   const names = partitions.map(({ topic, partition }) => `${topic}-${partition}`);
   const twice = names.find((name, index) => names.indexOf(name) !== index);
-  if (twice !== undefined) throw refuse(`${twice} appears twice`);
+  if (twice !== undefined) throw toError(`${twice} appears twice`);
   return partitions.map(({ topic, partition, offset }) => ({ topic, partition, beforeOffset: offset }));
 }

@@ -5,10 +5,10 @@
 import type { Admin, AlterConfigOp, ConfigEntry, ConfigResource } from '@barnabas/client';
 import type { CommandContext } from '../command-context.js';
 import { hasCode } from '../errors.js';
-import { asksFirst, mustConfirm } from '../terminal/confirm.js';
+import { needsConfirmation, requireConfirmation } from '../terminal/confirm.js';
 import type { ConfirmFlags } from '../terminal/confirm.js';
 import { count, formatBytes } from '../text/quantities.js';
-import { durationInWords } from './retention-words.js';
+import { describeDuration } from './retention-words.js';
 
 export interface ConfigChange {
   readonly resource: ConfigResource;
@@ -32,7 +32,7 @@ const KEYS = Object.keys(DEFAULTS) as Key[];
  * sooner.
  */
 const HORIZON_MS = 3_600_000;
-const LOOK = { timeoutMs: 5_000 };
+const LOOKUP_OPTIONS = { timeoutMs: 5_000 };
 const MAX_SHOWN = 10;
 
 /** Throws unless the user confirms. Queries the cluster only if it can prompt. */
@@ -42,11 +42,11 @@ export async function confirmRecordLoss(
   flags: ConfirmFlags,
   changes: readonly ConfigChange[],
 ): Promise<void> {
-  if (!asksFirst(context, flags)) return;
+  if (!needsConfirmation(context, flags)) return;
   const losses = (await Promise.all(changes.map((change) => lossesOf(admin, change, Date.now())))).flat();
   if (losses.length === 0) return;
   const more = losses.length > MAX_SHOWN ? [`and ${losses.length - MAX_SHOWN} more`] : [];
-  await mustConfirm(context, flags, `delete ${[...losses.slice(0, MAX_SHOWN), ...more].join('; ')}`);
+  await requireConfirmation(context, flags, `delete ${[...losses.slice(0, MAX_SHOWN), ...more].join('; ')}`);
 }
 
 /** One phrase for each loss. */
@@ -144,7 +144,7 @@ async function topicLosses(
   const offsets = async (spec: 'earliest' | 'latest' | { readonly timestamp: number }): Promise<number[]> => {
     const found = await admin.listOffsets(
       partitions.map(({ partition }) => ({ topic, partition, spec })),
-      LOOK,
+      LOOKUP_OPTIONS,
     );
     return found.map(({ offset }) => offset);
   };
@@ -156,7 +156,7 @@ async function topicLosses(
   const losses: string[] = [];
   if (after.ms < before.ms) {
     const expiring = recordsBefore(await offsets({ timestamp: Math.max(0, nowMs + HORIZON_MS - after.ms) }));
-    const age = durationInWords(after.ms);
+    const age = describeDuration(after.ms);
     if (expiring > 0) losses.push(`${count(expiring, 'record')} of ${topic} within an hour (retention: ${age})`);
   }
   // The size of a tiered partition includes remote segments, which brokers' directories do not show.
@@ -170,7 +170,7 @@ async function topicLosses(
 
 /** Infinity if no broker reports a size. */
 async function largestReplica(admin: Admin, topic: string): Promise<number> {
-  const brokers = await admin.describeLogDirs({ ...LOOK, topics: [topic] });
+  const brokers = await admin.describeLogDirs({ ...LOOKUP_OPTIONS, topics: [topic] });
   const replicas = brokers.flatMap(({ logDirs }) => logDirs.flatMap((dir) => dir.replicas));
-  return replicas.length === 0 ? Infinity : replicas.reduce((most, { sizeBytes }) => Math.max(most, sizeBytes), 0);
+  return replicas.length === 0 ? Infinity : replicas.reduce((max, { sizeBytes }) => Math.max(max, sizeBytes), 0);
 }

@@ -15,7 +15,7 @@ const KEY = /^(?:log\.)?(local\.|offsets\.|(?:cleaner\.)?delete\.)?retention\.(m
 const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, minutes: 60_000, hours: 3_600_000 };
 
 /** `1 day 12 hours`. */
-export function durationInWords(ms: number): string {
+export function describeDuration(ms: number): string {
   const parts: string[] = [];
   let left = ms;
   for (const [unit, size] of UNITS) {
@@ -26,7 +26,7 @@ export function durationInWords(ms: number): string {
 }
 
 /** Undefined for other keys, and for values that the cluster will reject. */
-export function retentionInWords(key: string, text: string): string | undefined {
+export function describeRetention(key: string, text: string): string | undefined {
   const [, scope = '', unit] = KEY.exec(key) ?? [];
   if (unit === undefined || !/^\s*(-[12]|\d+)\s*$/.test(text)) return undefined;
   const value = Number(text);
@@ -40,9 +40,9 @@ export function retentionInWords(key: string, text: string): string | undefined 
   }
   const what =
     scope === 'offsets.' ? 'offsets of inactive groups' : scope.endsWith('delete.') ? 'tombstones' : 'records';
-  const fate = isLocal ? 'removed from the brokers’ disks' : 'deleted';
-  if (value < 0) return `${what} are not ${fate} by age`;
-  return `${what} are ${fate} after ${durationInWords(value * (UNIT_MS[unit] ?? 1))}`;
+  const effect = isLocal ? 'removed from the brokers’ disks' : 'deleted';
+  if (value < 0) return `${what} are not ${effect} by age`;
+  return `${what} are ${effect} after ${describeDuration(value * (UNIT_MS[unit] ?? 1))}`;
 }
 
 /** Writes a line to standard error for each retention setting. */
@@ -55,7 +55,7 @@ export function noteRetention(
     ? settings
     : Object.entries(settings).map(([key, value]) => ({ key, value }));
   for (const { key, value = '' } of ops) {
-    const words = retentionInWords(key, value);
+    const words = describeRetention(key, value);
     if (words !== undefined) note(`${key}=${value}: ${words}`);
   }
 }

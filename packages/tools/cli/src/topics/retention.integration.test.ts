@@ -12,8 +12,8 @@ let node: RunningNode;
 
 const barnabas = (line: string, options: RunOptions = {}) =>
   run([...line.split(' '), '--bootstrap', node.bootstrap ?? ''], options);
-const typed = (answer: string, environment = {}): RunOptions => ({
-  stdin: [Buffer.from(`${answer}\n`)],
+const typed = (response: string, environment = {}): RunOptions => ({
+  stdin: [Buffer.from(`${response}\n`)],
   stdinIsTerminal: true,
   stderrIsTerminal: true,
   environment: { NO_COLOR: '1', ...environment },

@@ -3,7 +3,7 @@ import { BatchBuilder, buildTransactionMarker, fillerBatch, patchBatch, readBatc
 import { ReplicaComparison } from './replica-comparison.js';
 import { verifyPartition } from './verify-partition.js';
 
-interface Made {
+interface BatchSpec {
   readonly at: number;
   readonly keys: string;
   readonly value?: string;
@@ -11,7 +11,7 @@ interface Made {
 }
 
 /** A batch with a record for each letter. */
-function batch({ at, keys, value = '', epoch = 0 }: Made): Buffer {
+function batch({ at, keys, value = '', epoch = 0 }: BatchSpec): Buffer {
   const builder = new BatchBuilder({ maxBytes: 1 << 16 });
   for (const key of keys)
     builder.tryAppend({ key: Buffer.from(key), value: Buffer.from(key + value), headers: [], timestamp: 5 });
@@ -20,7 +20,7 @@ function batch({ at, keys, value = '', epoch = 0 }: Made): Buffer {
   return bytes;
 }
 
-function damaged(made: Made): Buffer {
+function damaged(made: BatchSpec): Buffer {
   const bytes = batch(made);
   bytes[bytes.length - 2] = (bytes.at(-2) ?? 0) ^ 1;
   return bytes;

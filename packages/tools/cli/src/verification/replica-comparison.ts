@@ -53,13 +53,13 @@ export class ReplicaComparison {
 
   /** In offset order. Adjacent differences with the same reason are merged. */
   get differences(): readonly Difference[] {
-    const ofKeys = this.#unmatched.records.map(({ offset, side }) => {
+    const keyDifferences = this.#unmatched.records.map(({ offset, side }) => {
       const other = side === 'leader' ? 'replica' : 'leader';
       const why = `only the ${side} has this value of its key: the ${other} lost it, or the ${side} missed a tombstone`;
       return { fromOffset: offset, toOffset: offset, why };
     });
     const all: Difference[] = [];
-    for (const one of [...this.#differences, ...ofKeys].sort((a, b) => a.fromOffset - b.fromOffset)) append(all, one);
+    for (const one of [...this.#differences, ...keyDifferences].sort((a, b) => a.fromOffset - b.fromOffset)) append(all, one);
     return all;
   }
 
@@ -118,38 +118,38 @@ export class ReplicaComparison {
     const limit = Math.min(leader.nextOffset, replica.nextOffset);
     let [l, r] = [0, 0];
     for (;;) {
-      const [mine, other] = [leader.entries[l], replica.entries[r]];
-      const offset = Math.min(mine?.offset ?? Infinity, other?.offset ?? Infinity);
+      const [leaderEntry, other] = [leader.entries[l], replica.entries[r]];
+      const offset = Math.min(leaderEntry?.offset ?? Infinity, other?.offset ?? Infinity);
       if (offset >= limit) break;
-      const isMine = mine?.offset === offset;
+      const isLeaderEntry = leaderEntry?.offset === offset;
       const isOther = other?.offset === offset;
-      if (isMine) l += 1;
+      if (isLeaderEntry) l += 1;
       if (isOther) r += 1;
-      this.#judge(isMine ? mine : undefined, isOther ? other : undefined);
+      this.#compareEntries(isLeaderEntry ? leaderEntry : undefined, isOther ? other : undefined);
     }
     leader.entries.splice(0, l);
     replica.entries.splice(0, r);
   }
 
   /** Compares the leader's and the follower's entries at one offset. At least one of them exists. */
-  #judge(mine: Entry | undefined, other: Entry | undefined): void {
-    const fromOffset = (mine ?? other)?.offset ?? 0;
-    const toOffset = Math.max(mine?.lastOffset ?? 0, other?.lastOffset ?? 0);
-    const why = mine?.fault ?? other?.fault ?? this.#difference(mine, other);
+  #compareEntries(leaderEntry: Entry | undefined, other: Entry | undefined): void {
+    const fromOffset = (leaderEntry ?? other)?.offset ?? 0;
+    const toOffset = Math.max(leaderEntry?.lastOffset ?? 0, other?.lastOffset ?? 0);
+    const why = leaderEntry?.fault ?? other?.fault ?? this.#difference(leaderEntry, other);
     if (why !== undefined) append(this.#differences, { fromOffset, toOffset, why });
-    const event = (mine ?? other)?.event;
-    const onlyAt = mine === undefined ? 'replica' : other === undefined ? 'leader' : undefined;
+    const event = (leaderEntry ?? other)?.event;
+    const onlyAt = leaderEntry === undefined ? 'replica' : other === undefined ? 'leader' : undefined;
     if (event !== undefined) this.#unmatched.add(event, fromOffset, onlyAt);
   }
 
-  #difference(mine: Entry | undefined, other: Entry | undefined): string | undefined {
-    const kind = (mine ?? other)?.event?.kind;
+  #difference(leaderEntry: Entry | undefined, other: Entry | undefined): string | undefined {
+    const kind = (leaderEntry ?? other)?.event?.kind;
     // Compaction never removes a transaction marker.
     const mayBeMissing = this.isCompacted && kind !== 'commit' && kind !== 'abort';
-    if (mine === undefined) return mayBeMissing ? undefined : 'the leader has no such batch';
+    if (leaderEntry === undefined) return mayBeMissing ? undefined : 'the leader has no such batch';
     if (other === undefined) return mayBeMissing ? undefined : 'the replica has no such batch';
-    if (mine.digest !== other.digest) return 'their contents differ';
-    if (mine.epoch !== other.epoch) return `leader epoch ${other.epoch} instead of ${mine.epoch}`;
+    if (leaderEntry.digest !== other.digest) return 'their contents differ';
+    if (leaderEntry.epoch !== other.epoch) return `leader epoch ${other.epoch} instead of ${leaderEntry.epoch}`;
     return undefined;
   }
 }

@@ -25,7 +25,7 @@ export interface PartitionToVerify {
 }
 
 /** How one follower compares with its leader. */
-export interface ReplicaVerdict {
+export interface ReplicaCheckResult {
   readonly brokerId: number;
   /** The offset up to which the follower was compared. */
   readonly comparedTo: number;
@@ -43,7 +43,7 @@ export type ReadReplica = (brokerId: number, offset: number) => AsyncIterable<Re
 export async function verifyPartition(
   partition: PartitionToVerify,
   read: ReadReplica,
-): Promise<readonly ReplicaVerdict[]> {
+): Promise<readonly ReplicaCheckResult[]> {
   const { replicas, fromOffset, endOffset, isCompacted } = partition;
   const open = (brokerId: number) => new Source(brokerId, read(brokerId, fromOffset), partition);
   const leader = open(partition.leader);
@@ -54,7 +54,7 @@ export async function verifyPartition(
   try {
     for (;;) {
       const needed = Math.max(...followers.map(({ source }) => (source.isOver ? source.nextOffset : endOffset)));
-      const isEnough = leader.hasAnswered && leader.nextOffset >= needed;
+      const isEnough = leader.hasResponded && leader.nextOffset >= needed;
       const reading = sources.filter((one) => !one.isOver && !(one === leader && isEnough));
       const [slowest] = reading.sort((left, right) => left.nextOffset - right.nextOffset);
       if (slowest === undefined) break;
@@ -71,17 +71,17 @@ export async function verifyPartition(
   } finally {
     await Promise.all(sources.map((source) => source.close()));
   }
-  const doubtful = followers.map(({ comparison }) => comparison).filter(({ hasUnmatchedKeys }) => hasUnmatchedKeys);
-  if (doubtful.length > 0) {
+  const unresolved = followers.map(({ comparison }) => comparison).filter(({ hasUnmatchedKeys }) => hasUnmatchedKeys);
+  if (unresolved.length > 0) {
     // Start where the shortest comparison ended: a replica may have been compacted using records that it did not send
     // in time.
     const from = Math.min(
       endOffset,
-      ...followers.filter(({ comparison }) => doubtful.includes(comparison)).map(({ source }) => source.nextOffset),
+      ...followers.filter(({ comparison }) => unresolved.includes(comparison)).map(({ source }) => source.nextOffset),
     );
     await readLaterRecords(
       { ...partition, fromOffset: from, endOffset: await partition.latestOffset() },
-      doubtful,
+      unresolved,
       read,
     );
   }
@@ -109,7 +109,7 @@ async function readLaterRecords(
 /** One replica that is being read. */
 class Source {
   nextOffset: number;
-  hasAnswered = false;
+  hasResponded = false;
   /** The replica has sent the requested range, or has stopped sending. */
   isOver = false;
   error: Error | undefined;
@@ -130,7 +130,7 @@ class Source {
       const { done, value } = await this.#messages.next();
       this.isOver = done === true;
       if (done === true) return undefined;
-      this.hasAnswered = true;
+      this.hasResponded = true;
       this.nextOffset = value.nextOffset;
       // An empty replica responds once to confirm that it exists.
       this.isOver = value.nextOffset >= this.partition.endOffset;

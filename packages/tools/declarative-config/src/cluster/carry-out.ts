@@ -4,7 +4,7 @@ import { formatScramCredential, makeScramCredential } from '@barnabas/rpc';
 import type { Step } from '../core/index.js';
 import type { Target } from './target.js';
 
-export async function carryOut(target: Target, steps: readonly Step[]): Promise<void> {
+export async function executeSteps(target: Target, steps: readonly Step[]): Promise<void> {
   for (const step of steps) await doStep(target, step);
 }
 

@@ -7,14 +7,14 @@ import { kindOf } from '../core/index.js';
 import type { KindName } from '../core/index.js';
 import { topicState } from './observe.js';
 
-export const MADE_OBJECTS_TOPIC = '_declared_state';
+export const MANAGED_OBJECTS_TOPIC = '_declared_state';
 
-export interface MadeObject {
+export interface ManagedObject {
   readonly kind: KindName;
   readonly name: string;
 }
 
-export class MadeObjects {
+export class ManagedObjects {
   /** Resolves to undefined if no object has ever been created. */
   #found: Promise<Table | undefined> | undefined;
   #table: Promise<Table> | undefined;
@@ -25,7 +25,7 @@ export class MadeObjects {
     private readonly owner: string,
   ) {}
 
-  async list(): Promise<readonly MadeObject[]> {
+  async list(): Promise<readonly ManagedObject[]> {
     const table = await this.#find();
     return [...(table?.rows() ?? [])].flatMap(({ key }) => {
       const [owner, kind, name] = JSON.parse(key.toString()) as readonly string[];
@@ -34,12 +34,12 @@ export class MadeObjects {
     });
   }
 
-  async add(made: MadeObject): Promise<void> {
-    this.#table ??= this.#findOrMake();
+  async add(made: ManagedObject): Promise<void> {
+    this.#table ??= this.#findOrCreate();
     await (await this.#table).set(this.#keyOf(made), '{}');
   }
 
-  async remove(made: MadeObject): Promise<void> {
+  async remove(made: ManagedObject): Promise<void> {
     const table = await (this.#table ?? this.#find());
     if (table?.has(this.#keyOf(made)) === true) await table.delete(this.#keyOf(made));
   }
@@ -50,7 +50,7 @@ export class MadeObjects {
     for (const table of tables) if (table.status === 'fulfilled') await table.value?.close();
   }
 
-  #keyOf({ kind, name }: MadeObject): string {
+  #keyOf({ kind, name }: ManagedObject): string {
     return JSON.stringify([this.owner, kind, name]);
   }
 
@@ -60,15 +60,15 @@ export class MadeObjects {
 
   /** Checks that the topic exists first, because opening a table waits for its topic. */
   async #open(): Promise<Table | undefined> {
-    const topic = await topicState(this.client, MADE_OBJECTS_TOPIC);
-    return topic === undefined ? undefined : this.client.table(MADE_OBJECTS_TOPIC);
+    const topic = await topicState(this.client, MANAGED_OBJECTS_TOPIC);
+    return topic === undefined ? undefined : this.client.table(MANAGED_OBJECTS_TOPIC);
   }
 
-  async #findOrMake(): Promise<Table> {
+  async #findOrCreate(): Promise<Table> {
     const found = await this.#find();
     if (found !== undefined) return found;
     const configs = { 'cleanup.policy': 'compact' };
-    await this.client.admin().createTopics([{ name: MADE_OBJECTS_TOPIC, partitions: 1, configs }]);
-    return this.client.table(MADE_OBJECTS_TOPIC);
+    await this.client.admin().createTopics([{ name: MANAGED_OBJECTS_TOPIC, partitions: 1, configs }]);
+    return this.client.table(MANAGED_OBJECTS_TOPIC);
   }
 }

@@ -15,7 +15,7 @@ import {
   planTopicRemoval,
   planUser,
   planUserRemoval,
-  toldState,
+  targetStateOf,
 } from '../core/index.js';
 import type {
   ClientQuotaSpec,
@@ -61,7 +61,7 @@ export async function planFor(
     case 'User': {
       const wanted = spec as UserSpec;
       const state = await userState(client, name, wanted.password);
-      return planUser(name, wanted, resetPasswords ? { ...state, passwordHolds: state.passwordHolds ?? false } : state);
+      return planUser(name, wanted, resetPasswords ? { ...state, passwordMatches: state.passwordMatches ?? false } : state);
     }
     case 'Schema': {
       const wanted = spec as SchemaSpec;
@@ -84,7 +84,7 @@ export async function planFor(
 
 async function connectorState(connectors: Connectors, name: string): Promise<ConnectorState | undefined> {
   const config = await connectors.get(name);
-  return config && { config, state: toldState((await connectors.status?.(name))?.connector.state) };
+  return config && { config, state: targetStateOf((await connectors.status?.(name))?.connector.state) };
 }
 
 export interface RemovalOptions {

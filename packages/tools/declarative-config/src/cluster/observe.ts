@@ -46,9 +46,9 @@ export async function topicState(
 }
 
 async function hasRecords(client: BarnabasClient, topic: string, partitions: number): Promise<boolean> {
-  const ask = (spec: 'earliest' | 'latest') =>
+  const listOffsets = (spec: 'earliest' | 'latest') =>
     client.admin().listOffsets(Array.from({ length: partitions }, (_, partition) => ({ topic, partition, spec })));
-  const [starts, ends] = await Promise.all([ask('earliest'), ask('latest')]);
+  const [starts, ends] = await Promise.all([listOffsets('earliest'), listOffsets('latest')]);
   return starts.some(({ offset }, index) => offset !== ends[index]?.offset);
 }
 
@@ -68,11 +68,11 @@ export async function userState(
     client.admin().describeClientQuotas({ user: name }, { strict: true }),
   ]);
   const mechanisms = (users[0]?.credentials ?? []).map(({ mechanism }) => mechanism).filter(isScramMechanism);
-  const isThere = password !== undefined && mechanisms.includes(password.mechanism);
+  const exists = password !== undefined && mechanisms.includes(password.mechanism);
   return {
     mechanisms,
     groups: users[0]?.groups?.names,
-    passwordHolds: isThere ? await logsIn(client, name, password) : undefined,
+    passwordMatches: exists ? await logsIn(client, name, password) : undefined,
     quotas: Object.fromEntries(Object.entries(quotas[0]?.quotas ?? {}).map(([key, value]) => [key, String(value)])),
     rules: rules
       .filter((rule) => rule.principal === principal)
@@ -135,8 +135,8 @@ export async function groupState(client: BarnabasClient, group: string): Promise
   ]);
   const own = (described?.entries ?? []).filter(({ source }) => source === 'DYNAMIC_GROUP_CONFIG');
   return {
-    ofConsumers: Object.fromEntries(own.map(({ key, value }) => [key, value])),
-    ofShares: shares?.[0]?.config ?? {},
+    consumerConfig: Object.fromEntries(own.map(({ key, value }) => [key, value])),
+    shareConfig: shares?.[0]?.config ?? {},
   };
 }
 
@@ -151,15 +151,15 @@ export async function mirrorState(client: BarnabasClient, link: string): Promise
 }
 
 export async function sqlState(client: BarnabasClient, name: string): Promise<SqlState | undefined> {
-  const isIt = (row: Readonly<Record<string, unknown>>): boolean =>
+  const isMatch = (row: Readonly<Record<string, unknown>>): boolean =>
     String(row['name']).toLowerCase() === name.toLowerCase();
   for (const kind of ['STREAM', 'TABLE'] as const) {
-    if (!(await rowsOf(client, `SHOW ${kind}S`)).some(isIt)) continue;
+    if (!(await rowsOf(client, `SHOW ${kind}S`)).some(isMatch)) continue;
     let statement = '';
     await rowsOf(client, `DESCRIBE ${quoted(name)}`, (message) => (statement = message));
     return { kind, statement };
   }
-  const query = (await rowsOf(client, 'SHOW QUERIES')).find(isIt);
+  const query = (await rowsOf(client, 'SHOW QUERIES')).find(isMatch);
   return query === undefined ? undefined : { kind: 'QUERY', statement: String(query['query']) };
 }
 

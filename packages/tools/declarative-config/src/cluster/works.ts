@@ -1,24 +1,24 @@
 /** Queries the cluster for the health of declared objects. See core/works.ts. */
-import { WORKS, connectorWorks, mirrorWorks, topicWorks } from '../core/index.js';
-import type { KindName, Works } from '../core/index.js';
+import { HEALTHY, connectorHealth, mirrorHealth, topicHealth } from '../core/index.js';
+import type { KindName, Health } from '../core/index.js';
 import { unlessMissing } from './observe.js';
 import type { Target } from './target.js';
 
-export async function worksNow(
+export async function fetchHealth(
   target: Target,
   { kind, name }: { readonly kind: KindName; readonly name: string },
-): Promise<Works> {
+): Promise<Health> {
   const { client, connectors } = target;
   const admin = client.admin();
   switch (kind) {
     case 'Topic': {
       const [topic] = await admin.describeTopics([name]);
-      return topic === undefined ? WORKS : topicWorks(topic);
+      return topic === undefined ? HEALTHY : topicHealth(topic);
     }
     case 'Connector': {
       const run = await connectors.status?.(name);
-      if (run === undefined) return WORKS;
-      return connectorWorks(run, run.type === 'sink' ? await groupLag(target, `connect-${name}`) : undefined);
+      if (run === undefined) return HEALTHY;
+      return connectorHealth(run, run.type === 'sink' ? await groupLag(target, `connect-${name}`) : undefined);
     }
     case 'Mirror': {
       const { links, topics } = await admin.describeMirrors({ links: [name] });
@@ -27,14 +27,14 @@ export async function worksNow(
       // An empty list would describe all topics.
       const replicas = followed.length === 0 ? [] : await admin.describeReplicas({ topics: followed });
       const lags = replicas.flatMap(({ mirror }) => (mirror === undefined ? [] : [mirror.lag]));
-      return link === undefined ? WORKS : mirrorWorks(link, sumOf(lags));
+      return link === undefined ? HEALTHY : mirrorHealth(link, sumOf(lags));
     }
     case 'Group': {
       const lag = await groupLag(target, name);
-      return lag === undefined ? WORKS : { shown: { lag } };
+      return lag === undefined ? HEALTHY : { statusFields: { lag } };
     }
     default:
-      return WORKS;
+      return HEALTHY;
   }
 }
 

@@ -1,9 +1,9 @@
 /** ACLs, both in the terms of `barnabas acls add` and in the form that the cluster stores. */
 import { CLUSTER_NAME, OPERATIONS, ruleKey } from '@barnabas/metadata/acls';
 import type { AccessRule, Operation, ResourceType } from '@barnabas/metadata/acls';
-import { wordOf } from './check-fields.js';
+import { normalizeName } from './check-fields.js';
 
-export interface RuleWords {
+export interface AclSpec {
   readonly topic?: string;
   readonly group?: string;
   readonly transactionalId?: string;
@@ -16,16 +16,16 @@ export interface RuleWords {
   readonly deny?: boolean;
 }
 
-/** Returns one ACL per resource and operation. `refuse` builds the error for invalid input. */
+/** Returns one ACL per resource and operation. `invalid` builds the error for invalid input. */
 export function rulesOf(
   principal: string,
-  words: RuleWords,
-  refuse: (problem: string) => Error,
+  words: AclSpec,
+  invalid: (problem: string) => Error,
 ): readonly AccessRule[] {
   const { host = '*', prefixed = false, deny = false } = words;
   const patternType = prefixed ? ('PREFIXED' as const) : ('LITERAL' as const);
-  return resourcesOf(words, refuse).flatMap(([resourceType, resourceName]) =>
-    operationsOf(words.operation, refuse).map((operation) => ({
+  return resourcesOf(words, invalid).flatMap(([resourceType, resourceName]) =>
+    operationsOf(words.operation, invalid).map((operation) => ({
       resourceType,
       patternType,
       resourceName,
@@ -38,8 +38,8 @@ export function rulesOf(
 }
 
 export function resourcesOf(
-  { topic, group, transactionalId, cluster }: Omit<RuleWords, 'operation'>,
-  refuse: (problem: string) => Error,
+  { topic, group, transactionalId, cluster }: Omit<AclSpec, 'operation'>,
+  invalid: (problem: string) => Error,
 ): readonly (readonly [ResourceType, string])[] {
   const named: readonly (readonly [ResourceType, string | undefined])[] = [
     ['TOPIC', topic],
@@ -49,14 +49,14 @@ export function resourcesOf(
   ];
   const given = named.filter((entry): entry is [ResourceType, string] => entry[1] !== undefined);
   if (given.length > 0) return given;
-  throw refuse('An ACL requires a resource: --topic, --group, --transactional-id or --cluster');
+  throw invalid('An ACL requires a resource: --topic, --group, --transactional-id or --cluster');
 }
 
-export function operationsOf(text: string, refuse: (problem: string) => Error): readonly Operation[] {
+export function operationsOf(text: string, invalid: (problem: string) => Error): readonly Operation[] {
   return text.split(',').map((word) => {
-    const operation = OPERATIONS.find((one) => one === wordOf(word));
+    const operation = OPERATIONS.find((one) => one === normalizeName(word));
     if (operation !== undefined) return operation;
-    throw refuse(
+    throw invalid(
       `Unknown operation ${JSON.stringify(word)}. Valid operations: ${OPERATIONS.join(', ').toLowerCase()}.`,
     );
   });

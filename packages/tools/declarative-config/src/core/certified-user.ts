@@ -21,10 +21,10 @@ export const commonNameOf = (name: string): string =>
 /** `name` is the result of `certifiedName`. */
 export function checkCertified(name: string, { password }: Values): readonly FieldProblem[] {
   const commonName = commonNameOf(name);
-  const isFit = /^[\w.@-]+$/.test(commonName) && commonName.length <= MAX_LENGTH;
-  const unfit = `${commonName} is not a valid certificate name; use at most ${MAX_LENGTH} letters, digits and . _ @ -`;
+  const isValid = /^[\w.@-]+$/.test(commonName) && commonName.length <= MAX_LENGTH;
+  const invalidName = `${commonName} is not a valid certificate name; use at most ${MAX_LENGTH} letters, digits and . _ @ -`;
   return [
-    ...(isFit ? [] : [{ path: ['spec'], text: unfit }]),
+    ...(isValid ? [] : [{ path: ['spec'], text: invalidName }]),
     ...(password === undefined
       ? []
       : [{ path: ['spec', 'password'], text: 'spec.password cannot be set for a user with a certificate' }]),

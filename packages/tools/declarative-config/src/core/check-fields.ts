@@ -2,7 +2,7 @@
 import { ConfigError, meantName, unknownKey } from '@barnabas/common/config';
 import type { ConfigDefinition, ConfigKeys } from '@barnabas/common/config';
 import { typedValue, typedValues } from '@barnabas/common/text';
-import type { Among, Field, ObjectField, SettingsField, TextField, TextsField } from './fields.js';
+import type { FieldCountLimit, Field, ObjectField, SettingsField, TextField, TextsField } from './fields.js';
 
 export type Path = readonly (string | number)[];
 
@@ -16,47 +16,47 @@ export type Values = Readonly<Record<string, unknown>>;
 
 /** Returns all problems. If there are none, the value has the type that the field describes. */
 export function checkField(field: Field, value: unknown, path: Path): readonly FieldProblem[] {
-  const refuse = (allowed: string) => [{ path, text: `${nameOf(path)} must be ${allowed}, not ${shown(value)}` }];
+  const invalid = (allowed: string) => [{ path, text: `${nameOf(path)} must be ${allowed}, not ${shown(value)}` }];
   switch (field.type) {
     case 'text':
-      return checkText(field, value, refuse);
+      return checkText(field, value, invalid);
     case 'whole': {
       const number =
         field.isSize === true && typeof value === 'string' ? Number(typedValue('.bytes', value) || Number.NaN) : value;
-      const isRight = Number.isSafeInteger(number) && Number(number) >= field.min && Number(number) <= field.max;
-      return isRight ? [] : refuse(`a whole number from ${field.min} to ${field.max}`);
+      const isValid = Number.isSafeInteger(number) && Number(number) >= field.min && Number(number) <= field.max;
+      return isValid ? [] : invalid(`a whole number from ${field.min} to ${field.max}`);
     }
     case 'boolean':
-      return typeof value === 'boolean' ? [] : refuse('true or false');
+      return typeof value === 'boolean' ? [] : invalid('true or false');
     case 'list':
-      if (!Array.isArray(value)) return refuse('a list');
-      if (value.length > field.maxItems) return refuse(`a list of at most ${field.maxItems}`);
+      if (!Array.isArray(value)) return invalid('a list');
+      if (value.length > field.maxItems) return invalid(`a list of at most ${field.maxItems}`);
       return value.flatMap((item, index) => checkField(field.items, item, [...path, index]));
     case 'object':
-      return isValues(value) ? checkObject(field, value, path) : refuse('an object');
+      return isValues(value) ? checkObject(field, value, path) : invalid('an object');
     case 'texts':
-      return isValues(value) ? checkTexts(field, value, path) : refuse('a map of names to values');
+      return isValues(value) ? checkTexts(field, value, path) : invalid('a map of names to values');
     case 'settings':
-      return isValues(value) ? checkSettings(field, value, path) : refuse('a map of configuration keys to values');
+      return isValues(value) ? checkSettings(field, value, path) : invalid('a map of configuration keys to values');
   }
 }
 
 function checkText(
   { choices, words, maxLength = 65_536 }: TextField,
   value: unknown,
-  refuse: (allowed: string) => readonly FieldProblem[],
+  invalid: (allowed: string) => readonly FieldProblem[],
 ): readonly FieldProblem[] {
-  if (choices !== undefined) return choices.some((one) => one === value) ? [] : refuse(choices.join(' or '));
-  if (typeof value === 'number' || typeof value === 'boolean') return refuse(`a string (write it as "${value}")`);
-  if (typeof value !== 'string' || value === '') return refuse('a non-empty string');
-  if (words !== undefined && !value.split(',').every((word) => words.includes(wordOf(word)))) {
-    return refuse(`a comma-separated list of ${words.join(', ').toLowerCase()}`);
+  if (choices !== undefined) return choices.some((one) => one === value) ? [] : invalid(choices.join(' or '));
+  if (typeof value === 'number' || typeof value === 'boolean') return invalid(`a string (write it as "${value}")`);
+  if (typeof value !== 'string' || value === '') return invalid('a non-empty string');
+  if (words !== undefined && !value.split(',').every((word) => words.includes(normalizeName(word)))) {
+    return invalid(`a comma-separated list of ${words.join(', ').toLowerCase()}`);
   }
-  return value.length <= maxLength ? [] : refuse(`a string of at most ${maxLength} characters`);
+  return value.length <= maxLength ? [] : invalid(`a string of at most ${maxLength} characters`);
 }
 
 /** Normalizes a word: `describeConfigs`, `describe-configs` and `DESCRIBE_CONFIGS` are equivalent. */
-export function wordOf(text: string): string {
+export function normalizeName(text: string): string {
   return text
     .trim()
     .replace(/([a-z])([A-Z])/g, '$1_$2')
@@ -76,7 +76,7 @@ function checkObject(field: ObjectField, value: Values, path: Path): readonly Fi
   for (const name of field.required ?? []) {
     if (value[name] === undefined) problems.push({ path, text: `${nameOf([...path, name])} is missing` });
   }
-  return [...problems, ...checkAmong(field.among, value, path)];
+  return [...problems, ...checkFieldCount(field.fieldCount, value, path)];
 }
 
 function checkTexts({ required = [] }: TextsField, values: Values, path: Path): readonly FieldProblem[] {
@@ -89,16 +89,16 @@ function checkTexts({ required = [] }: TextsField, values: Values, path: Path): 
 }
 
 function nearest(name: string, names: readonly string[]): string {
-  const meant = meantName(name, names);
-  return meant === undefined ? `valid fields are ${names.join(', ')}` : `did you mean ${meant}?`;
+  const suggestion = meantName(name, names);
+  return suggestion === undefined ? `valid fields are ${names.join(', ')}` : `did you mean ${suggestion}?`;
 }
 
-function checkAmong(among: Among | undefined, value: Values, path: Path): readonly FieldProblem[] {
-  if (among === undefined) return [];
-  const given = among.names.filter((name) => value[name] !== undefined);
-  if (given.length >= among.min && given.length <= (among.max ?? given.length)) return [];
-  const wanted = among.max === undefined ? 'at least one' : among.min === 1 ? 'one' : 'at most one';
-  return [{ path, text: `${nameOf(path)} must have ${wanted} of ${among.names.join(', ')}` }];
+function checkFieldCount(fieldCount: FieldCountLimit | undefined, value: Values, path: Path): readonly FieldProblem[] {
+  if (fieldCount === undefined) return [];
+  const given = fieldCount.names.filter((name) => value[name] !== undefined);
+  if (given.length >= fieldCount.min && given.length <= (fieldCount.max ?? given.length)) return [];
+  const wanted = fieldCount.max === undefined ? 'at least one' : fieldCount.min === 1 ? 'one' : 'at most one';
+  return [{ path, text: `${nameOf(path)} must have ${wanted} of ${fieldCount.names.join(', ')}` }];
 }
 
 function checkSettings({ definitions }: SettingsField, values: Values, path: Path): readonly FieldProblem[] {
@@ -150,9 +150,9 @@ export function isValues(value: unknown): value is Values {
 
 const isScalar = (value: unknown): boolean => ['string', 'number', 'boolean'].includes(typeof value);
 
-const SHOWN_CHARACTERS = 60;
+const MAX_SHOWN_CHARACTERS = 60;
 
 function shown(value: unknown): string {
   const text = JSON.stringify(value) ?? 'nothing';
-  return text.length > SHOWN_CHARACTERS ? `${text.slice(0, SHOWN_CHARACTERS)}…` : text;
+  return text.length > MAX_SHOWN_CHARACTERS ? `${text.slice(0, MAX_SHOWN_CHARACTERS)}…` : text;
 }

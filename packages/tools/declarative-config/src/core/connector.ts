@@ -18,7 +18,7 @@ export interface ConnectorState {
 }
 
 /** Derives a connector's target state from its current state. */
-export function toldState(state: string | undefined): InitialState | undefined {
+export function targetStateOf(state: string | undefined): InitialState | undefined {
   if (state === undefined) return undefined;
   return state === 'PAUSED' || state === 'STOPPED' ? state : 'RUNNING';
 }
@@ -38,11 +38,11 @@ export function planConnector(connector: string, spec: ConnectorSpec, actual: Co
   // Values may be secrets.
   const put: readonly Step[] =
     changed.length === 0 ? [] : [{ do: 'putConnector', connector, config, change: `changed ${changed.join(', ')}` }];
-  const told: readonly Step[] =
+  const stateSteps: readonly Step[] =
     state === undefined || state === actual.state
       ? []
       : [{ do: 'setConnectorState', connector, state, change: `${actual.state ?? 'unknown'} → ${state}` }];
-  return plan(true, { steps: [...put, ...told] });
+  return plan(true, { steps: [...put, ...stateSteps] });
 }
 
 /** Plans the deletion of a connector. Its offsets are kept. */

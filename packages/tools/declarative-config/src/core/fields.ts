@@ -38,7 +38,7 @@ export interface ListField extends Described {
 }
 
 /** Limits how many of a set of fields an object may have. */
-export interface Among {
+export interface FieldCountLimit {
   readonly names: readonly string[];
   readonly min: 0 | 1;
   readonly max?: 1;
@@ -48,7 +48,7 @@ export interface ObjectField extends Described {
   readonly type: 'object';
   readonly fields: Readonly<Record<string, Field>>;
   readonly required?: readonly string[];
-  readonly among?: Among;
+  readonly fieldCount?: FieldCountLimit;
 }
 
 /** Configuration keys with their values. */

@@ -62,35 +62,35 @@ export interface GroupSpec {
 }
 
 export interface GroupConfigState {
-  readonly ofConsumers: Texts;
-  readonly ofShares: ShareGroupConfig;
+  readonly consumerConfig: Texts;
+  readonly shareConfig: ShareGroupConfig;
 }
 
-export function planGroup(name: string, { config }: GroupSpec, { ofConsumers, ofShares }: GroupConfigState): Plan {
+export function planGroup(name: string, { config }: GroupSpec, { consumerConfig, shareConfig }: GroupConfigState): Plan {
   const isForConsumers = ([given]: readonly [string, unknown]) => groupConfig.names.has(given);
   const all = Object.entries(config);
   const wanted = {
-    ofConsumers: settingsAsTexts(groupConfig, Object.fromEntries(all.filter(isForConsumers))),
-    ofShares: settingsAsTexts(shareGroupConfig, Object.fromEntries(all.filter((entry) => !isForConsumers(entry)))),
+    consumerConfig: settingsAsTexts(groupConfig, Object.fromEntries(all.filter(isForConsumers))),
+    shareConfig: settingsAsTexts(shareGroupConfig, Object.fromEntries(all.filter((entry) => !isForConsumers(entry)))),
   };
   const shares = Object.fromEntries(
     Object.entries(SHARE_GROUP_FIELDS).flatMap(([given, field]) =>
-      ofShares[field] === undefined ? [] : [[given, String(ofShares[field])]],
+      shareConfig[field] === undefined ? [] : [[given, String(shareConfig[field])]],
     ),
   );
-  const exists = Object.keys(ofConsumers).length + Object.keys(shares).length > 0;
-  if (Object.keys(wanted.ofConsumers).length > 0 && Object.keys(wanted.ofShares).length > 0) {
+  const exists = Object.keys(consumerConfig).length + Object.keys(shares).length > 0;
+  if (Object.keys(wanted.consumerConfig).length > 0 && Object.keys(wanted.shareConfig).length > 0) {
     const refusals = ['spec.config mixes consumer group keys and share group keys, but a group has only one type'];
     return plan(exists, { refusals });
   }
   const resource = { type: 'group' as const, name };
   const steps = [
-    ...settingsStep(resource, { wanted: wanted.ofConsumers, actual: ofConsumers }),
+    ...settingsStep(resource, { wanted: wanted.consumerConfig, actual: consumerConfig }),
     // The API replaces all of them at once.
-    ...settingsStep(resource, { wanted: wanted.ofShares, actual: shares }).map(({ change }) => ({
+    ...settingsStep(resource, { wanted: wanted.shareConfig, actual: shares }).map(({ change }) => ({
       do: 'alterShareGroup' as const,
       group: name,
-      config: shareConfigOf(wanted.ofShares),
+      config: shareConfigOf(wanted.shareConfig),
       change,
     })),
   ];

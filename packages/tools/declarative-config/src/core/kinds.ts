@@ -8,7 +8,7 @@ import { settings } from './fields.js';
 import { shareGroupConfig } from './group.js';
 import { quotaNameOf } from './client-quota.js';
 import type { Field, ObjectField } from './fields.js';
-import { authentication, inOwnFields } from './strimzi.js';
+import { authentication, toNativeFields } from './strimzi.js';
 import { tenantFields } from './tenant.js';
 
 export const API_GROUP = 'barnabas.internal';
@@ -65,7 +65,7 @@ const rule: ObjectField = {
     deny: { type: 'boolean', doc: 'Whether the ACL denies access. Deny takes precedence over allow.' },
   },
   required: ['operation'],
-  among: { names: ['topic', 'group', 'transactionalId', 'cluster'], min: 1 },
+  fieldCount: { names: ['topic', 'group', 'transactionalId', 'cluster'], min: 1 },
 };
 
 const user: ObjectField = {
@@ -98,7 +98,7 @@ const user: ObjectField = {
           doc: 'Whether the user has no password and authenticates with a certificate or token.',
         },
       },
-      among: { names: ['secretKeyRef', 'file', 'env', 'none'], min: 1, max: 1 },
+      fieldCount: { names: ['secretKeyRef', 'file', 'env', 'none'], min: 1, max: 1 },
     },
     groups: {
       type: 'list',
@@ -153,7 +153,7 @@ const schema: ObjectField = {
       doc: 'Compatibility level for new versions. If omitted, it is left unchanged.',
     },
   },
-  among: { names: ['schema', 'file'], min: 1, max: 1 },
+  fieldCount: { names: ['schema', 'file'], min: 1, max: 1 },
 };
 
 const clientQuota: ObjectField = {
@@ -166,7 +166,7 @@ const clientQuota: ObjectField = {
     quotas: settings('Quotas of this entity. Quotas that are not listed are removed.', quotaConfig),
   },
   required: ['quotas'],
-  among: { names: ['user', 'clientId', 'ip'], min: 1 },
+  fieldCount: { names: ['user', 'clientId', 'ip'], min: 1 },
 };
 
 const group: ObjectField = {
@@ -220,7 +220,7 @@ const sqlStatement: ObjectField = {
     statement: { type: 'text', maxLength: 1_000_000, doc: 'Text of the statement.' },
     file: { ...text('Path of the statement file, relative to the document.'), inFilesOnly: true },
   },
-  among: { names: ['statement', 'file'], min: 1, max: 1 },
+  fieldCount: { names: ['statement', 'file'], min: 1, max: 1 },
 };
 
 const TABLE = {
@@ -327,18 +327,18 @@ export function declare(
   metadataName: string,
   spec: unknown = {},
 ): { readonly declaration: Declaration; readonly problems: readonly FieldProblem[] } {
-  const own = isValues(spec) ? inOwnFields(kind.name, spec) : { spec, problems: [] };
+  const own = isValues(spec) ? toNativeFields(kind.name, spec) : { spec, problems: [] };
   const values = isValues(own.spec) ? own.spec : {};
   const problems = [...own.problems, ...checkField(kind.spec, own.spec, ['spec'])];
   const { name: _, ...rest } = values;
   const name = clusterNameOf(kind.name, metadataName, spec);
   if (kind.name === 'User' && isCertified(values)) problems.push(...checkCertified(name ?? '', values));
   if (name !== undefined) return { declaration: { kind: kind.name, name, spec: rest }, problems };
-  const alone = {
+  const ipConflict = {
     path: ['spec', 'ip'],
     text: 'spec.ip cannot be combined with a user or client id; declare their quotas separately',
   };
-  return { declaration: { kind: kind.name, name: metadataName, spec: rest }, problems: [...problems, alone] };
+  return { declaration: { kind: kind.name, name: metadataName, spec: rest }, problems: [...problems, ipConflict] };
 }
 
 /**
@@ -346,7 +346,7 @@ export function declare(
  * name.
  */
 export function clusterNameOf(kind: KindName, metadataName: string, spec: unknown): string | undefined {
-  const values = isValues(spec) ? inOwnFields(kind, spec).spec : {};
+  const values = isValues(spec) ? toNativeFields(kind, spec).spec : {};
   const name = typeof values['name'] === 'string' ? values['name'] : metadataName;
   if (kind === 'ClientQuota') return quotaNameOf(values, metadataName);
   return kind === 'User' && isCertified(values) ? certifiedName(name) : name;

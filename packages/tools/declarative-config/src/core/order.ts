@@ -21,13 +21,13 @@ export const areLinked = (kind: KindName): boolean => USES[kind] !== undefined;
 
 export function inOrder<D extends Declaration>(declared: readonly D[]): readonly D[] {
   return KINDS.flatMap(({ name }) => {
-    const ofKind = declared.filter(({ kind }) => kind === name);
+    const sameKind = declared.filter(({ kind }) => kind === name);
     const uses = USES[name];
-    return uses === undefined ? ofKind : behindThoseUsed(ofKind, uses);
+    return uses === undefined ? sameKind : afterDependencies(sameKind, uses);
   });
 }
 
-function behindThoseUsed<D extends Declaration>(
+function afterDependencies<D extends Declaration>(
   objects: readonly D[],
   usesOf: (declared: Declaration) => (name: string) => boolean,
 ): readonly D[] {

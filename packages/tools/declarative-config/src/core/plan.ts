@@ -51,17 +51,17 @@ export function plan(exists: boolean, parts: Partial<Omit<Plan, 'exists'>> = {})
 
 export type Texts = Readonly<Record<string, string>>;
 
-/** Returns the step that makes a resource's overrides match `wanted`. `spared` keys are kept unless they are wanted. */
+/** Returns the step that makes a resource's overrides match `wanted`. `preserved` keys are kept unless they are wanted. */
 export function settingsStep(
   resource: ConfigResource,
   {
     wanted,
     actual,
-    spared = [],
-  }: { readonly wanted: Texts; readonly actual: Texts; readonly spared?: readonly string[] },
+    preserved = [],
+  }: { readonly wanted: Texts; readonly actual: Texts; readonly preserved?: readonly string[] },
 ): readonly Step[] {
   const set = Object.entries(wanted).filter(([key, value]) => actual[key] !== value);
-  const unset = Object.keys(actual).filter((key) => wanted[key] === undefined && !spared.includes(key));
+  const unset = Object.keys(actual).filter((key) => wanted[key] === undefined && !preserved.includes(key));
   if (set.length + unset.length === 0) return [];
   const ops: readonly AlterConfigOp[] = [
     ...set.map(([key, value]) => ({ key, value })),

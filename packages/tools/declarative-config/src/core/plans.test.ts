@@ -74,7 +74,7 @@ describe('topic plan', () => {
 });
 
 describe('user plan', () => {
-  const nothing: UserState = { mechanisms: [], passwordHolds: undefined, quotas: {}, rules: [] };
+  const nothing: UserState = { mechanisms: [], passwordMatches: undefined, quotas: {}, rules: [] };
   const password = { mechanism: 'SCRAM-SHA-512', value: 'secret' } as const;
   const rule = {
     ...({ resourceType: 'TOPIC', patternType: 'LITERAL', resourceName: 'a', principal: 'User:ann' } as const),
@@ -87,8 +87,8 @@ describe('user plan', () => {
     ['has it', ['SCRAM-SHA-512'], true, 0, 0],
     ['has one that cannot be compared', ['SCRAM-SHA-512'], undefined, 0, 1],
     ['has one for another mechanism', ['SCRAM-SHA-256'], undefined, 1, 0],
-  ] as const)('plans the password of a user that %s', (_, mechanisms, passwordHolds, steps, notes) => {
-    const planned = planUser('ann', { password }, { ...nothing, mechanisms, passwordHolds });
+  ] as const)('plans the password of a user that %s', (_, mechanisms, passwordMatches, steps, notes) => {
+    const planned = planUser('ann', { password }, { ...nothing, mechanisms, passwordMatches });
     expect([planned.steps.length, planned.notes.length]).toEqual([steps, notes]);
     expect(JSON.stringify(changesOf(planned))).not.toContain('secret');
   });

@@ -39,30 +39,30 @@ const loadsOf = (plan: readonly PartitionReplicas[], brokers: readonly PlannedBr
   new Map(brokers.map(({ id }) => [id, plan.filter(({ replicas }) => replicas.includes(id)).length]));
 
 /** Distributes `wanted` items one by one to the emptiest place. Implemented independently of the planner. */
-function dealt(sizes: ReadonlyMap<string, number>, wanted: number): ReadonlyMap<string, number> {
-  const given = new Map([...sizes.keys()].map((home) => [home, 0]));
+function distributeEvenly(sizes: ReadonlyMap<string, number>, wanted: number): ReadonlyMap<string, number> {
+  const given = new Map([...sizes.keys()].map((domain) => [domain, 0]));
   for (let placed = 0; placed < wanted; placed++) {
-    const [home] = [...given]
+    const [domain] = [...given]
       .filter(([name, count]) => count < (sizes.get(name) ?? 0))
       .sort((a, b) => a[1] - b[1])[0] ?? [''];
-    given.set(home, (given.get(home) ?? 0) + 1);
+    given.set(domain, (given.get(domain) ?? 0) + 1);
   }
   return given;
 }
 
-const sizesOf = (homes: readonly string[]): ReadonlyMap<string, number> =>
-  new Map(homes.map((home) => [home, homes.filter((other) => other === home).length]));
+const sizesOf = (domains: readonly string[]): ReadonlyMap<string, number> =>
+  new Map(domains.map((domain) => [domain, domains.filter((other) => other === domain).length]));
 
 /** The lowest possible replica count on the fullest machine and, under that limit, on the fullest rack. */
 function fullest(
   brokers: readonly PlannedBroker[],
   wanted: number,
 ): { readonly machine: number; readonly rack: number } {
-  const machine = Math.max(...dealt(sizesOf(brokers.map(machineOf)), wanted).values());
+  const machine = Math.max(...distributeEvenly(sizesOf(brokers.map(machineOf)), wanted).values());
   const taking = brokers.filter((broker, index) => {
     return brokers.slice(0, index).filter((other) => machineOf(other) === machineOf(broker)).length < machine;
   });
-  return { machine, rack: Math.max(...dealt(sizesOf(taking.map(({ rack }) => rack)), wanted).values()) };
+  return { machine, rack: Math.max(...distributeEvenly(sizesOf(taking.map(({ rack }) => rack)), wanted).values()) };
 }
 
 test('RP1: every partition has the requested number of replicas, on distinct allowed brokers', () => {
@@ -89,10 +89,10 @@ test('RP2: no machine or rack holds more replicas of a partition than necessary'
       const byId = new Map(options.brokers.map((broker) => [broker.id, broker]));
       for (const { replicas } of planReassignment(partitions, options)) {
         const used = replicas.flatMap((id) => byId.get(id) ?? []);
-        const most = (homes: readonly string[]) => Math.max(...sizesOf(homes).values());
+        const max = (domains: readonly string[]) => Math.max(...sizesOf(domains).values());
         const must = fullest(options.brokers, replicas.length);
-        expect(most(used.map(machineOf))).toBeLessThanOrEqual(must.machine);
-        expect(most(used.map(({ rack }) => rack))).toBeLessThanOrEqual(must.rack);
+        expect(max(used.map(machineOf))).toBeLessThanOrEqual(must.machine);
+        expect(max(used.map(({ rack }) => rack))).toBeLessThanOrEqual(must.rack);
       }
     }),
     RUNS,

@@ -137,7 +137,7 @@ class Planner {
 
   #mayMove(draft: Draft, from: number, to: number): boolean {
     const left = { ...draft, replicas: draft.replicas.filter((id) => id !== from) };
-    return !draft.replicas.includes(to) && this.#hasRoom(left, to);
+    return !draft.replicas.includes(to) && this.#hasCapacity(left, to);
   }
 
   #move(draft: Draft, from: number, to: number): void {
@@ -147,13 +147,13 @@ class Planner {
   }
 
   #mayAdd(draft: Draft, id: number): boolean {
-    return this.#racks.has(id) && !draft.replicas.includes(id) && this.#hasRoom(draft, id);
+    return this.#racks.has(id) && !draft.replicas.includes(id) && this.#hasCapacity(draft, id);
   }
 
-  #hasRoom({ replicas, limits }: Draft, id: number): boolean {
-    const isWithin = (homes: ReadonlyMap<number, string>, most: ReadonlyMap<string, number>): boolean => {
-      const home = homes.get(id) ?? '';
-      return replicas.filter((other) => homes.get(other) === home).length < (most.get(home) ?? 0);
+  #hasCapacity({ replicas, limits }: Draft, id: number): boolean {
+    const isWithin = (domains: ReadonlyMap<number, string>, max: ReadonlyMap<string, number>): boolean => {
+      const domain = domains.get(id) ?? '';
+      return replicas.filter((other) => domains.get(other) === domain).length < (max.get(domain) ?? 0);
     };
     return isWithin(this.#machines, limits.machines) && isWithin(this.#racks, limits.racks);
   }
@@ -181,8 +181,8 @@ class Planner {
     if (known !== undefined) return known;
     const machines = levelled(sumsOf([...this.#machines.values()].map((machine) => [machine, 1])), wanted);
     const racks = new Map([...this.#machines].map(([id, machine]) => [machine, this.#racks.get(id) ?? '']));
-    const room = sumsOf([...machines].map(([machine, most]) => [racks.get(machine) ?? '', most]));
-    const limits = { machines, racks: levelled(room, wanted) };
+    const capacity = sumsOf([...machines].map(([machine, max]) => [racks.get(machine) ?? '', max]));
+    const limits = { machines, racks: levelled(capacity, wanted) };
     this.#limits.set(wanted, limits);
     return limits;
   }
@@ -196,10 +196,10 @@ function sumsOf(amounts: readonly (readonly [key: string, amount: number])[]): R
 
 /** Caps the sizes at the lowest level at which their sum still reaches `wanted`. */
 function levelled(sizes: ReadonlyMap<string, number>, wanted: number): ReadonlyMap<string, number> {
-  const room = (level: number) => [...sizes.values()].reduce((sum, size) => sum + Math.min(size, level), 0);
+  const capacity = (level: number) => [...sizes.values()].reduce((sum, size) => sum + Math.min(size, level), 0);
   const highest = Math.max(0, ...sizes.values());
   let level = 0;
-  while (room(level) < wanted && level < highest) level++;
+  while (capacity(level) < wanted && level < highest) level++;
   return new Map([...sizes].map(([key, size]) => [key, Math.min(size, level)]));
 }
 

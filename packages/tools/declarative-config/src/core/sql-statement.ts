@@ -21,12 +21,12 @@ const CREATE = new RegExp(
 const INTO = String.raw`^INSERT\s+INTO\s+(?:${NAME})\s*(?:\([^()]*\)\s*)?`;
 const INSERT = new RegExp(`(${INTO})${String.raw`(WITH\s*\(\s*)?`}`, 'iu');
 const VALUES = new RegExp(`${INTO}VALUES`, 'iu');
-const SHOWN_CHARACTERS = 200;
-const BEGINS_AGAIN =
+const MAX_SHOWN_CHARACTERS = 200;
+const RESTART_NOTE =
   'its query restarts and writes duplicates of the rows already in the topic, unless WITH has from=latest';
-const COMPUTED_ANEW = 'it is recomputed from the records still in its sources, so deleted records no longer count';
+const RECOMPUTE_NOTE = 'it is recomputed from the records still in its sources, so deleted records no longer count';
 
-interface Wanted {
+interface DesiredStatement {
   readonly kind: SqlState['kind'];
   readonly text: string;
 }
@@ -44,7 +44,7 @@ export function planSqlStatement(name: string, { statement }: SqlStatementSpec, 
   const hasQuery = kind === 'QUERY' || /\bAS\s+(\(\s*)*SELECT\b/i.test(text);
   return plan(true, {
     steps: [{ do: 'runSql', sql: `${ended}${sql}`, change: difference(before, after) }],
-    notes: hasQuery ? [kind === 'TABLE' ? COMPUTED_ANEW : BEGINS_AGAIN] : [],
+    notes: hasQuery ? [kind === 'TABLE' ? RECOMPUTE_NOTE : RESTART_NOTE] : [],
   });
 }
 
@@ -69,7 +69,7 @@ const removalOf = (name: string, { kind }: SqlState): string =>
   kind === 'QUERY' ? `TERMINATE ${quoted(name)}` : `DROP ${kind} ${quoted(name)}`;
 
 /** Returns the statement to execute, or the reason why it is not valid for this name. */
-function read(name: string, statement: string): Wanted | string {
+function read(name: string, statement: string): DesiredStatement | string {
   const text = statement.trim().replace(/[;\s]+$/, '');
   if (partsOf(text).some((part, at) => at % 2 === 0 && part.includes(';')))
     return 'spec.statement contains several statements; declare each as a separate object';
@@ -118,5 +118,5 @@ function difference(before: string, after: string): string {
 
 function shortened(text: string): string {
   if (text === '') return 'nothing';
-  return text.length > SHOWN_CHARACTERS ? `${text.slice(0, SHOWN_CHARACTERS)}…` : text;
+  return text.length > MAX_SHOWN_CHARACTERS ? `${text.slice(0, MAX_SHOWN_CHARACTERS)}…` : text;
 }

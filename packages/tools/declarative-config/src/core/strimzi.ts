@@ -7,7 +7,7 @@ import { checkField, isValues } from './check-fields.js';
 import type { FieldProblem, Values } from './check-fields.js';
 import type { Field, ObjectField } from './fields.js';
 
-interface Words {
+interface StrimziMapping {
   readonly fields: ObjectField['fields'];
   /** Converts validated Strimzi fields to native fields. Fields that were not given are undefined. */
   readonly translate: (given: Values) => Values;
@@ -119,7 +119,7 @@ function ruleOf({ type, resource: { type: kind, name = '*', patternType }, opera
   };
 }
 
-const WORDS: Readonly<Record<string, Words>> = {
+const STRIMZI_MAPPINGS: Readonly<Record<string, StrimziMapping>> = {
   Topic: {
     fields: {
       topicName: text('Topic name in the cluster. Equivalent to spec.name.'),
@@ -162,13 +162,13 @@ const WORDS: Readonly<Record<string, Words>> = {
 };
 
 /** Returns the Strimzi fields that a kind accepts in addition to its own. */
-export const furtherFields = (kind: string): ObjectField['fields'] => WORDS[kind]?.fields ?? {};
+export const strimziFields = (kind: string): ObjectField['fields'] => STRIMZI_MAPPINGS[kind]?.fields ?? {};
 
-export function inOwnFields(
+export function toNativeFields(
   kind: string,
   spec: Values,
 ): { readonly spec: Values; readonly problems: readonly FieldProblem[] } {
-  const words = WORDS[kind];
+  const words = STRIMZI_MAPPINGS[kind];
   const given = Object.entries(spec).filter(([name]) => Object.hasOwn(words?.fields ?? {}, name));
   if (words === undefined || given.length === 0) return { spec, problems: [] };
   const rest = Object.fromEntries(Object.entries(spec).filter((entry) => !given.some(([name]) => name === entry[0])));
@@ -177,11 +177,11 @@ export function inOwnFields(
   const own = Object.entries(words.translate(Object.fromEntries(given))).filter(([, value]) => value !== undefined);
   // A connector's fields translate into keys of its configuration.
   const isConnector = kind === 'Connector';
-  const among = isConnector ? (rest['config'] ?? {}) : rest;
-  if (!isValues(among)) return { spec: rest, problems };
-  const twice = own.filter(([name]) => among[name] !== undefined).map(([name]) => name);
+  const fieldCount = isConnector ? (rest['config'] ?? {}) : rest;
+  if (!isValues(fieldCount)) return { spec: rest, problems };
+  const twice = own.filter(([name]) => fieldCount[name] !== undefined).map(([name]) => name);
   const place = isConnector ? 'spec.config' : 'spec';
-  const all = { ...among, ...Object.fromEntries(own) };
+  const all = { ...fieldCount, ...Object.fromEntries(own) };
   return {
     spec: isConnector ? { ...rest, config: all } : all,
     problems: twice.map((name) => ({ path: ['spec'], text: `${place} already sets ${name}; specify it only once` })),

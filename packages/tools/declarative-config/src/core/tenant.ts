@@ -67,14 +67,14 @@ export function planTenant(name: string, { prefix, users, limits, quotas }: Tena
     ),
     ...quotas,
   };
-  const spared = [
+  const preserved = [
     ...(own === undefined ? ['prefix'] : []),
     ...(users === undefined ? ['users'] : []),
     ...(limits === undefined ? Object.values(LIMITS) : []),
     ...(quotas === undefined ? Object.keys(callerQuotas) : []),
   ];
   const texts = settingsAsTexts(tenantConfig, wanted);
-  return plan(exists, { steps: settingsStep({ type: 'tenant', name }, { wanted: texts, actual, spared }) });
+  return plan(exists, { steps: settingsStep({ type: 'tenant', name }, { wanted: texts, actual, preserved }) });
 }
 
 /** Plans the deletion of a tenant. Its topics are kept. */

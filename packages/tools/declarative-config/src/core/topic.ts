@@ -29,7 +29,7 @@ export interface TopicState {
 }
 
 /** Keys that reassignments set and remove. */
-const OF_REASSIGNMENTS = ['leader.replication.throttled.replicas', 'follower.replication.throttled.replicas'];
+const REASSIGNMENT_THROTTLE_KEYS = ['leader.replication.throttled.replicas', 'follower.replication.throttled.replicas'];
 
 export function planTopic(name: string, spec: TopicSpec, state: TopicState | undefined): Plan {
   const config = spec.config === undefined ? undefined : settingsAsTexts(topicConfig, spec.config);
@@ -56,7 +56,7 @@ export function planTopic(name: string, spec: TopicSpec, state: TopicState | und
   const altered =
     config === undefined
       ? []
-      : settingsStep({ type: 'topic', name }, { wanted: config, actual: state.config, spared: OF_REASSIGNMENTS });
+      : settingsStep({ type: 'topic', name }, { wanted: config, actual: state.config, preserved: REASSIGNMENT_THROTTLE_KEYS });
   const refusals = refusalsOf(spec, state);
   const moved = refusals.length > 0 || replicationFactor === undefined ? [] : moves(name, replicationFactor, state);
   // Move replicas first, so that new partitions get the new replication factor.
@@ -73,8 +73,8 @@ function refusalsOf({ partitions, replicationFactor = 0 }: TopicSpec, state: Top
   }
   const { brokers } = state;
   if (brokers !== undefined && brokers.length < replicationFactor) {
-    const there = brokers.length === 1 ? 'there is 1' : `there are ${brokers.length}`;
-    refusals.push(`spec.replicationFactor is ${replicationFactor}, which requires that many brokers, but ${there}`);
+    const available = brokers.length === 1 ? 'there is 1' : `there are ${brokers.length}`;
+    refusals.push(`spec.replicationFactor is ${replicationFactor}, which requires that many brokers, but ${available}`);
   }
   return refusals;
 }

@@ -5,7 +5,7 @@ import type { AccessRule } from '@barnabas/metadata/acls';
 import { quotaConfig } from '@barnabas/metadata';
 import { quotaPath } from '@barnabas/protocol';
 import { byKey, ruleText, rulesOf } from './access-rules.js';
-import type { RuleWords } from './access-rules.js';
+import type { AclSpec } from './access-rules.js';
 import { settingsAsTexts } from './check-fields.js';
 import type { Values } from './check-fields.js';
 import { plan, settingsStep } from './plan.js';
@@ -16,14 +16,14 @@ export interface UserSpec {
   readonly password?: { readonly mechanism: Mechanism; readonly value: string };
   readonly groups?: readonly string[];
   readonly quotas?: Values;
-  readonly acls?: readonly RuleWords[];
+  readonly acls?: readonly AclSpec[];
 }
 
 export interface UserState {
   /** The mechanisms for which the user has credentials. */
   readonly mechanisms: readonly Mechanism[];
   /** Whether the declared password is the current one, or undefined if the listener cannot verify it. */
-  readonly passwordHolds: boolean | undefined;
+  readonly passwordMatches: boolean | undefined;
   /** Absent if the user has none. */
   readonly groups?: readonly string[] | undefined;
   readonly quotas: Texts;
@@ -37,10 +37,10 @@ export function planUser(name: string, spec: UserSpec, state: UserState): Plan {
   const exists = state.mechanisms.length + groups.length + state.rules.length + Object.keys(state.quotas).length > 0;
   const { password } = spec;
   const hasCredential = password !== undefined && state.mechanisms.includes(password.mechanism);
-  const isUnknown = hasCredential && state.passwordHolds === undefined;
+  const isUnknown = hasCredential && state.passwordMatches === undefined;
   const quotas = spec.quotas === undefined ? undefined : settingsAsTexts(quotaConfig, spec.quotas);
   const steps: readonly Step[] = [
-    ...(password === undefined || (hasCredential && state.passwordHolds !== false)
+    ...(password === undefined || (hasCredential && state.passwordMatches !== false)
       ? []
       : [
           {
@@ -74,7 +74,7 @@ function groupsStep(name: string, declared: readonly string[], actual: readonly 
   return [{ do: 'alterConfigs', resource: { type: 'user', name }, ops: [op], change }];
 }
 
-function rulesStep(name: string, words: readonly RuleWords[], actual: readonly AccessRule[]): readonly Step[] {
+function rulesStep(name: string, words: readonly AclSpec[], actual: readonly AccessRule[]): readonly Step[] {
   const wanted = byKey(words.flatMap((one) => rulesOf(principalOf(name), one, (problem) => new Error(problem))));
   const present = byKey(actual);
   const added = [...wanted].filter(([key, { allow }]) => present.get(key)?.allow !== allow);

@@ -4,15 +4,15 @@
  */
 
 /** The health of an object. It is healthy if `problem` is undefined. */
-export interface Works {
+export interface Health {
   readonly problem?: { readonly reason: string; readonly message: string };
   /** Noteworthy state that is not a problem. */
   readonly note?: string;
   /** Fields of the status. */
-  readonly shown: Readonly<Record<string, unknown>>;
+  readonly statusFields: Readonly<Record<string, unknown>>;
 }
 
-export const WORKS: Works = { shown: {} };
+export const HEALTHY: Health = { statusFields: {} };
 
 /** A connector's or task's state, in Kafka Connect format. */
 export interface ConnectorRun {
@@ -34,11 +34,11 @@ const FAILED = 'FAILED';
 const MAX_TRACE_LENGTH = 1_000;
 
 /** `lag` is the number of records that a sink has not consumed yet. */
-export function connectorWorks({ connector, tasks }: ConnectorRun, lag: number | undefined): Works {
-  const shown = {
+export function connectorHealth({ connector, tasks }: ConnectorRun, lag: number | undefined): Health {
+  const statusFields = {
     connectorStatus: {
-      connector: shownRun(connector),
-      tasks: tasks.map(({ id, ...run }) => ({ id, ...shownRun(run) })),
+      connector: taskStatus(connector),
+      tasks: tasks.map(({ id, ...run }) => ({ id, ...taskStatus(run) })),
     },
     ...(lag === undefined ? {} : { lag }),
   };
@@ -46,26 +46,26 @@ export function connectorWorks({ connector, tasks }: ConnectorRun, lag: number |
   const [first] = failed;
   if (first !== undefined) {
     const which = `task ${failed.map(({ id }) => id).join(', ')}`;
-    return { shown, problem: { reason: 'TaskFailed', message: `${which} of ${tasks.length} failed: ${whyOf(first)}` } };
+    return { statusFields, problem: { reason: 'TaskFailed', message: `${which} of ${tasks.length} failed: ${failureCause(first)}` } };
   }
   if (connector.state === FAILED) {
-    return { shown, problem: { reason: 'ConnectorFailed', message: `the connector failed: ${whyOf(connector)}` } };
+    return { statusFields, problem: { reason: 'ConnectorFailed', message: `the connector failed: ${failureCause(connector)}` } };
   }
   if (connector.state === 'PAUSED' || connector.state === 'STOPPED') {
-    return { shown, note: `the connector is ${connector.state.toLowerCase()}` };
+    return { statusFields, note: `the connector is ${connector.state.toLowerCase()}` };
   }
   const waiting = tasks.find(({ state }) => state !== 'RUNNING') ?? (tasks.length === 0 ? connector : undefined);
-  if (waiting === undefined) return { shown };
-  return { shown, problem: { reason: 'Starting', message: 'not all tasks of the connector are running yet' } };
+  if (waiting === undefined) return { statusFields };
+  return { statusFields, problem: { reason: 'Starting', message: 'not all tasks of the connector are running yet' } };
 }
 
-function shownRun({ state, worker_id, trace, restart_at }: TaskRun): object {
+function taskStatus({ state, worker_id, trace, restart_at }: TaskRun): object {
   const fields = { state, worker_id, trace: trace?.slice(0, MAX_TRACE_LENGTH), restart_at };
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 }
 
 /** Uses only the first line of the trace; the rest is the stack. */
-function whyOf({ trace = 'the workers reported no cause', restart_at: restartsAt }: TaskRun): string {
+function failureCause({ trace = 'the workers reported no cause', restart_at: restartsAt }: TaskRun): string {
   const [line = ''] = trace.slice(0, MAX_TRACE_LENGTH).split('\n');
   return restartsAt === undefined ? line : `${line}; it restarts at ${restartsAt}`;
 }
@@ -77,15 +77,15 @@ export interface MirrorRun {
   readonly problems: readonly string[];
 }
 
-export function mirrorWorks({ coordinatorId, sourceClusterId, problems }: MirrorRun, lag: number | undefined): Works {
-  const shown = {
+export function mirrorHealth({ coordinatorId, sourceClusterId, problems }: MirrorRun, lag: number | undefined): Health {
+  const statusFields = {
     ...(sourceClusterId === '' ? {} : { sourceClusterId }),
     ...(lag === undefined ? {} : { lag }),
   };
   const [first] = problems;
-  if (first !== undefined) return { shown, problem: { reason: 'SourceFailed', message: problems.join('; ') } };
-  if (coordinatorId !== -1 && sourceClusterId !== '') return { shown };
-  return { shown, problem: { reason: 'Starting', message: 'the source cluster has not responded yet' } };
+  if (first !== undefined) return { statusFields, problem: { reason: 'SourceFailed', message: problems.join('; ') } };
+  if (coordinatorId !== -1 && sourceClusterId !== '') return { statusFields };
+  return { statusFields, problem: { reason: 'Starting', message: 'the source cluster has not responded yet' } };
 }
 
 export interface TopicRun {
@@ -93,10 +93,10 @@ export interface TopicRun {
   readonly partitions: readonly { readonly partition: number; readonly leader: number }[];
 }
 
-export function topicWorks({ topicId, partitions }: TopicRun): Works {
+export function topicHealth({ topicId, partitions }: TopicRun): Health {
   const offline = partitions.filter(({ leader }) => leader === -1).map(({ partition }) => partition);
-  if (offline.length === 0) return { shown: { topicId } };
+  if (offline.length === 0) return { statusFields: { topicId } };
   const which = `${offline.slice(0, 10).join(', ')}${offline.length > 10 ? ', …' : ''}`;
   const message = `${offline.length} of ${partitions.length} partitions have no leader: ${which}`;
-  return { shown: { topicId }, problem: { reason: 'Offline', message } };
+  return { statusFields: { topicId }, problem: { reason: 'Offline', message } };
 }

@@ -10,7 +10,7 @@ import type { Document } from 'yaml';
 import { API_GROUP, API_VERSION, KINDS, declare, isValues, kindOf } from '../core/index.js';
 import type { Declaration, KindName, Path, Values } from '../core/index.js';
 
-export interface DeclaredHere extends Declaration {
+export interface LocatedDeclaration extends Declaration {
   /** FILE:LINE. */
   readonly where: string;
   readonly file: string;
@@ -24,7 +24,7 @@ export interface DocumentProblem {
 }
 
 export interface ReadDocuments {
-  readonly declared: readonly DeclaredHere[];
+  readonly declared: readonly LocatedDeclaration[];
   readonly problems: readonly DocumentProblem[];
   /** By name, then by key. */
   readonly secrets: ReadonlyMap<string, ReadonlyMap<string, string>>;
@@ -52,7 +52,7 @@ interface Place {
 }
 
 class Reader implements ReadDocuments {
-  readonly declared: DeclaredHere[] = [];
+  readonly declared: LocatedDeclaration[] = [];
   readonly problems: DocumentProblem[] = [];
   readonly secrets = new Map<string, ReadonlyMap<string, string>>();
   readonly others: string[] = [];
@@ -99,24 +99,24 @@ class Reader implements ReadDocuments {
   }
 
   #object(file: string, value: unknown, base: Path, place: Place): void {
-    const refuse = (text: string, path: Path = []) =>
+    const invalid = (text: string, path: Path = []) =>
       this.problems.push({ where: place.whereOf([...base, ...path]), object: titleOf(value), text });
     if (!isValues(value)) {
-      refuse('a document must have apiVersion, kind, metadata and spec');
+      invalid('a document must have apiVersion, kind, metadata and spec');
       return;
     }
     const connector = connectorIn(value);
     if (connector !== undefined) {
       const { name, spec, above } = connector;
-      if (name === undefined) return void refuse('name is missing');
+      if (name === undefined) return void invalid('name is missing');
       const inner = isValues(spec['config']) ? (spec['config']['name'] ?? name) : name;
-      if (inner !== name) return void refuse(`name is ${name}, but config.name is ${String(inner)}`);
+      if (inner !== name) return void invalid(`name is ${name}, but config.name is ${String(inner)}`);
       this.#declare(file, 'Connector', name, { spec, base, above }, place);
       return;
     }
     const { apiVersion, kind, metadata, spec, ...rest } = value;
     if (typeof apiVersion !== 'string' || typeof kind !== 'string') {
-      refuse(
+      invalid(
         `apiVersion and kind are missing; start the document with "apiVersion: ${API_VERSION}" and a kind, such as "kind: Topic"`,
       );
       return;
@@ -132,14 +132,14 @@ class Reader implements ReadDocuments {
       return;
     }
     if (apiVersion !== API_VERSION)
-      return void refuse(`unsupported apiVersion ${apiVersion}; use ${API_VERSION}`, ['apiVersion']);
+      return void invalid(`unsupported apiVersion ${apiVersion}; use ${API_VERSION}`, ['apiVersion']);
     const known = kindOf(kind);
     const kinds = KINDS.map((one) => one.name).join(', ');
-    if (known === undefined) return void refuse(`unknown kind ${kind}; valid kinds are ${kinds}`, ['kind']);
-    if (typeof name !== 'string' || name === '') return void refuse('metadata.name is missing', ['metadata']);
+    if (known === undefined) return void invalid(`unknown kind ${kind}; valid kinds are ${kinds}`, ['kind']);
+    if (typeof name !== 'string' || name === '') return void invalid('metadata.name is missing', ['metadata']);
     // Allow `status`: the operator writes it, and `kubectl get -o yaml` prints it.
     const [extra] = Object.keys(rest).filter((key) => key !== 'status');
-    if (extra !== undefined) refuse(`unknown field ${extra}; valid fields are metadata and spec`, [extra]);
+    if (extra !== undefined) invalid(`unknown field ${extra}; valid fields are metadata and spec`, [extra]);
     if (extra === undefined) this.#declare(file, known.name, name, { spec: spec ?? {}, base, above: 0 }, place);
   }
 

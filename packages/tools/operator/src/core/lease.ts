@@ -24,13 +24,13 @@ export function seeLease(before: SeenLease | undefined, spec: LeaseSpec, now: nu
   return before !== undefined && isSame ? before : { spec, since: now };
 }
 
-export function mayTake({ spec, since }: SeenLease, identity: string, now: number): boolean {
+export function canAcquire({ spec, since }: SeenLease, identity: string, now: number): boolean {
   const { holderIdentity = '', leaseDurationSeconds = 0 } = spec;
   return holderIdentity === '' || holderIdentity === identity || now - since > leaseDurationSeconds * 1_000;
 }
 
 /** The lease as its holder writes it. `time` is RFC 3339 with microseconds. */
-export function takenLease(
+export function acquiredLease(
   before: LeaseSpec,
   { identity, seconds, time }: { readonly identity: string; readonly seconds: number; readonly time: string },
 ): LeaseSpec {

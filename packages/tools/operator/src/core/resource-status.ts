@@ -39,24 +39,24 @@ interface Condition {
 }
 
 /** Whether the cluster matches the resource. */
-export interface Verdict {
+export interface Readiness {
   readonly isReady: boolean;
   readonly reason: string;
   readonly message: string;
   readonly secret?: string;
   /** Additional status fields. If undefined, the existing ones are kept. */
-  readonly shown?: Readonly<Record<string, unknown>>;
+  readonly statusFields?: Readonly<Record<string, unknown>>;
 }
 
 /** Returns the status change as a merge patch, or undefined if the status is current. `now` is RFC 3339. */
-export function nextStatus({ metadata, status }: Resource, verdict: Verdict, now: string): ResourceStatus | undefined {
+export function nextStatus({ metadata, status }: Resource, readiness: Readiness, now: string): ResourceStatus | undefined {
   const { generation = 0 } = metadata;
   const before = status?.conditions?.find(({ type }) => type === 'Ready');
-  const value = verdict.isReady ? 'True' : 'False';
-  const { reason, message, secret, shown } = verdict;
-  const { observedGeneration, conditions: _, name: __, ...shownBefore } = status ?? {};
-  const shownNow: Readonly<Record<string, unknown>> = {
-    ...(shown ?? shownBefore),
+  const value = readiness.isReady ? 'True' : 'False';
+  const { reason, message, secret, statusFields } = readiness;
+  const { observedGeneration, conditions: _, name: __, ...previousFields } = status ?? {};
+  const currentFields: Readonly<Record<string, unknown>> = {
+    ...(statusFields ?? previousFields),
     ...(secret === undefined ? {} : { secret }),
   };
   const isSame =
@@ -64,7 +64,7 @@ export function nextStatus({ metadata, status }: Resource, verdict: Verdict, now
     before.reason === reason &&
     before.message === message &&
     observedGeneration === generation &&
-    isEqual(shownBefore, shownNow);
+    isEqual(previousFields, currentFields);
   if (isSame) return undefined;
   const ready: Condition = {
     type: 'Ready',
@@ -75,12 +75,12 @@ export function nextStatus({ metadata, status }: Resource, verdict: Verdict, now
     // The time of the last transition, not of the last check.
     lastTransitionTime: before?.status === value ? before.lastTransitionTime : now,
   };
-  const gone = Object.keys(shownBefore).filter((key) => shownNow[key] === undefined);
+  const gone = Object.keys(previousFields).filter((key) => currentFields[key] === undefined);
   return {
     observedGeneration: generation,
     conditions: [ready],
     ...Object.fromEntries(gone.map((key) => [key, null])),
-    ...shownNow,
+    ...currentFields,
   };
 }
 
@@ -93,7 +93,7 @@ function isEqual(one: unknown, other: unknown): boolean {
 }
 
 /** Whether a change requires reconciliation. The operator's own status updates do not. */
-export function isNews(before: Resource | undefined, { metadata }: Resource): boolean {
+export function needsReconcile(before: Resource | undefined, { metadata }: Resource): boolean {
   return (
     before === undefined ||
     before.metadata.uid !== metadata.uid ||
@@ -111,6 +111,6 @@ export function oldestOf(resources: readonly [Resource, ...Resource[]]): Resourc
 /**
  * Returns the object that a resource manages: the one first created for it, regardless of later changes to the spec.
  */
-export function standsFor(kind: KindName, { metadata, spec, status }: Resource): string | undefined {
+export function managedObjectName(kind: KindName, { metadata, spec, status }: Resource): string | undefined {
   return status?.name ?? clusterNameOf(kind, metadata.name, spec);
 }

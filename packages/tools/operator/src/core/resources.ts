@@ -1,8 +1,8 @@
 /**
  * Defines each kind as a Kubernetes custom resource, from the same field definitions that `apply` validates against.
  */
-import { API_GROUP, KINDS, furtherFields } from '@barnabas/state/core';
-import type { Among, Field, Kind, KindName, ObjectField } from '@barnabas/state/core';
+import { API_GROUP, KINDS, strimziFields } from '@barnabas/state/core';
+import type { FieldCountLimit, Field, Kind, KindName, ObjectField } from '@barnabas/state/core';
 
 type Schema = Readonly<Record<string, unknown>>;
 
@@ -55,7 +55,7 @@ function versionOf({ name: kind, doc, spec, columns }: Kind): Schema {
         description: doc,
         properties: { spec: specSchema(kind, spec), status: STATUS },
         // Without a spec, its validation rules would not be evaluated.
-        ...(spec.among === undefined ? {} : { required: ['spec'] }),
+        ...(spec.fieldCount === undefined ? {} : { required: ['spec'] }),
         'x-kubernetes-validations': [sameRule(spec, kind === 'Topic')],
       },
     },
@@ -64,7 +64,7 @@ function versionOf({ name: kind, doc, spec, columns }: Kind): Schema {
 
 /** Accepts both the native fields and Strimzi's. */
 function specSchema(kind: KindName, spec: ObjectField): Schema {
-  const schema = schemaOf({ ...spec, fields: { ...spec.fields, ...furtherFields(kind) } });
+  const schema = schemaOf({ ...spec, fields: { ...spec.fields, ...strimziFields(kind) } });
   if (kind !== 'Connector') return schema;
   // The connector class may be given either as a field or in the configuration.
   const { required: _, ...open } = schema;
@@ -78,7 +78,7 @@ function specSchema(kind: KindName, spec: ObjectField): Schema {
  * Forbids renaming, which would orphan the object (a user with its password, say). A ClientQuota is named by its
  * entity.
  */
-function sameRule({ fields, among }: ObjectField, isTopic: boolean): object {
+function sameRule({ fields, fieldCount }: ObjectField, isTopic: boolean): object {
   if (fields['name'] !== undefined) {
     const given = ['name', ...(isTopic ? ['topicName'] : [])];
     const nameOf = (one: string) => {
@@ -89,7 +89,7 @@ function sameRule({ fields, among }: ObjectField, isTopic: boolean): object {
       'spec.name cannot be changed, because the existing object would be orphaned. Delete this resource and create another.';
     return { rule: `${nameOf('self')} == ${nameOf('oldSelf')}`, message };
   }
-  const names = among?.names ?? [];
+  const names = fieldCount?.names ?? [];
   const isSame = (name: string) =>
     `has(self.spec.${name}) == has(oldSelf.spec.${name}) && (!has(self.spec.${name}) || self.spec.${name} == oldSelf.spec.${name})`;
   const message = `${names.join(', ')} cannot be changed, because the existing quotas would be orphaned. Delete this resource and create another.`;
@@ -187,9 +187,9 @@ function schemaOf(field: Field): Schema {
   }
 }
 
-function objectSchema({ doc, fields, required = [], among }: ObjectField): Schema {
+function objectSchema({ doc, fields, required = [], fieldCount }: ObjectField): Schema {
   const served = Object.entries(fields).filter(([, { inFilesOnly }]) => inFilesOnly !== true);
-  const rules = among === undefined ? [] : rulesOf(among, new Set(served.map(([name]) => name)));
+  const rules = fieldCount === undefined ? [] : rulesOf(fieldCount, new Set(served.map(([name]) => name)));
   return {
     type: 'object',
     description: doc,
@@ -199,12 +199,12 @@ function objectSchema({ doc, fields, required = [], among }: ObjectField): Schem
   };
 }
 
-function rulesOf({ names, min, max }: Among, served: ReadonlySet<string>): readonly object[] {
-  const here = names.filter((name) => served.has(name));
-  const count = `[${here.map((name) => `has(self.${name})`).join(', ')}].filter(given, given).size()`;
+function rulesOf({ names, min, max }: FieldCountLimit, served: ReadonlySet<string>): readonly object[] {
+  const servedNames = names.filter((name) => served.has(name));
+  const count = `[${servedNames.map((name) => `has(self.${name})`).join(', ')}].filter(given, given).size()`;
   const range = max === undefined ? `${count} >= ${min}` : min === max ? `${count} == ${max}` : `${count} <= ${max}`;
   const wanted = max === undefined ? 'at least one' : min === max ? 'one' : 'at most one';
-  return [{ rule: range, message: `must have ${wanted} of ${here.join(', ')}` }];
+  return [{ rule: range, message: `must have ${wanted} of ${servedNames.join(', ')}` }];
 }
 
 /** Matching ignores case, and accepts `-` or nothing in place of `_`. */
