@@ -36,7 +36,7 @@ export const suites = {
     restarts: ['a rolling restart of all nodes under load', program('faults/chaos/restarts')],
     'exactly-once': ['a transactional pipeline under faults', program('faults/exactly-once/main')],
     groups: ['consumer groups under faults', program('faults/groups/main')],
-    rolling: ["a rolling restart of a group's members", program('faults/groups/rolling')],
+    rolling: ["a rolling restart of a group's members", program('faults/groups/rolling-restart')],
     queues: ['share groups while workers and brokers are killed', program('faults/queues/main')],
     streams: ['a streams application while instances are killed', program('faults/streams/main')],
     connect: ['Connect while workers are killed', program('faults/connect/main')],
@@ -70,11 +70,11 @@ export const suites = {
     'bench:streams': ['the streams library compared with Kafka Streams', program('bench/streams/main')],
     'bench:client-costs': [
       'what a filter saves, and the Python queue worker beside the TypeScript one',
-      program('conformance/costs'),
+      program('conformance/cost-comparisons'),
     ],
     'bench:clients': ['throughput of the Go and Python libraries', program('conformance/throughput')],
     failover: ['time until writes resume after a broker is lost', program('faults/chaos/failover')],
     disks: ['sync rate of file systems', program('bench/disks')],
-    'queues:waiting': ['coordinator load time with many delayed records', program('faults/queues/waiting')],
+    'queues:waiting': ['coordinator load time with many delayed records', program('faults/queues/delayed-records')],
   },
 };

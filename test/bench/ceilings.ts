@@ -6,7 +6,7 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs/promises';
 import path from 'node:path';
-import { openLevelStore } from './level.js';
+import { openLevelStore } from './leveldb.js';
 import { noise, timed } from './measure.js';
 import { rawClient } from './raw-grpc.js';
 

@@ -9,7 +9,7 @@ import { performance } from 'node:perf_hooks';
 import { BarnabasClient } from '@barnabas/client';
 import { KEYS, readResponse, writeRequest } from '@barnabas/kafka/messages';
 import { BatchBuilder, KafkaReader, KafkaWriter } from '@barnabas/protocol';
-import { RawKafkaClient, toWrite } from '../compatibility/kafka-programs/answers/asker.js';
+import { RawKafkaClient, toWrite } from '../compatibility/kafka-programs/responses/raw-kafka-client.js';
 import { reserveRange } from '../support/ports.js';
 import { Server } from '../support/server.js';
 import { cpuSeconds, median, noise } from './measure.js';

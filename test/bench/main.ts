@@ -16,7 +16,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { benchConditions } from './conditions-rows.js';
+import { benchConditions } from './conditional-append-rows.js';
 import { benchController } from './controller-rows.js';
 import { benchCores } from './cores-rows.js';
 import { benchGroups } from './groups-rows.js';

@@ -8,7 +8,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ProcessCluster, CLIENTS } from '../support/process-cluster.js';
-import { Line } from '../faults/mirrors/line.js';
+import { Line } from '../faults/mirrors/wan-link.js';
 import { Site } from '../faults/mirrors/site.js';
 import { Server } from '../support/server.js';
 import { cpuSeconds, MiB, timed } from './measure.js';

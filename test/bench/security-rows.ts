@@ -99,7 +99,11 @@ async function against({ rows, bytes, scale, directory }: Bench, comparison: Com
     }
   }
   const ratio = (of: (round: Round) => number) => median(rounds.map(([plain, other]) => of(other) / of(plain)));
-  const [written, read, cpu] = [ratio((round) => round.written), ratio((round) => round.read), ratio((round) => round.cpu)];
+  const [written, read, cpu] = [
+    ratio((round) => round.written),
+    ratio((round) => round.read),
+    ratio((round) => round.cpu),
+  ];
   rows.add({
     name: `1 KiB records written with ${name}`,
     value: median(rounds.map(([, other]) => other.written)),

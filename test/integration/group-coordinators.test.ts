@@ -102,7 +102,9 @@ async function committed(groupId: string): Promise<number[]> {
 }
 
 const beat = (request: Partial<v1.ConsumerGroupHeartbeatRequest>) =>
-  query((client) => client.consumerGroupHeartbeat(v1.ConsumerGroupHeartbeatRequest.create({ groupId: 'g', ...request })));
+  query((client) =>
+    client.consumerGroupHeartbeat(v1.ConsumerGroupHeartbeatRequest.create({ groupId: 'g', ...request })),
+  );
 
 const joining = (memberId: string, change: Partial<v1.ConsumerGroupHeartbeatRequest> = {}) =>
   beat({

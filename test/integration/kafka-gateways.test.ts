@@ -46,7 +46,10 @@ async function connected<One extends Pick<Admin, 'connect' | 'disconnect'>>(one:
 }
 
 /** Sends every request to this gateway, whichever broker the client chooses. */
-async function asked<Answer>(gateway: Pick<Gateway, 'port'>, request: (admin: Admin) => Promise<Answer>): Promise<Answer> {
+async function asked<Answer>(
+  gateway: Pick<Gateway, 'port'>,
+  request: (admin: Admin) => Promise<Answer>,
+): Promise<Answer> {
   const socketFactory: ISocketFactory = ({ onConnect }) => connect(gateway.port, '127.0.0.1', onConnect);
   const admin = kafkaAt(gateway, { socketFactory }).admin();
   await admin.connect();

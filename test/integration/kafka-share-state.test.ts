@@ -1,7 +1,7 @@
 /** Kafka's share state requests (API keys 83 to 87) read and write the same state that the group's consumers use. */
 import type { BarnabasClient, QueueRecord } from '@barnabas/client';
 import { v1 } from '@barnabas/protocol';
-import { RawKafkaClient } from '../compatibility/kafka-programs/answers/asker.js';
+import { RawKafkaClient } from '../compatibility/kafka-programs/responses/raw-kafka-client.js';
 import { reservePorts, Nodes } from '../support/nodes.js';
 
 const nodes = new Nodes();
@@ -26,7 +26,8 @@ const batch = (firstOffset: number, lastOffset: number, deliveryState: number, d
   return { firstOffset, lastOffset, deliveryState, deliveryCount };
 };
 const write = async (startOffset: number, ...stateBatches: ReturnType<typeof batch>[]) =>
-  (await kafkaClient.ask('writeShareGroupState', of({ startOffset, stateBatches }))).results[0]?.partitions[0]?.errorCode;
+  (await kafkaClient.ask('writeShareGroupState', of({ startOffset, stateBatches }))).results[0]?.partitions[0]
+    ?.errorCode;
 
 test('share consumers resume from written share state, and their progress can be read back', async () => {
   const queue = client.queue('jobs');

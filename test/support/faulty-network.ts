@@ -7,8 +7,8 @@
  */
 import { createServer, connect } from 'node:net';
 import type { AddressInfo, Server, Socket } from 'node:net';
-import { Flow, Link } from './link.js';
-import type { LinkTime } from './link.js';
+import { Flow, Link } from './network-link.js';
+import type { LinkTime } from './network-link.js';
 
 export interface FaultyNetworkOptions extends LinkTime {
   /** The name of the node at the other end of an accepted connection. */

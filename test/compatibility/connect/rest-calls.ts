@@ -1,5 +1,5 @@
 /**
- * A sequence of Connect REST calls, the same for Apache Kafka Connect and for Barnabas. kafka-answers.json has the
+ * A sequence of Connect REST calls, the same for Apache Kafka Connect and for Barnabas. kafka-responses.json has the
  * responses of Kafka Connect 4.4.0, and connect.integration.test.ts compares ours with them.
  *
  * Both have two connectors: demo.DemoSource (keys topic, password, limit, fail; each task writes lines, and fails if
@@ -200,4 +200,4 @@ function parsed(text: string): unknown {
 }
 
 export const kafkaResponses = (): readonly RestResponse[] =>
-  JSON.parse(readFileSync(path.join(__dirname, 'kafka-answers.json'), 'utf8')) as readonly RestResponse[];
+  JSON.parse(readFileSync(path.join(__dirname, 'kafka-responses.json'), 'utf8')) as readonly RestResponse[];

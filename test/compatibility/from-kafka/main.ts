@@ -9,7 +9,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { installPeers } from '../../bench/kafka/peers.js';
-import { Move } from './move.js';
+import { Move } from './migration.js';
 
 async function main(): Promise<number> {
   installPeers();

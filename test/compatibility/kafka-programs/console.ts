@@ -6,8 +6,8 @@ import { promisify } from 'node:util';
 import { repository } from '../../support/node-process.js';
 import type { Cluster } from './cluster.js';
 import { comesTrue } from '../../support/until.js';
-import { COMMITTED, GROUP, OLDEST, PARTITIONS, TOPIC, valueAt, watchOutage } from './watched.js';
-import type { Monitor, Stage } from './watched.js';
+import { COMMITTED, GROUP, OLDEST, PARTITIONS, TOPIC, valueAt, watchOutage } from './monitoring-fixture.js';
+import type { Monitor, Stage } from './monitoring-fixture.js';
 
 const VERSION = '5.1.0';
 const environment = path.join(repository, `.cache/kafka-programs/kaskade-${VERSION}`);

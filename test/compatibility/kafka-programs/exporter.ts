@@ -8,8 +8,8 @@ import { promisify } from 'node:util';
 import { repository } from '../../support/node-process.js';
 import type { Cluster } from './cluster.js';
 import { comesTrue } from '../../support/until.js';
-import { COMMITTED, GROUP, OLDEST, PARTITIONS, TOPIC, watchOutage } from './watched.js';
-import type { Monitor, Stage } from './watched.js';
+import { COMMITTED, GROUP, OLDEST, PARTITIONS, TOPIC, watchOutage } from './monitoring-fixture.js';
+import type { Monitor, Stage } from './monitoring-fixture.js';
 
 const program = path.join(repository, '.cache/kafka-programs/exporter');
 /** Off by default. */

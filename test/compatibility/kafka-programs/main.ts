@@ -5,26 +5,26 @@
  * Needs Java 17 and Maven; `answers` and `exporter` need Go, `console` Python and tmux. Exits with status 1 on failure.
  */
 import { parseArgs } from 'node:util';
-import { compareResponses } from './answers/compare.js';
+import { compareResponses } from './responses/compare.js';
 import { Cluster } from './cluster.js';
 import { moveLines } from './connect.js';
 import { useConsole } from './console.js';
 import { exportMetrics } from './exporter.js';
 import { installFlink, runFlinkJob } from './flink.js';
 import { installPrograms } from './java.js';
-import { killBrokers } from './kills.js';
-import type { KillOptions } from './kills.js';
+import { killBrokers } from './broker-kills.js';
+import type { KillOptions } from './broker-kills.js';
 import { loseGateway } from './lost-gateway.js';
-import { joinTogether } from './members.js';
+import { joinTogether } from './mixed-group.js';
 import { workTogether } from './queues.js';
 import { moveReplicas } from './replicas.js';
-import { restartMembers } from './restarts.js';
-import { rewindOffsets } from './rewinds.js';
+import { restartMembers } from './static-member-restarts.js';
+import { rewindOffsets } from './offset-rewinds.js';
 import { countWords } from './streams.js';
 import { copyTopics } from './mirror-maker.js';
 import { useStreamsTool } from './streams-tool.js';
 import { useTools } from './tools.js';
-import { transferOn } from './transfers.js';
+import { transferOn } from './transactional-producer.js';
 
 type Part = (cluster: Cluster, step: (text: string) => void, options: KillOptions) => Promise<readonly string[]>;
 

@@ -72,7 +72,11 @@ export async function copyTopics(cluster: Cluster, step: (text: string) => void)
 
 function propertiesOf(sourceCluster: string, targetCluster: string, port: number): string {
   const lines = [
-    ...['clusters = here, there', `here.bootstrap.servers = ${sourceCluster}`, `there.bootstrap.servers = ${targetCluster}`],
+    ...[
+      'clusters = here, there',
+      `here.bootstrap.servers = ${sourceCluster}`,
+      `there.bootstrap.servers = ${targetCluster}`,
+    ],
     ...['here->there.enabled = true', `here->there.topics = ${TOPIC}`, 'there->here.enabled = false'],
     ...['there.exactly.once.source.support = enabled', 'here.consumer.isolation.level = read_committed'],
     ...['offset.storage.partitions = 3', 'status.storage.partitions = 3'],

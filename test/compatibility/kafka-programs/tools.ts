@@ -68,7 +68,11 @@ export async function useTools(cluster: Cluster, step: (text: string) => void): 
   await run(shares, '--reset-offsets --group workers --topic tools --to-earliest --execute', /workers +tools +0 +0/);
   await run(shares, '--describe --group workers', /workers +tools +0 +0 +3/);
   const workersGroupArgs = '--entity-type groups --entity-name workers';
-  await run('ConfigCommand', `--alter ${workersGroupArgs} --add-config share.auto.offset.reset=latest`, /Completed updating/);
+  await run(
+    'ConfigCommand',
+    `--alter ${workersGroupArgs} --add-config share.auto.offset.reset=latest`,
+    /Completed updating/,
+  );
   await run('ConfigCommand', `--describe ${workersGroupArgs}`, /share\.auto\.offset\.reset=latest/);
   await run(shares, '--delete-offsets --group workers --topic tools', /Successful/);
   await run(shares, '--delete --group workers', /successful/);

@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { Cluster } from './cluster.js';
 import { JavaProgram } from './java.js';
-import type { ConsumerEvent, Placed } from './kills-judge.js';
+import type { ConsumerEvent, Placed } from './kills-checker.js';
 
 /** The value of the last record of a partition. */
 export const END = 'end';

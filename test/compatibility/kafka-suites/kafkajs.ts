@@ -96,14 +96,25 @@ export const kafkajs: Suite = {
   variable: VARIABLE,
   install,
   run: async ({ kafka, directory, only }) => {
-    for (const name of ['here.cjs', 'helpers.cjs']) fs.copyFileSync(path.join(plugins, name), path.join(folder, name));
+    for (const name of ['redirect-ports.cjs', 'helpers.cjs'])
+      fs.copyFileSync(path.join(plugins, name), path.join(folder, name));
     const resultFile = path.join(directory, 'kafkajs.json');
     const chosen = only ?? WITHOUT_AUTHENTICATION;
-    const args = [...['--json', `--outputFile=${resultFile}`, '--forceExit', '--maxWorkers=2'], '-t', chosen, ...testFiles()];
+    const args = [
+      ...['--json', `--outputFile=${resultFile}`, '--forceExit', '--maxWorkers=2'],
+      '-t',
+      chosen,
+      ...testFiles(),
+    ];
     const log = path.join(directory, 'kafkajs.log');
     await runProgram(process.execPath, ['node_modules/jest/bin/jest.js', ...args], {
       cwd: folder,
-      env: { KAFKA: kafka, KAFKA_VERSION: '2.4', NODE_ENV: 'test', NODE_OPTIONS: `--require=${folder}/here.cjs` },
+      env: {
+        KAFKA: kafka,
+        KAFKA_VERSION: '2.4',
+        NODE_ENV: 'test',
+        NODE_OPTIONS: `--require=${folder}/redirect-ports.cjs`,
+      },
       log,
     });
     if (!fs.existsSync(resultFile)) return [{ test: 'jest', result: 'failed', message: `it told nothing: see ${log}` }];

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { BarnabasClient } from '@barnabas/client';
 import { v1 } from '@barnabas/protocol';
 import { until } from '../../support/until.js';
-import { framed, outcomeOf } from '../../support/wire.js';
+import { framed, outcomeOf } from '../../support/raw-grpc-client.js';
 
 export interface Route {
   readonly address: string;

@@ -6,7 +6,7 @@ import path from 'node:path';
 import { repository } from '../../support/node-process.js';
 import { reservePort } from '../../support/ports.js';
 import { until } from '../../support/until.js';
-import { framed, outcomeOf } from '../../support/wire.js';
+import { framed, outcomeOf } from '../../support/raw-grpc-client.js';
 
 export const PROXIES = ['nginx', 'haproxy', 'traefik', 'envoy'] as const;
 export type ProxyKind = (typeof PROXIES)[number];

@@ -14,8 +14,8 @@ import { reservePort } from '../../support/ports.js';
 import { PostgresServer } from '../../faults/connectors/postgres-server.js';
 import { Server } from '../../support/server.js';
 import { checkDataTools } from './data-tools.js';
-import { compareWithPostgres } from './like-postgres.js';
-import type { Comparison } from './like-postgres.js';
+import { compareWithPostgres } from './postgres-comparison.js';
+import type { Comparison } from './postgres-comparison.js';
 
 const CLICKS = 2_000;
 const USERS = 50;

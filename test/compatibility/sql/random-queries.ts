@@ -1,7 +1,16 @@
 /** Generates seeded random statements that must return the same rows in PostgreSQL. */
 import { SeededRandom } from '@barnabas/common';
-import { AGGREGATES, COLUMNS, FORMS, LITERALS, OFFSET_CHANGES, ZONED, ZONED_QUERIES, ZONES } from './forms.js';
-import type { Kind } from './forms.js';
+import {
+  AGGREGATES,
+  COLUMNS,
+  FORMS,
+  LITERALS,
+  OFFSET_CHANGES,
+  ZONED,
+  ZONED_QUERIES,
+  ZONES,
+} from './expression-forms.js';
+import type { Kind } from './expression-forms.js';
 
 const KINDS = Object.keys(FORMS) as readonly Kind[];
 /** The types that both systems group and sort identically. */

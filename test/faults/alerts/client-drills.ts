@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expectText } from './cluster-drills.js';
 import type { Drill } from './drill.js';
-import type { DrillCluster } from './stage.js';
+import type { DrillCluster } from './drill-cluster.js';
 
 const RECORDS = 400;
 const EVERY_MS = 100;

@@ -1,17 +1,25 @@
 /** Alert drills for lost controllers, brokers and replicas. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Drill } from './drill.js';
-import type { NodeName, DrillCluster } from './stage.js';
+import type { NodeName, DrillCluster } from './drill-cluster.js';
 
 const CONTROLLERS: readonly NodeName[] = ['c1', 'c2', 'c3'];
 /** Longer than the cluster's replica.lag.time.max.ms, and shorter than a broker's session. */
 const FROZEN_MS = 7_000;
 
-async function create(drillCluster: DrillCluster, name: string, assignments: readonly (readonly number[])[], minIsr: number) {
-  await drillCluster.client.admin().createTopics([{ name, assignments, configs: { 'min.insync.replicas': String(minIsr) } }]);
+async function create(
+  drillCluster: DrillCluster,
+  name: string,
+  assignments: readonly (readonly number[])[],
+  minIsr: number,
+) {
+  await drillCluster.client
+    .admin()
+    .createTopics([{ name, assignments, configs: { 'min.insync.replicas': String(minIsr) } }]);
 }
 
-const restart = (drillCluster: DrillCluster, names: readonly NodeName[]) => Promise.all(names.map((name) => drillCluster.start(name)));
+const restart = (drillCluster: DrillCluster, names: readonly NodeName[]) =>
+  Promise.all(names.map((name) => drillCluster.start(name)));
 
 let down: readonly NodeName[] = [];
 let endElections: () => Promise<void> = () => Promise.resolve();
@@ -113,7 +121,9 @@ export const clusterDrills: readonly Drill[] = [
       await create(drillCluster, 'unclean', [[2, 3]], 1);
       await drillCluster.kill('b3');
       await drillCluster.inSync('unclean', [2]);
-      await drillCluster.client.producer({ lingerMs: 0 }).send({ topic: 'unclean', partition: 0, value: 'only on broker 2' });
+      await drillCluster.client
+        .producer({ lingerMs: 0 })
+        .send({ topic: 'unclean', partition: 0, value: 'only on broker 2' });
       await drillCluster.kill('b2');
       await drillCluster.start('b3');
       await drillCluster.run('barnabas leader-election --type unclean --topic unclean --partition 0');

@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { statfsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Drill } from './drill.js';
-import type { DrillCluster } from './stage.js';
+import type { DrillCluster } from './drill-cluster.js';
 
 const noMount = ({ disks }: DrillCluster) =>
   disks === undefined ? 'mounting a small file system needs root and mkfs.ext4' : undefined;

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { repository } from '../../support/node-process.js';
 import type { Prometheus } from './prometheus.js';
-import type { DrillCluster } from './stage.js';
+import type { DrillCluster } from './drill-cluster.js';
 
 export interface Drill {
   readonly alerts: readonly string[];

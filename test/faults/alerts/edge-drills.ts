@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
 import { expectText } from './cluster-drills.js';
 import type { Drill } from './drill.js';
-import type { DrillCluster } from './stage.js';
+import type { DrillCluster } from './drill-cluster.js';
 
 const EVERY_MS = 200;
 const MAX_CONNECTIONS = 5;
@@ -71,7 +71,10 @@ export const edgeDrills: readonly Drill[] = [
       });
     },
     remedy: async (drillCluster) => {
-      expectText(fs.readFileSync(path.join(drillCluster.directory, 'logs', 'gateway-2.log'), 'utf8'), 'too many connections');
+      expectText(
+        fs.readFileSync(path.join(drillCluster.directory, 'logs', 'gateway-2.log'), 'utf8'),
+        'too many connections',
+      );
       await drillCluster.restart('g2', { set: { 'max.connections.per.ip': 10_000 } });
     },
   },
@@ -123,7 +126,8 @@ export const edgeDrills: readonly Drill[] = [
     remedy: async (drillCluster, runbookPage) => {
       const names = { CONNECTOR: 'archive' };
       // The worker retries automatically, so the task may run briefly.
-      while (!(await runbookPage.run('barnabas connect status CONNECTOR', names)).includes('FAILED')) await sleep(EVERY_MS);
+      while (!(await runbookPage.run('barnabas connect status CONNECTOR', names)).includes('FAILED'))
+        await sleep(EVERY_MS);
       fs.rmSync(blockedDirectory(drillCluster));
       await runbookPage.run('barnabas connect restart CONNECTOR', names);
     },

@@ -18,7 +18,7 @@ import { edgeDrills } from './edge-drills.js';
 import { play } from './drill.js';
 import { processDrills } from './process-drills.js';
 import { alertNames, Prometheus, prometheusProgram } from './prometheus.js';
-import { DrillCluster } from './stage.js';
+import { DrillCluster } from './drill-cluster.js';
 
 const HELP = `npm run suite -- alerts [options]
 

@@ -7,7 +7,7 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expectText } from './cluster-drills.js';
 import type { Drill } from './drill.js';
-import type { DrillCluster } from './stage.js';
+import type { DrillCluster } from './drill-cluster.js';
 
 const CALLERS = 12;
 const FILES = 150;

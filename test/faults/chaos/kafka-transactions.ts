@@ -16,7 +16,7 @@ import { CONSUMER_OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC } from '@barnabas/proto
 import { chosen, endWith, helpOf, runOptions, settingsOf, withDataDirectory } from '../../support/long-run.js';
 import { ProcessCluster } from '../../support/process-cluster.js';
 import { canFindSocketOwners } from '../../support/socket-owner.js';
-import { injectFaults, clock } from './bring-faults.js';
+import { injectFaults, clock } from './inject-faults.js';
 import { KAFKA_CLIENTS, producersOf } from './kafka-producers.js';
 import { KafkaTransactionalWriter } from './kafka-transactional-writer.js';
 import { describe, planFaults } from './plan.js';

@@ -5,7 +5,7 @@
  *
  * The external systems are real: files; PostgreSQL, MariaDB, Redis, Mosquitto and RabbitMQ from Debian's packages; an
  * S3-compatible store from PyPI; Iceberg's catalog from Maven Central; and HTTP servers. Each sink also receives a
- * record that its target rejects (see misfits.ts).
+ * record that its target rejects (see poison-records.ts).
  *
  * Data must flow again within --settle seconds of a fault. After the last write, a difference between the ends is final
  * once nothing has changed for the same period. Both periods are longer on an overloaded machine.
@@ -21,9 +21,9 @@ import { SeededRandom } from '@barnabas/common';
 import { Server } from '../../support/server.js';
 import { MosquittoServer, RabbitServer } from './brokers.js';
 import { Faults, FAULTS } from './faults.js';
-import { IcebergCatalog, Lake } from './lake.js';
-import { Devices, Jobs } from './messages.js';
-import { PoisonRecords, toleranceOf } from './misfits.js';
+import { IcebergCatalog, Lake } from './iceberg.js';
+import { Devices, Jobs } from './message-brokers.js';
+import { PoisonRecords, toleranceOf } from './poison-records.js';
 import { MysqlTables } from './mysql.js';
 import { MysqlServer } from './mysql-server.js';
 import { PostgresServer } from './postgres-server.js';

@@ -6,7 +6,7 @@
 import path from 'node:path';
 import type { Random } from '@barnabas/common';
 import type { Connection, RowDataPacket } from 'mysql2/promise';
-import { Archive, compare } from './archive.js';
+import { Archive, compare } from './file-sink-output.js';
 import type { MysqlServer } from './mysql-server.js';
 import { JSON_CONVERTERS, REFUSED } from './scenarios.js';
 import type { Scenario } from './scenarios.js';

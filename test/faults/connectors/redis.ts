@@ -11,7 +11,7 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import type { Random } from '@barnabas/common';
 import { reservePort } from '../../support/ports.js';
-import { compare } from './archive.js';
+import { compare } from './file-sink-output.js';
 import { installPackages } from './postgres-server.js';
 import type { Scenario } from './scenarios.js';
 

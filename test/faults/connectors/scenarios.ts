@@ -8,8 +8,8 @@ import type { AddressInfo } from 'node:net';
 import path from 'node:path';
 import type { Random } from '@barnabas/common';
 import { Client } from 'pg';
-import { Archive, compare } from './archive.js';
-import type { PoisonRecord } from './misfits.js';
+import { Archive, compare } from './file-sink-output.js';
+import type { PoisonRecord } from './poison-records.js';
 import type { PostgresServer } from './postgres-server.js';
 import type { S3Server } from './processes.js';
 

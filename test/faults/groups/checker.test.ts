@@ -220,7 +220,10 @@ describe('consumer group checker', () => {
     ['lost', reading().sent(0, 7, undefined)],
     ['unsent', reading().given('a', 0, 5).forget(5)],
     ['unsent', reading().sent(1, 5, 0, false).given('a', 0, 5)],
-    ['inconsistent', reading().killed('a').assigned('b', 0, 3).sent(0, 77, undefined, false).deliveredValue('b', 0, 3, 77)],
+    [
+      'inconsistent',
+      reading().killed('a').assigned('b', 0, 3).sent(0, 77, undefined, false).deliveredValue('b', 0, 3, 77),
+    ],
     ['duplicate-write', reading().deliveredValue('a', 0, 5, 4)],
     ['not-owned', reading().given('a', 1, 0)],
     ['not-owned', reading().gone('revoked', 'a', 0).given('a', 0, 5)],

@@ -28,10 +28,10 @@
  * Assumes that logs start at offset 0 and have no gaps, that a single group starts at the first record, and that
  * members print a record before acknowledging it.
  */
-import { handoversOf } from './hand-overs.js';
-import type { Assignment, Handover } from './hand-overs.js';
+import { handoversOf } from './handovers.js';
+import type { Assignment, Handover } from './handovers.js';
 import type { GroupEvent, Written } from './history.js';
-import { FaultPeriods } from './troubles.js';
+import { FaultPeriods } from './fault-periods.js';
 
 export const ANOMALIES = [
   'lost',

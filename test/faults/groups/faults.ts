@@ -7,7 +7,7 @@ import type { FaultContext, RunningFault } from '../chaos/faults.js';
 import type { ProcessCluster, ClusterNode } from '../../support/process-cluster.js';
 import { CLIENTS } from '../../support/process-cluster.js';
 import type { PlannedFault, Span } from '../chaos/plan.js';
-import type { MemberPool, Slot } from './fleet.js';
+import type { MemberPool, Slot } from './member-pool.js';
 
 /** Faults that affect only members, not nodes. */
 const MEMBER_FAULTS = ['kill-member', 'stop-member', 'pause-member', 'long-pause-member', 'cut-member'] as const;

@@ -10,7 +10,7 @@ import { canFindSocketOwners } from '../../support/socket-owner.js';
 import { GROUP_FAULT_KINDS, GROUP_FAULTS, isLinkFault } from './faults.js';
 import type { GroupFaultKind } from './faults.js';
 import { plan, run } from './run.js';
-import { DEFAULT_MEMBERS, KNOWN_MEMBERS } from './stage.js';
+import { DEFAULT_MEMBERS, KNOWN_MEMBERS } from './fixture.js';
 
 const HELP = helpOf(
   'groups',

@@ -5,16 +5,16 @@
  *   stable -> writers stop -> no lag -> members leave -> check
  */
 import { SeededRandom } from '@barnabas/common';
-import { injectFaults } from '../chaos/bring-faults.js';
+import { injectFaults } from '../chaos/inject-faults.js';
 import type { RunningFault } from '../chaos/faults.js';
 import { planFaults } from '../chaos/plan.js';
 import type { PlannedFault } from '../chaos/plan.js';
 import { tally, formatCounts } from '../chaos/tally.js';
 import { startGroupFault, durationOf, isMemberFault } from './faults.js';
 import type { GroupFaultContext, GroupFaultKind } from './faults.js';
-import type { Handover } from './hand-overs.js';
-import { buildMembers, leftOutOf, Fixture, TOPIC } from './stage.js';
-import type { FixtureOptions } from './stage.js';
+import type { Handover } from './handovers.js';
+import { buildMembers, leftOutOf, Fixture, TOPIC } from './fixture.js';
+import type { FixtureOptions } from './fixture.js';
 
 export interface RunOptions extends FixtureOptions {
   readonly seed: number;

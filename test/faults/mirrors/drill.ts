@@ -1,16 +1,16 @@
 /**
  * The disaster recovery drill, following docs/datacenters.md: mirror, lose the first cluster, fail over, fail back, and
- * mirror in both directions. Producers and groups run throughout, and judge.ts checks each step.
+ * mirror in both directions. Producers and groups run throughout, and checker.ts checks each step.
  */
 import type { Random } from '@barnabas/common';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { waitFor } from '../../support/until.js';
 import { QUEUE, Worker, sendJobs } from './jobs.js';
-import { differences, hiddenLag, wrongCuts, wrongJobs, wrongPositions, wrongReads } from './judge.js';
-import type { Cut, Delivery, Job, Position, StatedLag } from './judge.js';
-import { Line } from './line.js';
+import { differences, hiddenLag, wrongCuts, wrongJobs, wrongPositions, wrongReads } from './checker.js';
+import type { Cut, Delivery, Job, Position, StatedLag } from './checker.js';
+import { Line } from './wan-link.js';
 import { Member, Producers } from './load.js';
-import { documentedCommand } from './page.js';
+import { documentedCommand } from './documented-commands.js';
 import type { Site } from './site.js';
 
 const TOPICS = { orders: 3, clicks: 2 };
@@ -275,7 +275,10 @@ export class Drill {
     await sleep(QUIET_MS);
     const kept = [await offsetIn(west), await offsetIn(east)];
     const isKept = kept.every((offset) => offset === committed);
-    this.#recordCheck(`the group is at offset ${committed} in both clusters still`, isKept ? [] : [`quiet: ${kept.join()}`]);
+    this.#recordCheck(
+      `the group is at offset ${committed} in both clusters still`,
+      isKept ? [] : [`quiet: ${kept.join()}`],
+    );
     await consumer.close();
     await client.admin().deleteGroups(['quiet']);
     await waitFor('a deleted group goes at the mirror', async () => (await offsetIn(east)) === undefined);

@@ -1,6 +1,6 @@
 /** A queue at one site: the jobs sent to it, and a worker that reports the jobs it received and completed. */
 import type { BarnabasClient, QueueConsumer } from '@barnabas/client';
-import type { Delivery, Job } from './judge.js';
+import type { Delivery, Job } from './checker.js';
 import type { Site } from './site.js';
 
 export const QUEUE = 'jobs';

@@ -1,7 +1,7 @@
 /** Producers and groups that run at one site until stopped, and their observations. */
 import type { BarnabasClient, Consumer } from '@barnabas/client';
 import { Pace } from '../chaos/pace.js';
-import type { Acknowledged, Commit, LoggedRecord } from './judge.js';
+import type { Acknowledged, Commit, LoggedRecord } from './checker.js';
 import { placesOf, positionOf } from './site.js';
 import type { Site } from './site.js';
 

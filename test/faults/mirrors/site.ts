@@ -4,7 +4,7 @@ import type { Consumer } from '@barnabas/client';
 import path from 'node:path';
 import { ProcessCluster } from '../../support/process-cluster.js';
 import { command } from '../../support/command.js';
-import type { LoggedRecord, Place, Position } from './judge.js';
+import type { LoggedRecord, Place, Position } from './checker.js';
 
 export interface SiteOptions {
   readonly name: string;

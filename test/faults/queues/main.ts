@@ -1,7 +1,7 @@
 /**
  * `npm run suite -- queues --minutes N --seed S`: workers in several languages share a queue while workers, gateways
  * and brokers are killed, paused and isolated. Then all faults are healed and the workers' output is checked
- * (judge.ts).
+ * (checker.ts).
  */
 import path from 'node:path';
 import { parseArgs } from 'node:util';

@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { BarnabasClient } from '@barnabas/client';
 import { QUEUE_OPTIONS } from './options.js';
-import type { Anomaly } from './judge.js';
+import type { Anomaly } from './checker.js';
 
 const REMINDERS = 'reminders';
 const RETENTION_MS = 5_000;

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
 import { SeededRandom } from '@barnabas/common';
 import { SHARE_GROUP_STATE_TOPIC, coordinatorPartition } from '@barnabas/protocol';
-import { injectFaults, clock } from '../chaos/bring-faults.js';
+import { injectFaults, clock } from '../chaos/inject-faults.js';
 import { ProcessCluster } from '../../support/process-cluster.js';
 import { begin, choose, kill, pause } from '../chaos/faults.js';
 import type { FaultContext, RunningFault } from '../chaos/faults.js';
@@ -15,10 +15,10 @@ import { planFaults } from '../chaos/plan.js';
 import type { PlannedFault } from '../chaos/plan.js';
 import { tally, formatCounts } from '../chaos/tally.js';
 import type { Program } from '../../support/examples.js';
-import { WorkerPool } from './crew.js';
-import { readFailures } from './failures.js';
-import { checkResults } from './judge.js';
-import type { Anomaly, Interruption, Letter, QueueHistory, Sent, FaultPeriod, Worked } from './judge.js';
+import { WorkerPool } from './worker-pool.js';
+import { readFailures } from './failed-deliveries.js';
+import { checkResults } from './checker.js';
+import type { Anomaly, Interruption, Letter, QueueHistory, Sent, FaultPeriod, Worked } from './checker.js';
 import { QUEUE_OPTIONS } from './options.js';
 import { readAll } from './read-all.js';
 import { Reminders } from './reminders.js';
@@ -56,7 +56,7 @@ const SETTINGS = {
   'replica.socket.timeout.ms': 2_000,
   'share.coordinator.state.topic.num.partitions': 3,
   'log.retention.check.interval.ms': 1_000,
-  // Failed deliveries are counted in the whole of the coordinators' log: see failures.ts.
+  // Failed deliveries are counted in the whole of the coordinators' log: see failed-deliveries.ts.
   'log.cleaner.min.compaction.lag.ms': 86_400_000,
 };
 /** The time after a node recovers for streams to reopen, locks to expire and metadata to propagate. */
@@ -164,7 +164,9 @@ class Run {
     const history = { sent, worked, letters, faultPeriods, interruptions, failuresOf, deliveryCountLimit };
     const anomalies = [...checkResults(history), ...this.#reminded];
     console.log(`faults: ${formatCounts(this.#faults)}`);
-    console.log(`workers: ${this.pool.workers.map(({ name, incarnations }) => `${name} (${incarnations} processes)`).join(', ')}`);
+    console.log(
+      `workers: ${this.pool.workers.map(({ name, incarnations }) => `${name} (${incarnations} processes)`).join(', ')}`,
+    );
     for (const { kind, detail } of anomalies.slice(0, MAX_SHOWN)) console.log(`  ${kind}: ${detail}`);
     for (const text of problems) console.log(`  problem: ${text}`);
     const hasPassed = anomalies.length === 0 && problems.length === 0;

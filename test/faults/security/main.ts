@@ -16,8 +16,8 @@ import { makeCertificate } from '@barnabas/auth';
 import { addressOf, BROKERS, Cluster, GATEWAYS, until } from './cluster.js';
 import type { Values } from './cluster.js';
 import { Load, TOPIC } from './load.js';
-import { readGuide } from './page.js';
-import type { Step } from './page.js';
+import { readGuide } from './rollout-guide.js';
+import type { Step } from './rollout-guide.js';
 import { acceptsCertificate, renewAll } from './renewal.js';
 
 const PASSWORDS = { admin: 'admin-secret', ann: 'ann-secret' };
@@ -140,7 +140,8 @@ class Rollout {
         if (error !== 'NETWORK_EXCEPTION') this.problems.push(`${address} has answered a call in plaintext: ${error}`);
       }
       for (const address of nodes) {
-        if (await acceptsCertificate(address, undefined, authority)) this.problems.push(`${address} asks for no certificate`);
+        if (await acceptsCertificate(address, undefined, authority))
+          this.problems.push(`${address} asks for no certificate`);
         const error = await errorOf(known.channel(address).client(v1.AdminServiceDefinition).describeFeatures({}));
         if (error !== 'CLUSTER_AUTHORIZATION_FAILED') {
           this.problems.push(`${address} has taken a client for a node: ${error}`);

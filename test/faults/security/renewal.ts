@@ -43,7 +43,9 @@ export async function renewAll(directory: string): Promise<void> {
     (await Promise.all(ports.map(is))).every(Boolean);
 
   replace(ca, old.certificate + fresh.certificate);
-  await until('every node trusts the new authority', () => everyNode((port) => acceptsCertificate(port, freshNode, old)));
+  await until('every node trusts the new authority', () =>
+    everyNode((port) => acceptsCertificate(port, freshNode, old)),
+  );
   // Clients read their files as often as nodes do.
   await new Promise((resolve) => setTimeout(resolve, 12_000));
   replace(node, freshNode.key + freshNode.certificate);
@@ -53,12 +55,19 @@ export async function renewAll(directory: string): Promise<void> {
   replace(caKey, fresh.key);
   replace(ca, fresh.certificate);
   await until('no node trusts the old authority', () =>
-    everyNode(async (port) => !(await acceptsCertificate(port, oldNode, fresh)) && (await acceptsCertificate(port, freshNode, fresh))),
+    everyNode(
+      async (port) =>
+        !(await acceptsCertificate(port, oldNode, fresh)) && (await acceptsCertificate(port, freshNode, fresh)),
+    ),
   );
 }
 
 /** Whether a call with this certificate succeeds. */
-export async function acceptsCertificate(address: string, own: CertifiedKey | undefined, trusted: CertifiedKey): Promise<boolean> {
+export async function acceptsCertificate(
+  address: string,
+  own: CertifiedKey | undefined,
+  trusted: CertifiedKey,
+): Promise<boolean> {
   const keys = own === undefined ? {} : { certificateChain: own.certificate, key: own.key };
   const certificates = new CertificateStore({
     name: 'probe',

@@ -129,8 +129,7 @@ export class Pods {
       const child = this.#running.get(name);
       if (child === undefined || child.exitCode !== null) {
         const again = this.#restarters.get(name);
-        if (again === undefined || restarts++ === MAX_RESTARTS)
-          throw new Error(`${name} has ended: ${this.log(name)}`);
+        if (again === undefined || restarts++ === MAX_RESTARTS) throw new Error(`${name} has ended: ${this.log(name)}`);
         await again();
       }
       if (await isReady(port, this.#isSecure.has(name))) return;

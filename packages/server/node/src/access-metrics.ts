@@ -1,7 +1,7 @@
 /** Metrics for a node's listeners: connections, and successful and failed authentications. */
 import type { Counter, Metrics, Sample } from '@barnabas/common';
 import type { ConnectionGate, SaslMechanism } from '@barnabas/rpc';
-import type { RejectionLog } from './refusal-log.js';
+import type { RejectionLog } from './rejection-log.js';
 
 export class AccessMetrics {
   readonly #open = new Map<string, number>();

@@ -135,7 +135,10 @@ test('authenticates HTTPS callers by password or certificate', async () => {
   const anyName = { checkServerIdentity: () => undefined };
   for (const [name, status] of Object.entries({ 'Castle.example:443': 200, 'a.wild.example': 403, node: 403 })) {
     const named = { host: name, ...login };
-    expect([name, (await httpsGet(port, '/console/api/me', { headers: named, ...anyName })).status]).toEqual([name, status]);
+    expect([name, (await httpsGet(port, '/console/api/me', { headers: named, ...anyName })).status]).toEqual([
+      name,
+      status,
+    ]);
   }
 });
 
@@ -163,7 +166,10 @@ test('a controller that requires client certificates serves only probes without 
 test('the HTTP port accepts both TLS and plaintext during a migration', async () => {
   const config = { 'listener.name.http.barnabas.ssl.mode': 'preferred' };
   const port = await start('moving', { roles: ['controller'], config });
-  expect([await plaintextGet(port), (await httpsGet(port, '/readyz')).status]).toEqual([[200, expect.any(String)], 200]);
+  expect([await plaintextGet(port), (await httpsGet(port, '/readyz')).status]).toEqual([
+    [200, expect.any(String)],
+    200,
+  ]);
 });
 
 test('renewed certificates apply to new connections, and open connections continue', async () => {

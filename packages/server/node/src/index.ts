@@ -1,7 +1,7 @@
 /** Starts a node from a program. `barnabas start` and the entry points of the services build on this. */
 export { EDGES, gatewayKeys } from './edges.js';
-export { parseFirstUser, toFirstUser, writeFirstUsers } from './first-users.js';
-export type { NamedUser } from './first-users.js';
+export { parseFirstUser, toFirstUser, writeFirstUsers } from './initial-users.js';
+export type { NamedUser } from './initial-users.js';
 export { listenerConfig, nodeConfig } from './listener-config.js';
 export { NodeLogLevel } from './log-level.js';
 export { readNodeConfig } from './node-config.js';

@@ -141,7 +141,9 @@ const byClientId: PartitionAssigner = ({ cluster }) => ({
   assign: async ({ members, topics }) =>
     members.map(({ memberId, memberMetadata }) => {
       const decoded = AssignerProtocol.MemberMetadata.decode(memberMetadata);
-      const assigned = topics.flatMap((topic) => cluster.findTopicPartitionMetadata(topic).map((one) => one.partitionId));
+      const assigned = topics.flatMap((topic) =>
+        cluster.findTopicPartitionMetadata(topic).map((one) => one.partitionId),
+      );
       const own = assigned.filter(
         (partition) => decoded?.userData.toString() === 'own' && memberId.startsWith(`p${partition}-`),
       );
@@ -347,7 +349,12 @@ test('a Kafka client administers groups, partitions, records and ACLs', async ()
 async function loggedIn(user: string, password: string) {
   const socket = connect(port, '127.0.0.1');
   await once(socket, 'connect');
-  const describeConfig = async (key: number, version: number, body: KafkaWriter, isFlexible: boolean): Promise<KafkaReader> => {
+  const describeConfig = async (
+    key: number,
+    version: number,
+    body: KafkaWriter,
+    isFlexible: boolean,
+  ): Promise<KafkaReader> => {
     const header = new KafkaWriter().int16(key).int16(version).int32(7).string('test');
     const parts = [header.build(), Buffer.alloc(isFlexible ? 1 : 0), body.build()];
     const request = Buffer.concat(parts);

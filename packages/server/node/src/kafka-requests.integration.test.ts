@@ -106,9 +106,15 @@ test('every advertised version of every Kafka request gets a well-formed respons
     known.set(`${key}/${version}`, [Buffer.from(frame, 'hex'), form]);
   }
   for (const version of [0, 1, 2]) known.set(`0/${version}`, oldProduce(version));
-  const apiVersions = new KafkaReader(await sendRequest(new KafkaWriter().int16(API_VERSIONS).int16(0).int32(7).string('').build()));
+  const apiVersions = new KafkaReader(
+    await sendRequest(new KafkaWriter().int16(API_VERSIONS).int16(0).int32(7).string('').build()),
+  );
   expect(apiVersions.int16()).toBe(0);
-  const ranges = apiVersions.array(() => ({ key: apiVersions.int16(), oldest: apiVersions.int16(), newest: apiVersions.int16() }));
+  const ranges = apiVersions.array(() => ({
+    key: apiVersions.int16(),
+    oldest: apiVersions.int16(),
+    newest: apiVersions.int16(),
+  }));
   ranges.sort((a, b) => LAST.indexOf(a.key) - LAST.indexOf(b.key));
   const bad: string[] = [];
   for (const { key, oldest, newest } of ranges) {

@@ -103,7 +103,9 @@ function withKafkaListeners(given: Assignments): Assignments {
   const listeners = given.get('listeners');
   if (controllerListenerNames.length === 0 || listeners === undefined) return given;
   const all = brokerConfig.parseValue('listeners', listeners.value);
-  const [own, rest] = [true, false].map((isOwn) => all.filter(({ name }) => controllerListenerNames.includes(name) === isOwn));
+  const [own, rest] = [true, false].map((isOwn) =>
+    all.filter(({ name }) => controllerListenerNames.includes(name) === isOwn),
+  );
   if (own === undefined || rest === undefined || own.length === 0) return given;
   const assignments = new Map(given);
   if (!given.has('controller.listeners')) assignments.set('controller.listeners', { ...listeners, value: own });

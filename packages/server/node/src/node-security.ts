@@ -56,7 +56,7 @@ import { AccessControl, AuditLog } from './access/index.js';
 import { ConnectionQuotas, QuotaControl } from './quotas/index.js';
 import { AccessMetrics } from './access-metrics.js';
 import { AuditTopic } from './audit-topic.js';
-import { RejectionLog } from './refusal-log.js';
+import { RejectionLog } from './rejection-log.js';
 import { listenerConfigOf } from './listener-config.js';
 import type { ListenerConfig, NodeWideConfig, SplitLayers } from './listener-config.js';
 import type { RoleName } from './role-set.js';
@@ -301,7 +301,14 @@ export class NodeSecurity {
     );
     const rejection =
       'client certificates are accepted over gRPC, and over HTTP with http.ssl.enable; present one, or add a SASL listener to the gateway';
-    return { ...(acceptsClientCertificates && { refusal: rejection }), principalOf, secure, require, permits, audit: this.audit };
+    return {
+      ...(acceptsClientCertificates && { refusal: rejection }),
+      principalOf,
+      secure,
+      require,
+      permits,
+      audit: this.audit,
+    };
   }
 
   /**

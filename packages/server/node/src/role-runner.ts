@@ -179,7 +179,8 @@ export class RoleRunner {
         throw explainBind(error, setup, listen);
       }
     }
-    const { host, port } = setup.elsewhere === undefined ? present(listeners[0], 'an address to listen on') : UNBOUND_ADDRESS;
+    const { host, port } =
+      setup.elsewhere === undefined ? present(listeners[0], 'an address to listen on') : UNBOUND_ADDRESS;
     const localAddresses = [...new Set([...listeners.map(formatAddress), ...setup.aliases])];
     for (const address of localAddresses) this.#options.local.register(address, role.services, { logger, onFault });
     return { role, servers, address: () => setup.elsewhere?.() ?? { host, port }, listeners, localAddresses };

@@ -1,7 +1,7 @@
 /** The lifetime of a process that runs a node: start, serve until a stop request or a fault, shut down. */
 import type { Logger } from '@barnabas/common';
 import { EXIT_OK } from '@barnabas/common/exit';
-import { endOnUnhandledErrors, serveUntil } from './serve-until.js';
+import { endOnUnhandledErrors, serveUntil } from './shutdown.js';
 import { startNode } from './start-node.js';
 import type { NodeOptions, RunningNode } from './start-node.js';
 

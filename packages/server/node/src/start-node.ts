@@ -34,24 +34,24 @@ import { openLogDisks } from '@barnabas/log';
 import type { ObjectStore } from '@barnabas/store';
 import { CliError } from '@barnabas/common/exit';
 import type { MachineBrokers, RunningBroker } from './machine/brokers.js';
-import { brokersOfMachine } from './machine/of-node.js';
+import { brokersOfMachine } from './machine/broker-settings.js';
 import { brokerJoins } from './audit-topic.js';
 import { generateClusterId } from './cluster-id.js';
 import { openDataDirectory } from './data-directory.js';
 import type { DataDirectory } from './data-directory.js';
 import { sampleDisks } from './disk-metrics.js';
 import { EDGES } from './edges.js';
-import { readFirstUsers } from './first-users.js';
+import { readFirstUsers } from './initial-users.js';
 import { NodeEncryption } from './encryption.js';
 import type { DiskDirectory } from './disk-metrics.js';
 import type { NodeLogLevel } from './log-level.js';
-import { KafkaPort } from './kafka-port.js';
+import { KafkaPort } from './kafka-listener.js';
 import { openMetadataCopies } from './metadata-copies.js';
 import { readNodeConfig } from './node-config.js';
 import type { NodeConfig } from './node-config.js';
 import { NodeSecurity } from './node-security.js';
 import { protectedMetrics } from './protected-metrics.js';
-import { releaseReservedSpace, reserveSpace } from './reserved-room.js';
+import { releaseReservedSpace, reserveSpace } from './reserved-space.js';
 import { openRemoteStore } from './remote-store.js';
 import { RoleRunner } from './role-runner.js';
 import type { ListenerSetup, RoleSetup } from './role-runner.js';
@@ -417,7 +417,8 @@ const INTERNAL_SERVICES = 'barnabas.internal.';
  */
 function secured(listeners: readonly Listener[], role: RoleName, parts: NodeParts): readonly ListenerSetup[] {
   const internal = interBrokerListener(parts.config);
-  const hasDedicatedInternalListener = role === 'broker' && listeners.some(({ name }) => name === internal) && listeners.length > 1;
+  const hasDedicatedInternalListener =
+    role === 'broker' && listeners.some(({ name }) => name === internal) && listeners.length > 1;
   const isNamed = internal === 'INTERNAL' || parts.config.node['inter.broker.listener.name'] !== null;
   const isPublic = ({ definition }: ServiceRegistration) => !definition.fullName.startsWith(INTERNAL_SERVICES);
   return listeners.map((listener) => {

@@ -11,8 +11,8 @@ import { BUILD_VERSION } from '@barnabas/common/build-info';
 import type { Action, CommandContext, Connect } from './command-context.js';
 import { EXIT_FAILED, EXIT_OK, EXIT_USAGE, errorLine, explain } from './errors.js';
 import { assertReachable } from './reachability.js';
-import { isTls, targetOf } from './profiles/target.js';
-import type { Target } from './profiles/target.js';
+import { isTls, targetOf } from './profiles/select-cluster.js';
+import type { Target } from './profiles/select-cluster.js';
 import { createProgram } from './program.js';
 import type { GlobalOptions } from './program.js';
 import { interruptible } from './terminal/interruption.js';
@@ -153,7 +153,7 @@ function createContext(
       const { interrupted } = terminal;
       const orInterrupted = <T>(work: Promise<T>, ms: number) => interruptible(work, interrupted, ms);
       if (connect === undefined) await orInterrupted(assertReachable(bootstrap, isTls(target())), 0);
-      const make = connect ?? (await import('./connect.js')).connect;
+      const make = connect ?? (await import('./load-client.js')).connect;
       const { warningEnvironment } = await import('./warnings.js');
       const paint = painter(terminal.stderrIsTerminal, terminal.environment);
       const environment = warningEnvironment((line) => note(`${paint('yellow', 'warning:')} ${line}`));
@@ -165,7 +165,7 @@ function createContext(
         return await orInterrupted(use(client), graceMs);
       } catch (error) {
         if (interrupted.aborted) throw error;
-        const { withTopicSuggestion } = await import('./topics/meant-topic.js');
+        const { withTopicSuggestion } = await import('./topics/topic-suggestion.js');
         throw await withTopicSuggestion(client, error);
       } finally {
         clearInterval(hold);

@@ -147,7 +147,10 @@ export function addConfigOptions<T = Readonly<Record<string, string>>>(
  * Like `addConfigOptions`, for commands whose --config takes a file: a key=value argument is passed to --set. Call it after
  * adding the command's options.
  */
-export function addConfigOptionsWithFile<T>(command: Command, parse: (text: string, before: T | undefined) => T): Command {
+export function addConfigOptionsWithFile<T>(
+  command: Command,
+  parse: (text: string, before: T | undefined) => T,
+): Command {
   let file: string | undefined;
   return command.on('option:config', (text: string) => {
     if (!/^[a-z][\w.-]*=/i.test(text) || existsSync(text)) file = text;

@@ -45,7 +45,7 @@ import { addDelegationTokensCommands } from './commands/delegation-tokens.js';
 import { addTenantsCommands } from './commands/tenants.js';
 import { addUsersCommands } from './commands/users.js';
 import { EXIT_USAGE, errorLine } from './errors.js';
-import { addKafkaOptions, kafkaHint } from './kafka-habits.js';
+import { addKafkaOptions, kafkaHint } from './kafka-tool-options.js';
 import { bootstrap } from './option-parsers.js';
 
 export const DEFAULT_BOOTSTRAP = '127.0.0.1:7600';

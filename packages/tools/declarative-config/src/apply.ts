@@ -3,10 +3,10 @@
  * not block the others. Nothing is deleted unless pruning is requested, and pruning deletes only objects that an
  * earlier run created.
  */
-import { executeSteps, validate } from './cluster/carry-out.js';
-import { ManagedObjects } from './cluster/made-objects.js';
-import type { ManagedObject } from './cluster/made-objects.js';
-import { planFor, planRemoval } from './cluster/objects.js';
+import { executeSteps, validate } from './cluster/execute-steps.js';
+import { ManagedObjects } from './cluster/managed-objects.js';
+import type { ManagedObject } from './cluster/managed-objects.js';
+import { planFor, planRemoval } from './cluster/plan-objects.js';
 import type { Target } from './cluster/target.js';
 import { KINDS, areLinked, inOrder } from './core/index.js';
 import type { KindName, Plan } from './core/index.js';

@@ -77,7 +77,9 @@ export async function reconcileResource(
     if (isHeld !== (policy === 'Delete')) await hold(isHeld ? others : [...others, FINALIZER]);
     if (problems.length > 0) return await writeStatus(refused('Invalid', problems.map(({ text }) => text).join('; ')));
     if (owner !== resource) {
-      return await writeStatus(refused('Conflict', `${kind.name} ${owner.metadata.name} already declares ${declaration.name}`));
+      return await writeStatus(
+        refused('Conflict', `${kind.name} ${owner.metadata.name} already declares ${declaration.name}`),
+      );
     }
     const isOther = made !== undefined && made !== declaration.name;
     if (isOther) {
@@ -98,7 +100,11 @@ export async function reconcileResource(
   }
 }
 
-async function applyDeclaration(declaration: Declaration, resource: Resource, options: ReconcileOptions): Promise<Reconciled> {
+async function applyDeclaration(
+  declaration: Declaration,
+  resource: Resource,
+  options: ReconcileOptions,
+): Promise<Reconciled> {
   const { target, passwords } = options;
   const { authentication, password } = declaration.spec as Readonly<Record<string, { readonly type?: string }>>;
   const isExternal = authentication?.type === 'tls-external';

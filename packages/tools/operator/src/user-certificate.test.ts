@@ -2,7 +2,7 @@
 import { X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 import { makeAuthority } from '@barnabas/auth';
-import { ClientsCa } from './clients-authority.js';
+import { ClientsCa } from './clients-ca.js';
 import { KubernetesError } from './kubernetes-api.js';
 import type { KubernetesApi } from './kubernetes-api.js';
 import { ensureCertificate } from './user-certificate.js';

@@ -7,7 +7,7 @@ import { makeCertificate, makeKeystore } from '@barnabas/auth';
 import type { CertifiedKey } from '@barnabas/auth';
 import { certifiedName, commonNameOf } from '@barnabas/state/core';
 import type { Resource } from './core/index.js';
-import type { ClientsCa } from './clients-authority.js';
+import type { ClientsCa } from './clients-ca.js';
 import { ensureSecret, makePassword, propertiesOf } from './user-secret.js';
 import type { ManagedSecretOptions } from './user-secret.js';
 

@@ -85,7 +85,11 @@ export function findSecret(api: KubernetesApi, path: string): Promise<SecretReso
 }
 
 /** Returns the generated password of a user that declares none. */
-export async function generatedPassword(user: string, resource: Resource, options: ManagedSecretOptions): Promise<string> {
+export async function generatedPassword(
+  user: string,
+  resource: Resource,
+  options: ManagedSecretOptions,
+): Promise<string> {
   const settings = options.settings();
   const { password } = await ensureSecret(resource, options, (has) => {
     const known = has('password').toString('utf8');

@@ -7,4 +7,4 @@ import { tuneV8 } from '../runtime-tuning.js';
 tuneV8();
 process.env['GRPC_VERBOSITY'] ??= 'NONE';
 
-void import('./broker-life.js').then(({ liveAsBroker }) => liveAsBroker());
+void import('./broker-child.js').then(({ liveAsBroker }) => liveAsBroker());

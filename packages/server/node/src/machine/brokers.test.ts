@@ -80,7 +80,10 @@ test('is ready when all brokers are, and exports the metrics of all', async () =
     [1, 100],
     [1001, 101],
   ]);
-  const page = brokers.mergedMetricsPage({ contentType: 'text', expose: () => Promise.resolve('# HELP up Up.\nup 1\n') });
+  const page = brokers.mergedMetricsPage({
+    contentType: 'text',
+    expose: () => Promise.resolve('# HELP up Up.\nup 1\n'),
+  });
   expect(await page.expose()).toBe('# HELP up Up.\nup 1\nup{node_id="1"} 1\nup{node_id="1001"} 1\n');
   await brokers.stop(0);
 });

@@ -180,7 +180,9 @@ function rulesFromFlags(flags: RuleFlags): readonly AccessRule[] {
   const { principal: principals, host: hosts = ['*'], prefixed, deny } = flags;
   const grants = grantsOf(flags);
   const rules = principals.flatMap((principal) =>
-    hosts.flatMap((host) => grants.flatMap((grant) => rulesOf(principal, { ...grant, host, prefixed, deny }, usageError))),
+    hosts.flatMap((host) =>
+      grants.flatMap((grant) => rulesOf(principal, { ...grant, host, prefixed, deny }, usageError)),
+    ),
   );
   return [...new Map(rules.map((rule) => [ruleKey(rule), rule])).values()];
 }
@@ -193,7 +195,12 @@ function grantsOf(flags: RuleFlags): readonly Grant[] {
   const [topicResources, groupResources] = [topics.map((topic) => ({ topic })), groups.map((group) => ({ group }))];
   const transactionalIdResources = ids.map((transactionalId) => ({ transactionalId }));
   if (operations !== undefined) {
-    const resources = [...topicResources, ...groupResources, ...transactionalIdResources, ...(cluster ? [{ cluster }] : [])];
+    const resources = [
+      ...topicResources,
+      ...groupResources,
+      ...transactionalIdResources,
+      ...(cluster ? [{ cluster }] : []),
+    ];
     // An ACL without a resource is rejected with an error that lists the resource options.
     return on(resources.length === 0 ? [{}] : resources, operations.join(','));
   }
@@ -202,7 +209,9 @@ function grantsOf(flags: RuleFlags): readonly Grant[] {
   if (topics.length === 0) throw new UsageError('--producer and --consumer require --topic');
   if (consumer && groups.length === 0) throw new UsageError('--consumer requires --group');
   return [
-    ...(producer ? [...on(topicResources, 'write,describe,create'), ...on(transactionalIdResources, 'write,describe')] : []),
+    ...(producer
+      ? [...on(topicResources, 'write,describe,create'), ...on(transactionalIdResources, 'write,describe')]
+      : []),
     ...(consumer ? [...on(topicResources, 'read,describe'), ...on(groupResources, 'read')] : []),
   ];
 }

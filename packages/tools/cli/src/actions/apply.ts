@@ -2,14 +2,14 @@
 import { applyDeclared, readDocuments } from '@barnabas/state';
 import type { ApplyOptions, Outcome, ReadDocuments } from '@barnabas/state';
 import type { Action, CommandContext } from '../command-context.js';
-import { connectorsAt } from '../declared/connectors.js';
+import { connectorsAt } from '../declared/connect-target.js';
 import { readFiles, sourcesOf } from '../declared/document-files.js';
 import { CliError, EXIT_FAILED } from '../errors.js';
 import { needsConfirmation } from '../terminal/confirm.js';
 import type { ConfirmFlags } from '../terminal/confirm.js';
 import { confirmRecordLoss } from '../topics/retention-loss.js';
 import type { ConfigChange } from '../topics/retention-loss.js';
-import { noteRetention } from '../topics/retention-words.js';
+import { noteRetention } from '../topics/retention-description.js';
 
 interface Flags extends ConfirmFlags {
   readonly filename: readonly string[];

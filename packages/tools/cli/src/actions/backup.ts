@@ -24,7 +24,7 @@ import {
   writeState,
 } from '../backup/cluster-state.js';
 import type { ClusterState } from '../backup/cluster-state.js';
-import { copiedUsers, usersFromMetadataLog } from '../backup/followed-users.js';
+import { copiedUsers, usersFromMetadataLog } from '../backup/user-credentials.js';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, UsageError } from '../errors.js';
 import { count } from '../text/quantities.js';
@@ -193,7 +193,10 @@ async function encrypted(context: CommandContext, node: BackupNode): Promise<voi
     text: 'encrypting the earlier backup',
     ...(node.isRenewed ? { result: true } : {}),
   });
-  await waitUntilDone(context, poll, { intervalMs: POLL_INTERVAL_MS, interrupted: 'Interrupted before the copy was complete' });
+  await waitUntilDone(context, poll, {
+    intervalMs: POLL_INTERVAL_MS,
+    interrupted: 'Interrupted before the copy was complete',
+  });
 }
 
 /** Resolves when the mirrors have reached these end offsets. */
@@ -218,7 +221,10 @@ async function caughtUp(
     if (performance.now() > movedAt + STUCK_MS) throw new CliError(`The copy has stalled: ${await problemOf(mirrors)}`);
     return state;
   };
-  await waitUntilDone(context, poll, { intervalMs: POLL_INTERVAL_MS, interrupted: 'Interrupted before the copy was complete' });
+  await waitUntilDone(context, poll, {
+    intervalMs: POLL_INTERVAL_MS,
+    interrupted: 'Interrupted before the copy was complete',
+  });
 }
 
 async function problemOf(mirrors: Admin): Promise<string> {

@@ -1,9 +1,9 @@
 /** `barnabas cluster health`: reports the overall health of the cluster, and sets the exit status accordingly. */
 import type { Action } from '../command-context.js';
 import { EXIT_FAILED, EXIT_OK } from '../errors.js';
-import { clusterFacts } from '../health/facts.js';
-import { isCritical, diagnose } from '../health/judge.js';
-import type { Finding } from '../health/judge.js';
+import { clusterFacts } from '../health/cluster-facts.js';
+import { isCritical, diagnose } from '../health/diagnose.js';
+import type { Finding } from '../health/diagnose.js';
 import { count } from '../text/quantities.js';
 
 export type HealthStatus = 'healthy' | 'degraded' | 'unhealthy';

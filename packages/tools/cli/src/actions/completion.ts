@@ -9,7 +9,7 @@ import { SCRIPTS } from '../completion/scripts.js';
 import type { Shell } from '../completion/scripts.js';
 import { bootstrap as parseBootstrap } from '../option-parsers.js';
 import { listProfiles } from '../profiles/profile-files.js';
-import { targetOf } from '../profiles/target.js';
+import { targetOf } from '../profiles/select-cluster.js';
 
 /** Kept short, because the user is waiting at the prompt. */
 const LOOKUP_TIMEOUT_MS = 3_000;

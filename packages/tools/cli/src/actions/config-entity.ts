@@ -71,7 +71,8 @@ export function entityOf(flags: EntityFlags): ConfigEntity {
   return { kind: 'quotas', filter: Object.fromEntries(named.map(([one, of]) => [QUOTA_PARTS.get(one), of])) };
 }
 
-export const missingEntityNameError = (type: string): Error => new UsageError(`Entity type ${type} requires --entity-name`);
+export const missingEntityNameError = (type: string): Error =>
+  new UsageError(`Entity type ${type} requires --entity-name`);
 
 /** The quota entity to alter. Every part must be named or be the default. */
 export function quotaEntityOf(filter: ClientQuotaFilter): QuotaEntity {

@@ -9,7 +9,7 @@ import { CliError, EXIT_FAILED, EXIT_OK, UsageError, hasCode } from '../errors.j
 import type { ConfirmFlags } from '../terminal/confirm.js';
 import { readText } from '../text/read-file.js';
 import { confirmRecordLoss } from '../topics/retention-loss.js';
-import { noteRetention } from '../topics/retention-words.js';
+import { noteRetention } from '../topics/retention-description.js';
 import { entityOf, quotaEntityOf, missingEntityNameError } from './config-entity.js';
 import type { EntityFlags } from './config-entity.js';
 import { alterGroup, describeGroup } from './group-configs.js';
@@ -66,7 +66,11 @@ function entryRows({ terminal }: CommandContext, entries: readonly ConfigEntry[]
 }
 
 /** Describes the resources that have entries to show. An unresponsive broker does not hide the others. */
-async function describeEach(context: CommandContext, type: 'topics' | 'brokers', shown: EntrySelection): Promise<number> {
+async function describeEach(
+  context: CommandContext,
+  type: 'topics' | 'brokers',
+  shown: EntrySelection,
+): Promise<number> {
   let code = EXIT_OK;
   const described = await context.withClient(async (client) => {
     const admin = client.admin();

@@ -5,7 +5,7 @@ import { ConnectWorker } from '@barnabas/connect';
 import type { Action } from '../command-context.js';
 import { unknownWorkerKeys } from '../connect/unknown-keys.js';
 import { EXIT_OK, UsageError } from '../errors.js';
-import { bundledConnectors } from '../connect/box.js';
+import { bundledConnectors } from '../connect/bundled-connectors.js';
 import { readConnector, readKeys } from '../connect/connector-files.js';
 import { commandLogger } from '../terminal/log-lines.js';
 import { startProbes } from '../terminal/probes.js';

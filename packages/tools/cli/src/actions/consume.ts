@@ -12,20 +12,20 @@ import type {
 } from '@barnabas/client';
 import type { Action, CommandContext } from '../command-context.js';
 import type { DecodedRecords } from '../consume/decoded-records.js';
-import { Ending } from '../consume/ending.js';
+import { Ending } from '../consume/stop-conditions.js';
 import { filterOf } from '../consume/filter.js';
 import type { FilterFlags } from '../consume/filter.js';
 import { lastRecords } from '../consume/last-records.js';
 import type { PlacedRecord } from '../consume/last-records.js';
 import { recordOutput } from '../consume/record-output.js';
 import type { OutputFlags } from '../consume/record-output.js';
-import { partitionsOf, placed } from '../consume/start.js';
-import type { PlacedPartition, StartFlags } from '../consume/start.js';
-import { batchesToEnds } from '../consume/unread.js';
+import { partitionsOf, placed } from '../consume/start-position.js';
+import type { PlacedPartition, StartFlags } from '../consume/start-position.js';
+import { batchesToEnds } from '../consume/read-to-end.js';
 import { EXIT_FAILED, EXIT_INTERRUPTED, EXIT_OK, UsageError } from '../errors.js';
 import type { ByteOutput } from '../terminal/byte-output.js';
 import type { RecordWriter } from '../text/record-format.js';
-import { isPattern, patternText, withoutPatterns } from '../topics/chosen-topics.js';
+import { isPattern, patternText, withoutPatterns } from '../topics/resolve-topics.js';
 
 interface ConsumeFlags extends StartFlags, OutputFlags, FilterFlags {
   readonly partition?: readonly number[];

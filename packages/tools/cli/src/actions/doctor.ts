@@ -4,9 +4,9 @@
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, EXIT_FAILED, EXIT_OK } from '../errors.js';
 import { checkConfiguration } from '../health/configuration.js';
-import { clusterFacts } from '../health/facts.js';
-import { isCritical, diagnose } from '../health/judge.js';
-import type { ClusterFacts, Finding } from '../health/judge.js';
+import { clusterFacts } from '../health/cluster-facts.js';
+import { isCritical, diagnose } from '../health/diagnose.js';
+import type { ClusterFacts, Finding } from '../health/diagnose.js';
 import { checkMachine, checkReachability, machineFacts, reach } from '../health/machine.js';
 import type { NodePlace } from '../health/machine.js';
 import { checkSecurity, securityFacts } from '../health/security.js';
@@ -28,7 +28,11 @@ export const doctor: Action<DoctorFlags> = async (context, _args, { dataDir }) =
   const machine = await machineFacts(dataDir);
   const free = machine.disk === undefined ? '' : `${formatBytes(machine.disk.freeBytes)} free, `;
   const examinations: Examination[] = [
-    { name: 'machine', okMessage: `${free}${machine.openFiles ?? 'unknown'} open files`, findings: checkMachine(machine) },
+    {
+      name: 'machine',
+      okMessage: `${free}${machine.openFiles ?? 'unknown'} open files`,
+      findings: checkMachine(machine),
+    },
   ];
   const places = context.bootstrap.map((address): NodePlace => ({ name: 'the bootstrap address', address }));
   examinations.push(await checkConnectivity(context, 'bootstrap', places));
@@ -69,7 +73,11 @@ export const doctor: Action<DoctorFlags> = async (context, _args, { dataDir }) =
   return examinations.every(({ findings }) => findings.length === 0) ? EXIT_OK : EXIT_FAILED;
 };
 
-async function checkConnectivity({ isTls }: CommandContext, name: string, places: readonly NodePlace[]): Promise<Examination> {
+async function checkConnectivity(
+  { isTls }: CommandContext,
+  name: string,
+  places: readonly NodePlace[],
+): Promise<Examination> {
   const nodes = await Promise.all(places.map((place) => reach(place, isTls)));
   const addresses = places.map(({ address }) => address).join(', ');
   return {

@@ -7,7 +7,7 @@ import { find, NO_MATCHES } from '../explain/find.js';
 import type { Found, Match } from '../explain/find.js';
 import { asJson, asList, asMarkdown, asText, overview } from '../explain/output.js';
 import { loadReference } from '../explain/reference.js';
-import { mirrorMakerOnlyKeyHint } from '../mirrors/maker-keys.js';
+import { mirrorMakerOnlyKeyHint } from '../mirrors/mirror-maker-keys.js';
 
 type Format = 'text' | 'markdown' | 'json';
 
@@ -47,7 +47,8 @@ function lookUp(sections: readonly Section[], name: string): Found {
 }
 
 /** Considers only dotted names: a single word is more likely part of a name than a legacy broker key. */
-const otherKeyOf = (name: string) => (name.includes('.') ? (otherNameOf(name) ?? mirrorMakerOnlyKeyHint(name)) : undefined);
+const otherKeyOf = (name: string) =>
+  name.includes('.') ? (otherNameOf(name) ?? mirrorMakerOnlyKeyHint(name)) : undefined;
 
 function print(context: CommandContext, form: Format, found: readonly Found[]): void {
   const { output } = context;

@@ -3,12 +3,12 @@ import type { Action } from '../command-context.js';
 import type { DecodedRecords } from '../consume/decoded-records.js';
 import { recordOutput } from '../consume/record-output.js';
 import type { OutputFlags } from '../consume/record-output.js';
-import { partitionsOf } from '../consume/start.js';
-import { readWhole } from '../consume/whole-topics.js';
+import { partitionsOf } from '../consume/start-position.js';
+import { readWhole } from '../consume/scan-partitions.js';
 import { EXIT_FAILED, EXIT_INTERRUPTED, EXIT_OK } from '../errors.js';
 import { count } from '../text/quantities.js';
 import type { PrintedRecord } from '../text/record-format.js';
-import { withoutPatterns } from '../topics/chosen-topics.js';
+import { withoutPatterns } from '../topics/resolve-topics.js';
 
 interface FindFlags extends OutputFlags {
   readonly ignoreCase?: boolean;

@@ -39,7 +39,8 @@ export async function describeGroup(
     return group === undefined ? [] : [{ key: key as string, value: String(group[FIELDS[key]]), isSet }];
   });
   // Consumer group keys do not apply to a share group, and vice versa.
-  const groupEntries = group === undefined ? consumerEntries : [...shareEntries, ...consumerEntries.filter(({ isSet }) => isSet)];
+  const groupEntries =
+    group === undefined ? consumerEntries : [...shareEntries, ...consumerEntries.filter(({ isSet }) => isSet)];
   const entries = groupEntries.filter(({ key, isSet }) => (keys.length > 0 ? keys.includes(key) : all || isSet));
   if (context.json) context.output.json({ group: groupId, entries });
   else if (entries.length === 0) {

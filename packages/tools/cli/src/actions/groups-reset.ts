@@ -61,7 +61,9 @@ export const resetOffsets: Action<ResetFlags> = async (context, args, flags) => 
         admin,
         file.map(({ topic, partition }) => ({ topic, partitions: [partition] })),
       );
-    const unexpected = file?.find(({ groupId }) => (groupId === undefined ? named.length > 1 : !named.includes(groupId)));
+    const unexpected = file?.find(({ groupId }) =>
+      groupId === undefined ? named.length > 1 : !named.includes(groupId),
+    );
     if (unexpected !== undefined) {
       const problem =
         unexpected.groupId === undefined
@@ -79,7 +81,9 @@ export const resetOffsets: Action<ResetFlags> = async (context, args, flags) => 
       const committed = await committedOf(admin, groupId);
       const own = file?.filter((one) => (one.groupId ?? groupId) === groupId);
       const targets =
-        own?.map(({ topic, partition, offset }): ResetTarget => ({ topic, partition, reset: { to: 'offset', offset } })) ??
+        own?.map(
+          ({ topic, partition, offset }): ResetTarget => ({ topic, partition, reset: { to: 'offset', offset } }),
+        ) ??
         (await scope(admin, groupId, committed, flags)).map((one): ResetTarget => ({ ...one, reset: scenario.reset }));
       plans.push({ groupId, offsets: await plan(admin, targets, committed, scenario.timestamp) });
     }

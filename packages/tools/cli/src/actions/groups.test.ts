@@ -435,7 +435,9 @@ describe('watch', () => {
     await runUntil(environment, admin.alterGroupOffsets('g', [{ topic: 'clicks', partition: 0, offset: 0 }]));
     let refreshes = 0;
     away.cluster.intercept(({ method }) =>
-      method === 'DescribeGroups' && ++refreshes > 1 ? { kind: 'error', error: 'COORDINATOR_NOT_AVAILABLE' } : undefined,
+      method === 'DescribeGroups' && ++refreshes > 1
+        ? { kind: 'error', error: 'COORDINATOR_NOT_AVAILABLE' }
+        : undefined,
     );
     const argv = ['groups', 'watch', 'g', '--looks', '2', '--interval-ms', '1'];
     const running = away.run(argv, { connect: () => away.client(environment) });

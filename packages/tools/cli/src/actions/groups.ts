@@ -118,7 +118,8 @@ export const deleteGroups: Action<GroupsFlags & ConfirmFlags> = async (context, 
     const admin = client.admin();
     const ids = await namedGroups(admin, args, flags);
     if (ids.length === 0) context.note('no groups found; nothing was deleted');
-    else await requireConfirmation(context, flags, `delete these groups and their committed offsets: ${ids.join(', ')}`);
+    else
+      await requireConfirmation(context, flags, `delete these groups and their committed offsets: ${ids.join(', ')}`);
     const outcomes = await Promise.all(
       ids.map(async (groupId) => {
         try {

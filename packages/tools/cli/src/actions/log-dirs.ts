@@ -87,7 +87,10 @@ interface MoveTarget {
 }
 
 /** Finishes when the log is only in the target directory. */
-function createPoller(admin: Admin, { topic, partition, brokerId, logDir }: MoveTarget): () => Promise<PollResult<true>> {
+function createPoller(
+  admin: Admin,
+  { topic, partition, brokerId, logDir }: MoveTarget,
+): () => Promise<PollResult<true>> {
   let begun = false;
   return async () => {
     const [broker] = await admin.describeLogDirs({ brokers: [brokerId], topics: [topic] });

@@ -14,7 +14,7 @@ import { storesWith } from '@barnabas/node/encryption';
 import type { KeysFlag } from '@barnabas/node/encryption';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, UsageError } from '../errors.js';
-import { displayBytes } from '../text/shown-bytes.js';
+import { displayBytes } from '../text/display-bytes.js';
 import { formatBytes } from '../text/quantities.js';
 import { dumpMetadata } from './log-dump-metadata.js';
 

@@ -2,7 +2,7 @@
 import { parseProperties } from '@barnabas/common/config';
 import type { Action } from '../command-context.js';
 import { CliError } from '../errors.js';
-import { planOf } from '../mirrors/maker-file.js';
+import { planOf } from '../mirrors/mirror-maker-file.js';
 import { readText } from '../text/read-file.js';
 
 interface ImportFlags {

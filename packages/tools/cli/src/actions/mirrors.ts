@@ -150,7 +150,11 @@ function changing(action: MirrorAction, effect: string): Action<object> {
 const POLL_INTERVAL_MS = 200;
 
 export const reverse: Action<ConfirmFlags> = async (context, [link = '', ...names], flags) => {
-  await requireConfirmation(context, flags, `delete any records of ${names.join(', ')} that the source cluster does not have`);
+  await requireConfirmation(
+    context,
+    flags,
+    `delete any records of ${names.join(', ')} that the source cluster does not have`,
+  );
   const topics = await context.withClient(async (client) => {
     const admin = client.admin();
     const before = cutsOf((await admin.describeMirrors()).topics);

@@ -13,7 +13,7 @@ import { until } from '../../../../../test/support/until.js';
 import { reservePorts } from '../../../../../test/support/ports.js';
 import { startTestNode } from '../../../../../test/support/test-node.js';
 import { run } from '../test-kit/captured-terminal.js';
-import { FakeKubernetes } from '../test-kit/small-kubernetes.js';
+import { FakeKubernetes } from '../test-kit/fake-kubernetes.js';
 
 const API = '/apis/barnabas.internal/v1/namespaces/a';
 const SECRETS = '/api/v1/namespaces/a/secrets';

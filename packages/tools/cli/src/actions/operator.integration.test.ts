@@ -11,7 +11,7 @@ import type { RunningNode } from '@barnabas/node';
 import { until } from '../../../../../test/support/until.js';
 import { startTestNode } from '../../../../../test/support/test-node.js';
 import { run } from '../test-kit/captured-terminal.js';
-import { FakeKubernetes } from '../test-kit/small-kubernetes.js';
+import { FakeKubernetes } from '../test-kit/fake-kubernetes.js';
 
 const API = '/apis/barnabas.internal/v1/namespaces/a';
 const interruption = new AbortController();

@@ -6,7 +6,7 @@ import { readTextFile } from '@barnabas/common/text';
 import { KubernetesApi, prepareClientsCa, runOperator } from '@barnabas/operator';
 import type { ClientSettings } from '@barnabas/operator';
 import type { Action, CommandContext } from '../command-context.js';
-import { connectorsAt } from '../declared/connectors.js';
+import { connectorsAt } from '../declared/connect-target.js';
 import { CliError, EXIT_OK, UsageError } from '../errors.js';
 import { startProbes } from '../terminal/probes.js';
 import { unlessAborted } from '../terminal/interruption.js';

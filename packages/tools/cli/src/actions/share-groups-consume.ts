@@ -6,7 +6,7 @@
 import { QueueConsumer } from '@barnabas/client';
 import type { AcknowledgeType, QueueRecord } from '@barnabas/client';
 import type { Action } from '../command-context.js';
-import { Ending } from '../consume/ending.js';
+import { Ending } from '../consume/stop-conditions.js';
 import { recordOutput } from '../consume/record-output.js';
 import type { OutputFlags } from '../consume/record-output.js';
 import { EXIT_INTERRUPTED, EXIT_OK, hasCode } from '../errors.js';

@@ -61,7 +61,11 @@ async function run(
     onDeleted: (key) => view.gone(key),
   });
   const stop = (): void => void rows.return();
-  const stopSignal = AbortSignal.any([terminal.interrupted, output.closed, ...(stopped === undefined ? [] : [stopped])]);
+  const stopSignal = AbortSignal.any([
+    terminal.interrupted,
+    output.closed,
+    ...(stopped === undefined ? [] : [stopped]),
+  ]);
   stopSignal.addEventListener('abort', stop);
   try {
     // Leaving the loop would wait for the pending row, which may never arrive.

@@ -31,8 +31,8 @@ async function start(argv: readonly string[], options: RunOptions = {}) {
 
 test('start prints its addresses, stops gracefully on interrupt, and releases its directory', async () => {
   const interruption = new AbortController();
-  const { ended, firstOutput: output } = await start(['--json'], { interrupted: interruption.signal });
-  const ready = JSON.parse(output) as Ready;
+  const { ended, firstOutput } = await start(['--json'], { interrupted: interruption.signal });
+  const ready = JSON.parse(firstOutput) as Ready;
   expect(ready).toMatchObject({ ready: true, nodeId: 1, pid: process.pid });
   expect(Object.keys(ready.roles)).toEqual(['controller', 'broker', 'gateway']);
   const list = await run(['topics', 'list', '--json', '--bootstrap', ready.bootstrap]);
@@ -45,10 +45,10 @@ test('start prints its addresses, stops gracefully on interrupt, and releases it
 
 test('start prints a readable summary with the console URL and next steps', async () => {
   const interruption = new AbortController();
-  const { ended, firstOutput: output } = await start([], { interrupted: interruption.signal });
-  expect(output).toMatch(/^Barnabas is running; data in .*\n {2}controller +127\.0\.0\.1:\d+\n {2}broker +127/);
-  expect(output).toMatch(/\n {2}console +http:\/\/127\.0\.0\.1:\d+\/ /);
-  expect(output).toMatch(/\n {2}echo hello \| .+ produce greetings\n {2}.+ consume greetings --from-beginning\n/);
+  const { ended, firstOutput } = await start([], { interrupted: interruption.signal });
+  expect(firstOutput).toMatch(/^Barnabas is running; data in .*\n {2}controller +127\.0\.0\.1:\d+\n {2}broker +127/);
+  expect(firstOutput).toMatch(/\n {2}console +http:\/\/127\.0\.0\.1:\d+\/ /);
+  expect(firstOutput).toMatch(/\n {2}echo hello \| .+ produce greetings\n {2}.+ consume greetings --from-beginning\n/);
   interruption.abort();
   await ended;
 });
@@ -72,11 +72,11 @@ test('start can be interrupted while it waits for unreachable controllers', asyn
 
 test('--set overrides flags, flags override the environment, and a single role can be started', async () => {
   const interruption = new AbortController();
-  const { ended, firstOutput: output } = await start(
+  const { ended, firstOutput } = await start(
     ['--json', '--role', 'controller', '--cluster-id', 'flagged', '--set', 'cluster.id=set'],
     { interrupted: interruption.signal, environment: { BARNABAS_CLUSTER_ID: 'environment', BARNABAS_NODE_ID: '3' } },
   );
-  expect(JSON.parse(output)).toMatchObject({
+  expect(JSON.parse(firstOutput)).toMatchObject({
     clusterId: 'set',
     nodeId: 3,
     roles: { controller: expect.any(String) as string },

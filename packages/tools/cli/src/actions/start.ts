@@ -12,7 +12,7 @@ import type { Action, CommandContext } from '../command-context.js';
 import { commandLogger } from '../terminal/log-lines.js';
 import { stopRequest } from '../terminal/stop-request.js';
 import type { StopReason } from '../terminal/stop-request.js';
-import { noteNodeRetention } from '../topics/retention-words.js';
+import { noteNodeRetention } from '../topics/retention-description.js';
 
 interface StartFlags extends NodeFlags {
   readonly role?: readonly string[];

@@ -73,7 +73,9 @@ async function recover(context: CommandContext, directory: DataDirectory, flags:
     );
   }
   const endpoint = voters.find(({ id }) => id === nodeId)?.endpoint ?? endpointOf(controller);
-  const keepAs = existsSync(log) ? log + BACKUP_SUFFIX + new Date(nowMs).toISOString().replaceAll(/[-:.]/g, '') : undefined;
+  const keepAs = existsSync(log)
+    ? log + BACKUP_SUFFIX + new Date(nowMs).toISOString().replaceAll(/[-:.]/g, '')
+    : undefined;
   const withoutCopy = [...image.brokers.values()]
     .map(({ id }) => id)
     .filter((id) => !found.brokers.has(id))

@@ -4,14 +4,14 @@
  */
 import type { Admin, BarnabasClient, TopicPartition } from '@barnabas/client';
 import type { Action, CommandContext } from '../command-context.js';
-import { partitionsOf } from '../consume/start.js';
+import { partitionsOf } from '../consume/start-position.js';
 import { CliError, UsageError } from '../errors.js';
 import { requireConfirmation } from '../terminal/confirm.js';
 import type { ConfirmFlags } from '../terminal/confirm.js';
 import { readText } from '../text/read-file.js';
 import { count } from '../text/quantities.js';
-import { parseRecordsToDelete } from '../topics/records-file.js';
-import type { RecordsToDelete } from '../topics/records-file.js';
+import { parseRecordsToDelete } from '../topics/delete-records-file.js';
+import type { RecordsToDelete } from '../topics/delete-records-file.js';
 
 interface DeleteRecordsFlags extends ConfirmFlags {
   readonly beforeOffset?: number;

@@ -7,7 +7,7 @@ import type { Admin, PartitionDescription, PartitionReplicas, TopicDescription }
 import type { Action } from '../command-context.js';
 import { CliError, UsageError, hasCode } from '../errors.js';
 import { count } from '../text/quantities.js';
-import { chosenTopics } from '../topics/chosen-topics.js';
+import { chosenTopics } from '../topics/resolve-topics.js';
 import { isUnderReplicated, minIsrOf } from '../topics/replication-state.js';
 
 interface DescribeFlags {
@@ -176,7 +176,11 @@ async function withReplicas(admin: Admin, topic: TopicDescription) {
     const found = await admin.listOffsets(questions, { timeoutMs: LEADERS_TIMEOUT_MS }).catch(() => []);
     return new Map(found.map(({ partition, offset }) => [partition, offset]));
   };
-  const [startOffsets, ends, replicas] = await Promise.all([find('earliest'), find('latest'), replicasOf(admin, topic)]);
+  const [startOffsets, ends, replicas] = await Promise.all([
+    find('earliest'),
+    find('latest'),
+    replicasOf(admin, topic),
+  ]);
   const partitions = topic.partitions.map((partition): Described => {
     const replicaStates = replicas.get(partition.partition);
     return {

@@ -2,8 +2,8 @@
 import type { OffsetSpec } from '@barnabas/client';
 import { listUserTopics } from '@barnabas/client/internals';
 import type { Action } from '../command-context.js';
-import { partitionsOf } from '../consume/start.js';
-import { withoutPatterns } from '../topics/chosen-topics.js';
+import { partitionsOf } from '../consume/start-position.js';
+import { withoutPatterns } from '../topics/resolve-topics.js';
 
 interface OffsetsFlags {
   readonly time: OffsetSpec;

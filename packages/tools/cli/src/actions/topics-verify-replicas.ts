@@ -3,7 +3,7 @@ import type { Admin, TopicDescription } from '@barnabas/client';
 import type { Action, CommandContext } from '../command-context.js';
 import { EXIT_FAILED, EXIT_OK, hasCode } from '../errors.js';
 import { count } from '../text/quantities.js';
-import { chosenTopics } from '../topics/chosen-topics.js';
+import { chosenTopics } from '../topics/resolve-topics.js';
 import { verifyPartition } from '../verification/verify-partition.js';
 import type { ReplicaCheckResult } from '../verification/verify-partition.js';
 
@@ -58,7 +58,11 @@ export const verifyReplicas: Action<VerifyFlags> = async (context, names, flags)
   return allMatch ? EXIT_OK : EXIT_FAILED;
 };
 
-async function verifyAll(admin: Admin, asked: readonly RequestedPartition[], flags: VerifyFlags): Promise<readonly Verified[]> {
+async function verifyAll(
+  admin: Admin,
+  asked: readonly RequestedPartition[],
+  flags: VerifyFlags,
+): Promise<readonly Verified[]> {
   const verified: Verified[] = [];
   const waiting = asked.entries();
   const work = async () => {

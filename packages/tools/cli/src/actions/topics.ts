@@ -5,9 +5,9 @@ import { CliError, UsageError, hasCode } from '../errors.js';
 import { requireConfirmation } from '../terminal/confirm.js';
 import type { ConfirmFlags } from '../terminal/confirm.js';
 import { count } from '../text/quantities.js';
-import { chosenTopics } from '../topics/chosen-topics.js';
+import { chosenTopics } from '../topics/resolve-topics.js';
 import { confirmRecordLoss } from '../topics/retention-loss.js';
-import { noteRetention } from '../topics/retention-words.js';
+import { noteRetention } from '../topics/retention-description.js';
 
 /** Time limit for counting records. A topic can be deleted without a count. */
 const LOOKUP_TIMEOUT_MS = 2_000;
@@ -164,7 +164,10 @@ function withRecords(admin: Admin, names: readonly string[]): Promise<string> {
     try {
       const [topic] = await admin.describeTopics([name]);
       const partitions = topic?.partitions ?? [];
-      const [starts, ends] = await Promise.all([listOffsets('earliest', partitions), listOffsets('latest', partitions)]);
+      const [starts, ends] = await Promise.all([
+        listOffsets('earliest', partitions),
+        listOffsets('latest', partitions),
+      ]);
       const records = ends.reduce((sum, { offset }, index) => sum + offset - (starts[index]?.offset ?? 0), 0);
       return `${name} (${count(partitions.length, 'partition')}, ${count(records, 'record')})`;
     } catch {

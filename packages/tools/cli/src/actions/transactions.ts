@@ -2,7 +2,7 @@
 import { TRANSACTION_STATES } from '@barnabas/client';
 import type { TransactionState } from '@barnabas/client';
 import type { Action } from '../command-context.js';
-import { partitionsOf } from '../consume/start.js';
+import { partitionsOf } from '../consume/start-position.js';
 import { UsageError } from '../errors.js';
 
 interface ListFlags {

@@ -16,7 +16,7 @@ import { HOST, NodeProcess, planCluster, portsNeeded, Supervisor } from '@barnab
 import type { ClusterPlan, ClusterShape, PlannedNode } from '@barnabas/node/up';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, UsageError } from '../errors.js';
-import { noteNodeRetention } from '../topics/retention-words.js';
+import { noteNodeRetention } from '../topics/retention-description.js';
 
 interface UpFlags extends ClusterShape {
   readonly dataDir: string;

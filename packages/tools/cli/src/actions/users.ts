@@ -2,7 +2,7 @@
 import type { ScramMechanism } from '@barnabas/rpc';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, UsageError } from '../errors.js';
-import { typedLines } from '../text/typed-lines.js';
+import { typedLines } from '../text/password-input.js';
 
 interface SetFlags {
   readonly mechanism: ScramMechanism;

@@ -35,7 +35,10 @@ export const verifiableConsume: Action<ConsumeFlags> = async (context, topics, f
         emit(name, { partitions: partitions.map(({ topic, partition }) => ({ topic, partition })) });
         output.push();
       };
-      consumer.subscribe(topics, { onAssigned: emitPartitions('partitions_assigned'), onRevoked: emitPartitions('partitions_revoked') });
+      consumer.subscribe(topics, {
+        onAssigned: emitPartitions('partitions_assigned'),
+        onRevoked: emitPartitions('partitions_revoked'),
+      });
       const wake = (): void => consumer.wakeup();
       const signals = [terminal.interrupted, output.closed];
       for (const signal of signals) signal.addEventListener('abort', wake);

@@ -1,7 +1,7 @@
 /** Command and option definitions for `barnabas consume TOPIC`. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { momentFlag, offsetFlag } from '../consume/start.js';
+import { momentFlag, offsetFlag } from '../consume/start-position.js';
 import { csvColumns, gather, groupName, partitionList, repeatable, wholeNumber } from '../option-parsers.js';
 import type { Run } from './run.js';
 

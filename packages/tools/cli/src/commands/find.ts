@@ -1,7 +1,7 @@
 /** Command and option definitions for `barnabas find`. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { momentFlag } from '../consume/start.js';
+import { momentFlag } from '../consume/start-position.js';
 import { csvColumns, wholeNumber } from '../option-parsers.js';
 import type { Run } from './run.js';
 

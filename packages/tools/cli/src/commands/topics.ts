@@ -1,7 +1,7 @@
 /** Command and option definitions for `barnabas topics …`. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { momentFlag } from '../consume/start.js';
+import { momentFlag } from '../consume/start-position.js';
 import { gather, replicaAssignment, setting, addConfigOptions, uuid, wholeNumber, yes } from '../option-parsers.js';
 import type { Run } from './run.js';
 

@@ -3,7 +3,7 @@
  * record counts, so each partition is read from progressively earlier offsets until it yields enough records.
  */
 import type { BatchRecord, Consumer, TopicPartition } from '@barnabas/client';
-import { batchesToEnds } from './unread.js';
+import { batchesToEnds } from './read-to-end.js';
 
 export interface PlacedRecord extends TopicPartition {
   readonly record: BatchRecord;

@@ -14,7 +14,7 @@ import {
   WORKER_KEYS,
 } from '@barnabas/connect/keys';
 import type { ConfigKey } from '@barnabas/connect/keys';
-import { bundledConnectors } from '../connect/box.js';
+import { bundledConnectors } from '../connect/bundled-connectors.js';
 import type { KeyEntry, Section } from './entries.js';
 
 export function connectSections(): readonly Section[] {

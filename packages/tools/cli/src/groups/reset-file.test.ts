@@ -21,7 +21,10 @@ test('an exported offsets file can be imported again', () => {
       expect(parseOffsets(formatOffsets(offsets, false), 'f')).toEqual(offsets);
     }),
   );
-  const singleGroupRows = fc.uniqueArray(row, { minLength: 1, selector: ({ topic, partition }) => `${topic}/${partition}` });
+  const singleGroupRows = fc.uniqueArray(row, {
+    minLength: 1,
+    selector: ({ topic, partition }) => `${topic}/${partition}`,
+  });
   fc.assert(
     fc.property(singleGroupRows, (offsets) => {
       const bare = offsets.map((one) => ({ ...one, groupId: undefined }));

@@ -1,7 +1,7 @@
 /** Reads the certificates that nodes present, and checks them for problems. */
 import { isIP } from 'node:net';
 import { checkServerIdentity, connect } from 'node:tls';
-import type { Finding } from './judge.js';
+import type { Finding } from './diagnose.js';
 
 export interface PresentedCertificate {
   readonly validFromMs: number;
@@ -62,7 +62,8 @@ export function checkCertificate(
       about('critical', `the certificate of ${name} is not valid until ${when}`, 'synchronize both clocks with NTP'),
     );
   } else if (nowMs >= validToMs) findings.push(about('critical', `the certificate of ${name} has expired`));
-  else if (days < MIN_VALIDITY_DAYS) findings.push(about('warning', `the certificate of ${name} expires in ${days} days`));
+  else if (days < MIN_VALIDITY_DAYS)
+    findings.push(about('warning', `the certificate of ${name} expires in ${days} days`));
   if (wrongName !== undefined) {
     const text = `the certificate of ${name} is not valid for ${address}: ${wrongName}`;
     findings.push(

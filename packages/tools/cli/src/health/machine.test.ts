@@ -4,7 +4,7 @@ import { createServer as createTcpServer } from 'node:net';
 import type { AddressInfo, Server } from 'node:net';
 import { assertReachable } from '../reachability.js';
 import { checkConfiguration } from './configuration.js';
-import type { ClusterFacts } from './judge.js';
+import type { ClusterFacts } from './diagnose.js';
 import { checkMachine, checkReachability, reach } from './machine.js';
 
 async function addressOf(server: Server): Promise<string> {
@@ -33,7 +33,8 @@ test('a probe returns the clock of a node, and distinguishes other servers from 
 
 test('reports clock skew and host names that do not resolve', () => {
   const place = { name: 'broker 2', address: 'b:1', problem: undefined, code: undefined };
-  const texts = (clockMs: readonly [number, number]) => checkReachability([{ ...place, clockMs }]).map(({ text }) => text);
+  const texts = (clockMs: readonly [number, number]) =>
+    checkReachability([{ ...place, clockMs }]).map(({ text }) => text);
   expect(texts([-900, 200])).toEqual([]);
   expect(texts([60_000, 61_000])).toEqual(["the clock of broker 2 is 60 s ahead of this machine's"]);
   expect(texts([-61_000, -60_000])).toEqual(["the clock of broker 2 is 60 s behind this machine's"]);

@@ -7,7 +7,7 @@ import { probeNode } from '../reachability.js';
 import { certificateOf, checkCertificate } from './certificates.js';
 import type { PresentedCertificate } from './certificates.js';
 import { formatBytes } from '../text/quantities.js';
-import type { Finding } from './judge.js';
+import type { Finding } from './diagnose.js';
 
 /** A node to probe, with its display name. */
 export interface NodePlace {

@@ -5,7 +5,7 @@
 import type { MetadataDirectory, MetadataNode } from '@barnabas/controller';
 import { stringifyJson } from '@barnabas/protocol';
 import { UsageError } from '../errors.js';
-import { patternOf, splitWords } from './words.js';
+import { patternOf, splitWords } from './word-splitting.js';
 
 /** A tree node and its path. */
 interface Place {

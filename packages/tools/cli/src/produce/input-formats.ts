@@ -49,7 +49,8 @@ export function openInput(flags: InputFlags, note: (text: string) => void): Reco
     return new DataRecords(new CsvReader({ ...options, defaultDelimiter }), note);
   }
   const csvOnlyFlag = CSV_ONLY.find((name) => flags[name] !== undefined);
-  if (csvOnlyFlag !== undefined) throw new UsageError(`${OPTION_NAMES[csvOnlyFlag]} requires --format csv or --format tsv`);
+  if (csvOnlyFlag !== undefined)
+    throw new UsageError(`${OPTION_NAMES[csvOnlyFlag]} requires --format csv or --format tsv`);
   if (keyField !== undefined && format !== undefined && format !== 'json') {
     throw new UsageError(
       '--key-field cannot be used with a format string. Use %k in the string, or --format csv, tsv or json.',

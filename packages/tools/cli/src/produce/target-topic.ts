@@ -59,7 +59,9 @@ export class TargetTopic {
       suggestion === undefined
         ? ''
         : `. If you meant ${suggestion}, remove the new topic with "barnabas topics delete ${this.name}"`;
-    this.note(`created topic ${this.name}, which did not exist, with ${count(partitions.length, 'partition')}${suggestionText}`);
+    this.note(
+      `created topic ${this.name}, which did not exist, with ${count(partitions.length, 'partition')}${suggestionText}`,
+    );
   }
 
   /** Adds partitions up to this one. */

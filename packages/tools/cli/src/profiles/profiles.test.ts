@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { run } from '../test-kit/captured-terminal.js';
 import { profileDirectories } from './profile-files.js';
-import { targetOf } from './target.js';
+import { targetOf } from './select-cluster.js';
 
 let home: string;
 beforeEach(() => {

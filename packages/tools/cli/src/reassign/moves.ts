@@ -64,7 +64,10 @@ function assertNoOngoingMoves(ongoing: readonly OngoingReassignment[]): void {
 }
 
 /** Other ongoing moves of the plan's topics. A topic lists all its throttled replicas in one value. */
-function otherMovesOfTopics(plan: readonly PartitionReplicas[], ongoing: readonly OngoingReassignment[]): readonly Move[] {
+function otherMovesOfTopics(
+  plan: readonly PartitionReplicas[],
+  ongoing: readonly OngoingReassignment[],
+): readonly Move[] {
   const topics = new Set(plan.map(({ topic }) => topic));
   const planned = new Set(plan.map(nameOf));
   return ongoing

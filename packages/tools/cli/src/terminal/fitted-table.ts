@@ -19,7 +19,12 @@ const SECONDARY = [
 const totalWidth = (widths: readonly number[]): number => widths.reduce((sum, width) => sum + width + GAP, -GAP);
 
 /** The indexes of the columns to show. The first column is always among them. */
-export function fittingColumns(head: Row, rows: readonly Row[], maxWidth: number, essential: Row = []): readonly number[] {
+export function fittingColumns(
+  head: Row,
+  rows: readonly Row[],
+  maxWidth: number,
+  essential: Row = [],
+): readonly number[] {
   const widths = columnWidths(head, rows);
   let kept = [...head.keys()];
   for (const title of SECONDARY.filter((one) => !essential.includes(one))) {

@@ -8,7 +8,7 @@ import { hasCode } from '../errors.js';
 import { needsConfirmation, requireConfirmation } from '../terminal/confirm.js';
 import type { ConfirmFlags } from '../terminal/confirm.js';
 import { count, formatBytes } from '../text/quantities.js';
-import { describeDuration } from './retention-words.js';
+import { describeDuration } from './retention-description.js';
 
 export interface ConfigChange {
   readonly resource: ConfigResource;

@@ -59,7 +59,8 @@ export class ReplicaComparison {
       return { fromOffset: offset, toOffset: offset, why };
     });
     const all: Difference[] = [];
-    for (const one of [...this.#differences, ...keyDifferences].sort((a, b) => a.fromOffset - b.fromOffset)) append(all, one);
+    for (const one of [...this.#differences, ...keyDifferences].sort((a, b) => a.fromOffset - b.fromOffset))
+      append(all, one);
     return all;
   }
 

@@ -17,11 +17,7 @@ export interface AclSpec {
 }
 
 /** Returns one ACL per resource and operation. `invalid` builds the error for invalid input. */
-export function rulesOf(
-  principal: string,
-  words: AclSpec,
-  invalid: (problem: string) => Error,
-): readonly AccessRule[] {
+export function rulesOf(principal: string, words: AclSpec, invalid: (problem: string) => Error): readonly AccessRule[] {
   const { host = '*', prefixed = false, deny = false } = words;
   const patternType = prefixed ? ('PREFIXED' as const) : ('LITERAL' as const);
   return resourcesOf(words, invalid).flatMap(([resourceType, resourceName]) =>

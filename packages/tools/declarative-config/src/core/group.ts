@@ -66,7 +66,11 @@ export interface GroupConfigState {
   readonly shareConfig: ShareGroupConfig;
 }
 
-export function planGroup(name: string, { config }: GroupSpec, { consumerConfig, shareConfig }: GroupConfigState): Plan {
+export function planGroup(
+  name: string,
+  { config }: GroupSpec,
+  { consumerConfig, shareConfig }: GroupConfigState,
+): Plan {
   const isForConsumers = ([given]: readonly [string, unknown]) => groupConfig.names.has(given);
   const all = Object.entries(config);
   const wanted = {

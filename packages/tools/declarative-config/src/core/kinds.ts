@@ -1,7 +1,7 @@
 /** The kinds of objects that can be declared, in creation order. They are deleted in reverse order. */
 import { groupConfig, mirrorConfig, quotaConfig, topicConfig } from '@barnabas/metadata';
 import { OPERATIONS } from '@barnabas/metadata/acls';
-import { certifiedName, checkCertified, isCertified } from './certified-user.js';
+import { certifiedName, checkCertified, isCertified } from './certificate-user.js';
 import { checkField, isValues } from './check-fields.js';
 import type { FieldProblem } from './check-fields.js';
 import { settings } from './fields.js';

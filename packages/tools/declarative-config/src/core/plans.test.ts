@@ -8,7 +8,7 @@ import {
   planUserRemoval,
 } from './index.js';
 import type { TopicState, UserState } from './index.js';
-import { inOrder } from './order.js';
+import { inOrder } from './creation-order.js';
 
 const changesOf = ({ steps }: { readonly steps: readonly { readonly change: string }[] }) =>
   steps.map(({ change }) => change);

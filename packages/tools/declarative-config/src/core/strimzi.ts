@@ -177,11 +177,11 @@ export function toNativeFields(
   const own = Object.entries(words.translate(Object.fromEntries(given))).filter(([, value]) => value !== undefined);
   // A connector's fields translate into keys of its configuration.
   const isConnector = kind === 'Connector';
-  const fieldCount = isConnector ? (rest['config'] ?? {}) : rest;
-  if (!isValues(fieldCount)) return { spec: rest, problems };
-  const twice = own.filter(([name]) => fieldCount[name] !== undefined).map(([name]) => name);
+  const config = isConnector ? (rest['config'] ?? {}) : rest;
+  if (!isValues(config)) return { spec: rest, problems };
+  const twice = own.filter(([name]) => config[name] !== undefined).map(([name]) => name);
   const place = isConnector ? 'spec.config' : 'spec';
-  const all = { ...fieldCount, ...Object.fromEntries(own) };
+  const all = { ...config, ...Object.fromEntries(own) };
   return {
     spec: isConnector ? { ...rest, config: all } : all,
     problems: twice.map((name) => ({ path: ['spec'], text: `${place} already sets ${name}; specify it only once` })),

@@ -56,7 +56,10 @@ export function planTopic(name: string, spec: TopicSpec, state: TopicState | und
   const altered =
     config === undefined
       ? []
-      : settingsStep({ type: 'topic', name }, { wanted: config, actual: state.config, preserved: REASSIGNMENT_THROTTLE_KEYS });
+      : settingsStep(
+          { type: 'topic', name },
+          { wanted: config, actual: state.config, preserved: REASSIGNMENT_THROTTLE_KEYS },
+        );
   const refusals = refusalsOf(spec, state);
   const moved = refusals.length > 0 || replicationFactor === undefined ? [] : moves(name, replicationFactor, state);
   // Move replicas first, so that new partitions get the new replication factor.

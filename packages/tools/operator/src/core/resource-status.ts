@@ -49,7 +49,11 @@ export interface Readiness {
 }
 
 /** Returns the status change as a merge patch, or undefined if the status is current. `now` is RFC 3339. */
-export function nextStatus({ metadata, status }: Resource, readiness: Readiness, now: string): ResourceStatus | undefined {
+export function nextStatus(
+  { metadata, status }: Resource,
+  readiness: Readiness,
+  now: string,
+): ResourceStatus | undefined {
   const { generation = 0 } = metadata;
   const before = status?.conditions?.find(({ type }) => type === 'Ready');
   const value = readiness.isReady ? 'True' : 'False';

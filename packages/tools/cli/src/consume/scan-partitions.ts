@@ -1,0 +1,73 @@
+/** Reads partitions from a start position to their current end offsets, with a progress bar. */
+import type { BarnabasClient, Consumer, ConsumerBatch, TopicPartition } from '@barnabas/client';
+import type { CommandContext } from '../command-context.js';
+import { CliError } from '../errors.js';
+import { startProgressBar } from '../terminal/progress-bar.js';
+import { Ending } from './stop-conditions.js';
+import { batchesToEnds } from './read-to-end.js';
+import type { PlacedPartition } from './start-position.js';
+
+export interface WholeRead {
+  readonly isolationLevel: 'read_uncommitted' | 'read_committed';
+  /** Epoch milliseconds, or undefined to read everything. */
+  readonly since: number | undefined;
+  /** The text shown next to the progress bar. */
+  readonly progress: () => string;
+}
+
+/** Calls `take` for each batch until it returns true. Returns the number of records. */
+export async function readWhole(
+  context: CommandContext,
+  client: BarnabasClient,
+  partitions: readonly PlacedPartition[],
+  { isolationLevel, since, progress }: WholeRead,
+  take: (batch: ConsumerBatch) => Promise<boolean>,
+): Promise<number> {
+  const dead = partitions.find(({ hasLeader }) => !hasLeader);
+  if (dead !== undefined) {
+    const text = `Cannot read ${dead.topic}-${dead.partition}: it has no leader. See "barnabas topics describe --unavailable".`;
+    throw new CliError(text, undefined, 'LEADER_NOT_AVAILABLE');
+  }
+  const consumer = client.consumer({ isolationLevel, autoOffsetReset: 'earliest' });
+  const ending = new Ending(context, () => consumer.wakeup(), undefined);
+  const bar = await startProgressBar(context.terminal);
+  let records = 0;
+  try {
+    const position = since === undefined ? ('earliest' as const) : { timestamp: since };
+    await consumer.assign(partitions.map(({ topic, partition }) => ({ topic, partition, position })));
+    const total = await distance(consumer, partitions);
+    let done = 0;
+    for await (const batch of batchesToEnds(consumer, partitions)) {
+      for (const _ of batch) records += 1;
+      done = Math.min(
+        total,
+        done + batch.nextOffset - (batch[Symbol.iterator]().next().value?.offset ?? batch.nextOffset),
+      );
+      if (await take(batch)) break;
+      bar.update(done, total, progress());
+      if (context.terminal.interrupted.aborted || context.output.closed.aborted) break;
+    }
+    return records;
+  } finally {
+    bar.stop();
+    ending.cancel();
+    await consumer.close(context.terminal.interrupted.aborted ? 500 : undefined);
+  }
+}
+
+async function distance(consumer: Consumer, partitions: readonly TopicPartition[]): Promise<number> {
+  const ends = await consumer.endOffsets(partitions);
+  return ends.reduce((sum, { topic, partition, offset }) => {
+    const from = positionOf(consumer, { topic, partition });
+    return sum + Math.max(0, offset - from);
+  }, 0);
+}
+
+/** Returns 0 while the position is still being looked up, which only makes the progress bar slightly inaccurate. */
+function positionOf(consumer: Consumer, partition: TopicPartition): number {
+  try {
+    return consumer.position(partition);
+  } catch {
+    return 0;
+  }
+}

@@ -1,0 +1,86 @@
+/** Lists and watches against a scripted API. */
+import { silentLogger } from '@barnabas/common';
+import { followResources } from './watch-resources.js';
+import { KubernetesError } from './kubernetes-api.js';
+import type { KubernetesApi, WatchEvent } from './kubernetes-api.js';
+
+const named = (name: string, resourceVersion: string) => ({ metadata: { name, resourceVersion } });
+
+/** Serves the given lists and watches in order. The last watch stays open until the test ends. */
+async function follow(
+  lists: readonly (readonly string[])[],
+  watches: readonly (readonly WatchEvent[] | Error)[],
+  pauses: number[] = [],
+) {
+  const reported: string[] = [];
+  const stop = new AbortController();
+  let [listed, watched] = [0, 0];
+  const api: Pick<KubernetesApi, 'send' | 'watch'> = {
+    send: <T>() => {
+      const names = lists[listed++] ?? [];
+      reported.push(`list ${listed}`);
+      const list = { metadata: { resourceVersion: `${listed}00` }, items: names.map((name) => named(name, '1')) };
+      return Promise.resolve(list as T);
+    },
+    async *watch(_path, version) {
+      const events = watches[watched++];
+      if (events === undefined) return stop.abort();
+      reported.push(`watch from ${version}`);
+      if (events instanceof Error) throw events;
+      yield* events;
+      await Promise.resolve();
+    },
+  };
+  const options = {
+    api: api as KubernetesApi,
+    path: '/x',
+    logger: silentLogger,
+    clock: { monotonic: () => 0 },
+    onListed: () => undefined,
+    onChange: ({ metadata }: { readonly metadata: { readonly name: string } }) =>
+      void reported.push(`+${metadata.name}`),
+    onGone: (name: string) => void reported.push(`-${name}`),
+  };
+  await followResources(options, stop.signal, async (ms) => void pauses.push(ms));
+  return reported;
+}
+
+test('a closed watch resumes from the last resource version, which bookmarks advance', async () => {
+  const events: readonly WatchEvent[] = [
+    { type: 'ADDED', object: named('b', '101') },
+    { type: 'DELETED', object: named('a', '102') },
+    { type: 'BOOKMARK', object: { metadata: { resourceVersion: '150' } } },
+  ];
+  expect(await follow([['a']], [events, []])).toEqual([
+    ...['list 1', '+a', 'watch from 100', '+b', '-a', 'watch from 150'],
+  ]);
+});
+
+test.each([
+  [
+    'in the watch',
+    [{ type: 'ERROR', object: { kind: 'Status', metadata: {}, code: 410, message: 'too old' } }] as const,
+  ],
+  ['as the response', new KubernetesError(410, 'Gone')],
+  ['by a connection that breaks', new Error('ECONNRESET')],
+])('410 Gone %s triggers a new list, which also reports missed deletions', async (_, gone) => {
+  expect(
+    await follow(
+      [
+        ['a', 'b'],
+        ['b', 'c'],
+      ],
+      [gone, []],
+    ),
+  ).toEqual([...['list 1', '+a', '+b', 'watch from 100', 'list 2', '-a', '+b', '+c', 'watch from 200']]);
+});
+
+test.each([
+  ['fail although every list succeeds', new KubernetesError(403, 'Forbidden')],
+  ['end at once without an event', []],
+])('backs off increasingly while watches %s', async (_, watch) => {
+  const pauses: number[] = [];
+  await follow([], Array<typeof watch>(8).fill(watch), pauses);
+  const min = [800, 1600, 3200, 6400, 12_800, 25_600, 30_000, 30_000];
+  expect(pauses.map((ms, at) => Math.floor(ms / (min[at] ?? 0)))).toEqual(min.map(() => 1));
+});
