@@ -17,7 +17,7 @@ const IN_FLIGHT = [1, 16, 256];
 
 export async function benchController(bench: Bench): Promise<void> {
   const { rows, directory, scale } = bench;
-  console.error('three controllers, each in a process of its own, on one disk');
+  console.error('three controllers, each in its own process, on one disk');
   const seconds = secondsOf(5, 1, scale);
   const syncs = await rawSyncs(directory, seconds);
   rows.add({ name: 'small appends, fdatasync each', value: syncs, unit: 'syncs/s' });

@@ -153,7 +153,7 @@ function send({ host, port }: Leader, request: Buffer, inFlight: number, end: nu
         );
         const errorCode = responses[0]?.partitionResponses[0]?.errorCode;
         if (errorCode !== 0)
-          return reject(new Error(`the broker at ${host}:${port} refuses a batch with error ${errorCode}`));
+          return reject(new Error(`the broker at ${host}:${port} rejected a batch with error ${errorCode}`));
         rest = rest.subarray(4 + rest.readInt32BE(0));
       }
       if (performance.now() >= end) return responded === sent ? resolve(responded) : undefined;

@@ -75,7 +75,7 @@ const { values } = parseArgs({
   options: { directory: { type: 'string', multiple: true, default: [] }, seconds: { type: 'string', default: '10' } },
 });
 const seconds = Number(values.seconds);
-console.log('| file system | syncs a second | p50, ms | p99, ms | MiB/s |\n|---|---|---|---|---|');
+console.log('| file system | syncs/s | p50, ms | p99, ms | MiB/s |\n|---|---|---|---|---|');
 for (const directory of values.directory) measure(directory, directory, seconds);
 if (values.directory.length === 0) {
   for (const [kind, make] of Object.entries(KINDS))

@@ -18,7 +18,7 @@ export async function benchGroups(bench: Bench): Promise<void> {
 }
 
 async function readers({ rows, directory, bytes, scale }: Bench): Promise<void> {
-  console.error('a controller, a broker and a gateway, each in a process of its own, readers in this one');
+  console.error('a controller, a broker and a gateway, each in its own process, readers in this one');
   const raw = (await rawGrpc(bytes / 2, false)).echo.bytesPerSecond / 1024;
   const rounds = Math.max(2, Math.round(7 * scale));
   const figures = await groupReaders(directory, bytes / 2, [4, 8], rounds);
@@ -48,7 +48,7 @@ async function coordinators(subject: GroupSubject, { rows, scale }: Bench): Prom
     name: `${what}: one more joins`,
     value: moved.oneMoreMs,
     unit: 'ms',
-    note: `until all have what they shall have; ${moved.oneMoreCpuMs.toFixed(0)} ms of the server's CPU`,
+    note: `until all have their target assignment; ${moved.oneMoreCpuMs.toFixed(0)} ms of the server's CPU`,
     goal: atMost(moved.oneMoreMs, 1000, '1,000 ms'),
   });
   rows.add({ name: `${what}: one leaves`, value: moved.oneLessMs, unit: 'ms' });
@@ -60,12 +60,12 @@ async function coordinators(subject: GroupSubject, { rows, scale }: Bench): Prom
   rows.add({ name: `${groupCount} groups of one member, memory`, value: memory, unit: 'MiB', note: each });
   rows.add({ name: `${groupCount} members waiting for news`, value: many.waitingCores, unit: 'cores' });
   const calls = [
-    ['calls that do nothing', many.emptyCallsPerSecond, many.emptyCallMicros],
+    ['no-op calls', many.emptyCallsPerSecond, many.emptyCallMicros],
     ['heartbeats', many.heartbeatsPerSecond, many.heartbeatMicros],
     ['commits of one offset, fsync per write', many.commitsPerSecond, many.commitMicros],
   ] as const;
   for (const [name, perSecond, micros] of calls) {
-    const against = `${(perSecond / many.emptyCallsPerSecond).toFixed(2)} × a call that does nothing`;
+    const against = `${(perSecond / many.emptyCallsPerSecond).toFixed(2)} × a no-op call`;
     rows.add({
       name,
       value: perSecond,

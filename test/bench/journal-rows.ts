@@ -10,7 +10,7 @@ const RECORD_BYTES = 1024;
 const PARTITIONS = [1, 16, 256];
 
 export async function benchJournal({ rows, directory, scale }: Bench): Promise<void> {
-  console.error('All roles in one process; each partition has one record on its way at a time');
+  console.error('All roles in one process; each partition has one record in flight at a time');
   const set = { 'barnabas.log.journal.bytes': '0' };
   const without = await Subject.start(directory, { name: 'without', set });
   const having = await Subject.start(directory, { name: 'journal' });

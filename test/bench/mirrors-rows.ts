@@ -5,7 +5,7 @@ import { atLeast } from './rows.js';
 import type { Bench } from './rows.js';
 
 export async function benchMirrors({ rows, directory, bytes }: Bench): Promise<void> {
-  console.error('two nodes, each in a process of its own, on the same cores and one disk');
+  console.error('two nodes, each in its own process, on the same cores and one disk');
   const { byClient, byMirror, cores } = await copies(directory, bytes);
   const name = `${(bytes / MiB / 1024).toFixed(2)} GiB of 1 KiB records`;
   rows.add({ name: `${name}, by a consumer and a producer`, value: byClient / MiB, unit: 'MiB/s' });

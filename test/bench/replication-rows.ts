@@ -7,7 +7,7 @@ import type { Bench } from './rows.js';
 import { coresOf } from './workload.js';
 
 export async function benchReplication({ rows, directory, bytes, scale }: Bench): Promise<void> {
-  console.error('three brokers, each in a process of its own, on the same cores and one disk');
+  console.error('three brokers, each in its own process, on the same cores and one disk');
   const raw = (await rawGrpc(bytes / 2, true)).upload.bytesPerSecond;
   const one = await replicas(directory, 1, bytes / 2, secondsOf(15, 2, scale));
   const three = await replicas(directory, 3, bytes / 2, secondsOf(15, 2, scale));
@@ -24,7 +24,7 @@ export async function benchReplication({ rows, directory, bytes, scale }: Bench)
   const speed = await catchUp(directory, bytes);
   const caughtUp = speed.bytesPerSecond / raw;
   const note = `${caughtUp.toFixed(2)} × a raw upload with wide windows; ${(speed.bytes / MiB).toFixed(0)} MiB missed`;
-  rows.add({ name: 'a follower that comes back catches up', value: speed.bytesPerSecond / MiB, unit: 'MiB/s', note });
+  rows.add({ name: 'a restarted follower catches up', value: speed.bytesPerSecond / MiB, unit: 'MiB/s', note });
 
   for (const { partitions, memoryBytes, cores: used, networkBytes } of await idlePartitions(directory, scale)) {
     const each = `${(memoryBytes / partitions / 1024).toFixed(1)} KiB a partition; ${used.toFixed(3)} cores, ${(networkBytes / 1024).toFixed(1)} KiB/s on the network`;

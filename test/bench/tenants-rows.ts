@@ -86,7 +86,7 @@ async function tenants({ rows, scale }: Bench, subject: Subject): Promise<void> 
   const note = `the other got ${written.toFixed(2)} × its quota; ${rounds} turns`;
   const beyond = greedy / modest;
   rows.add({
-    name: 'a tenant’s p99 beside one at ten times its quota, to that beside one within it',
+    name: 'a tenant’s p99 next to one at ten times its quota, relative to one within it',
     value: beyond,
     unit: '×',
     note: `${greedy.toFixed(2)} to ${modest.toFixed(2)} ms; ${note}`,

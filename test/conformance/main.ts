@@ -23,7 +23,7 @@ const HELP = `npm run suite -- conformance [options]
   --scenarios a,b     any of ${NAMES.join(', ')}
   --libraries a,b     any of ${LIBRARIES.join(', ')}
   --routes a,b        any of ${ROUTES.join(', ')}
-  --data-dir DIR      keep data and logs here (default: a temporary directory, removed after a good run)`;
+  --data-dir DIR      keep data and logs here (default: a temporary directory, removed after a successful run)`;
 
 const { values } = parseArgs({
   options: {

@@ -23,14 +23,14 @@ export const helpOf = (
   faults: Readonly<Record<string, string>>,
 ): string => `npm run suite -- ${command} [options]
 
-  --minutes N           how long faults go on (default 5)
-  --seed S              the plan of faults (default 1)
-  --faults a,b,c        only these (default all); --faults none for a run without
+  --minutes N           how long faults are injected (default 5)
+  --seed S              the seed of the fault plan (default 1)
+  --faults a,b,c        only these (default all); --faults none disables faults
 ${own}
   --set KEY=VALUE       configuration of every node; may be repeated
-  --data-dir DIR        keep data and logs here (default: a temporary directory, removed after a good run)
+  --data-dir DIR        keep data and logs here (default: a temporary directory, removed after a successful run)
   --log-level LEVEL     of the nodes (default info)
-  --explain             print the plan of faults and end
+  --explain             print the fault plan and exit
 
 faults:
 ${Object.entries(faults)
@@ -73,7 +73,7 @@ export async function withDataDirectory(
   const directory = given ?? mkdtempSync(path.join(os.tmpdir(), `barnabas-${name}-`));
   mkdirSync(directory, { recursive: true });
   if (readdirSync(directory).length > 0) {
-    throw new Error(`${directory} is not empty: every run founds a cluster of its own`);
+    throw new Error(`${directory} is not empty: every run bootstraps a new cluster`);
   }
   const code = await run(directory);
   if (code === 0 && given === undefined) rmSync(directory, { recursive: true, force: true });

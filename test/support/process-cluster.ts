@@ -242,7 +242,7 @@ export class ProcessCluster {
   async #watch(node: ClusterNode, process: NodeProcess): Promise<void> {
     const { code, signal } = await process.exited;
     if (node.isExpectedToEnd || this.#isClosing || this.#options.onUnexpectedExit === undefined) return;
-    this.#options.onUnexpectedExit(node, `has ended by itself with ${signal ?? `code ${code}`}`);
+    this.#options.onUnexpectedExit(node, `exited unexpectedly with ${signal ?? `code ${code}`}`);
     await new Promise((resolve) => setTimeout(resolve, RESTART_AFTER_MS));
     if (node.process === process) await this.startNode(node);
   }

@@ -59,7 +59,7 @@ export async function measureKafka(records: number, directory: string): Promise<
     const line = text.split('\n').find((one) => one.startsWith('{'));
     if (code !== 0 || line === undefined) {
       throw new Error(
-        `Kafka's side has ended with ${code}: ${fs.readFileSync(path.join(directory, 'kafka.log'), 'utf8').slice(-2_000)}`,
+        `The Kafka benchmark exited with ${code}: ${fs.readFileSync(path.join(directory, 'kafka.log'), 'utf8').slice(-2_000)}`,
       );
     }
     return JSON.parse(line) as Record<Kind, number>;

@@ -2,22 +2,22 @@
 import { CALLS, kafkaResponses, walk } from './rest-calls.js';
 import type { RestResponse } from './rest-calls.js';
 
-const BAD_REQUEST = 'Kafka answers 500 to a request that is wrong, and names its own classes';
+const BAD_REQUEST = 'Kafka responds to an invalid request with 500, and names its own classes';
 const WHILE_IT_RUNS = 'offsets can be changed while a connector runs';
 const OTHER_PLACES = 'what was read before is not the same';
 
 const DIFFERENCES: Readonly<Record<string, string>> = {
-  'GET /connector-plugins?connectorsOnly=false': 'converters for Avro and Protocol Buffers are there too',
+  'GET /connector-plugins?connectorsOnly=false': 'Avro and Protocol Buffers converters are also installed',
   'GET /connector-plugins/demo.DemoSource/config': 'Kafka has keys for versions of plugins',
   'PUT /connector-plugins/Nothing/config/validate': BAD_REQUEST,
-  'PUT /connector-plugins/demo.DemoSource/config/validate': 'Kafka reports a text that is no number twice',
+  'PUT /connector-plugins/demo.DemoSource/config/validate': 'Kafka reports a non-numeric value twice',
   'POST /connectors {"name":"bad","config":{"connector.class":"Nothing"}}': BAD_REQUEST,
   'POST /connectors {"name":"bad"}': BAD_REQUEST,
   'POST /connectors "no json"': BAD_REQUEST,
   'POST /connectors {"name":"q","initial_state":"WHATEVER"}': BAD_REQUEST,
-  'GET /connectors/p/status': 'Kafka makes no tasks for a connector that begins paused',
+  'GET /connectors/p/status': 'Kafka creates no tasks for a connector that starts paused',
   'GET /connectors/s/tasks': 'Kafka’s tasks have a task.class',
-  'PUT /connectors/s/config {"tasks.max":"x"}': 'Kafka reports a text that is no number twice',
+  'PUT /connectors/s/config {"tasks.max":"x"}': 'Kafka reports a non-numeric value twice',
   'GET /connectors/f/status': 'a connector that runs no task is not RUNNING, and its status has more fields',
   'PATCH /connectors/s/offsets {"offsets":[{"partition":{"part":"0"},"offset":{"at":1}}]}': WHILE_IT_RUNS,
   'DELETE /connectors/s/offsets': WHILE_IT_RUNS,

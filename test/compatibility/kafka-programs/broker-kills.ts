@@ -126,7 +126,7 @@ class Programs {
     this.#copiers.push(copier);
     const code = await copier.ended;
     const wasStopped = this.#isFinishing && recordsPerTransaction === SMALL_TRANSACTION;
-    if (code !== 0 && !wasStopped) this.problems.push(`a copier has ended with ${code}: see copier.log`);
+    if (code !== 0 && !wasStopped) this.problems.push(`a copier exited with ${code}: see copier.log`);
   }
 
   async #readToEnd(topic: string, reader: VerifiableConsumer): Promise<TopicHistory> {

@@ -117,7 +117,7 @@ export class Cluster {
   async killBroker(id: number): Promise<void> {
     const broker = this.#processes.get(id);
     if (broker === undefined) throw new Error(`broker ${id} has no process of its own: the cluster needs canKill`);
-    if (broker.hasExited) throw new Error(`broker ${id} has ended by itself: see its log in ${this.directory}`);
+    if (broker.hasExited) throw new Error(`broker ${id} exited unexpectedly: see its log in ${this.directory}`);
     await broker.kill();
   }
 

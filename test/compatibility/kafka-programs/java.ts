@@ -85,7 +85,7 @@ export class JavaProgram {
   async waitForLine(wanted: string | RegExp): Promise<void> {
     const isWanted = (line: string) => (typeof wanted === 'string' ? line === wanted : wanted.test(line));
     while (!this.lines.some(isWanted)) {
-      if (!running.has(this.#child)) throw new Error(`the program has ended before it said ${String(wanted)}`);
+      if (!running.has(this.#child)) throw new Error(`the program exited before it printed ${String(wanted)}`);
       await new Promise<void>((resolve) => (this.#onOutput = resolve));
     }
   }

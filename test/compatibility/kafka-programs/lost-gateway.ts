@@ -38,7 +38,7 @@ export async function loseGateway(cluster: Cluster, step: (text: string) => void
     const producer = begin('producer', 'Transfers', TOPIC, `${TRANSACTIONS}`);
     await producer.waitForLine('=10');
     await gateways[0]?.kill();
-    step(`${TOPIC}: the gateway that its clients were given is killed`);
+    step(`${TOPIC}: killing the bootstrap gateway of its clients`);
     await producer.waitForLine(/^(DONE|#)/);
     step(`${TOPIC}: the producer has ended`);
     const all = TRANSACTIONS * RECORDS;

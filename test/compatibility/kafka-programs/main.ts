@@ -69,7 +69,7 @@ async function main(): Promise<number> {
   if (!(minutes >= 0)) throw new Error(`--minutes takes a number, not ${values.minutes}`);
   const parts = values.only.split(',').map((name) => {
     const part = PARTS[name];
-    if (part === undefined) throw new Error(`there is no part ${name}: choose of ${Object.keys(PARTS).join(', ')}`);
+    if (part === undefined) throw new Error(`there is no part ${name}: choose from ${Object.keys(PARTS).join(', ')}`);
     return part;
   });
   installPrograms();

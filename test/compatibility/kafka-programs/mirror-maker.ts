@@ -158,7 +158,7 @@ async function checkGroup(
   return (await offsets()).flatMap(({ partition, offset: next }) => {
     const skipped = copied[partition]?.find(({ offset, value }) => offset < next && !seen.has(value));
     if (skipped === undefined) return [];
-    return [`${COPY}-${partition}: ${GROUP} goes on at ${next}, and has not read ${skipped.offset}`];
+    return [`${COPY}-${partition}: ${GROUP} resumes at ${next}, and has not read ${skipped.offset}`];
   });
 }
 

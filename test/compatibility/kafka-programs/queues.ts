@@ -56,7 +56,7 @@ export async function workTogether(cluster: Cluster, step: (text: string) => voi
     await worker.close();
     const problems = programs.flatMap(({ lines }) => lines.filter((line) => line.startsWith('#')));
     const [lost, depth] = [missing(), await left()];
-    if (lost.length > 0) problems.push(`no consumer has had ${lost.length} records, such as ${lost[0]}`);
+    if (lost.length > 0) problems.push(`no consumer received ${lost.length} records, such as ${lost[0]}`);
     if (depth !== 0) problems.push(`${depth} records are left`);
     return problems.map((problem) => `${QUEUE}: ${problem}`);
   } finally {

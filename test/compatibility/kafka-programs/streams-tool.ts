@@ -46,6 +46,6 @@ export async function useStreamsTool(cluster: Cluster, step: (text: string) => v
   await run(`--reset-offsets ${topicArgs}:0 --to-earliest --execute`, new RegExp(`${APPLICATION}-in +0 +0`));
   await run(`--delete-offsets ${topicArgs}`, /[Ss]uccessful/);
   await run(`--delete --group ${APPLICATION}`, /successful/);
-  step('the tool for streams groups has told what it should');
+  step('the streams group tool printed the expected output');
   return problems;
 }

@@ -81,6 +81,6 @@ export async function useTools(cluster: Cluster, step: (text: string) => void): 
   await run('GetOffsetShell', '--topic tools --time earliest', /tools:0:2/);
   await run('LogDirsCommand', '--describe --topic-list tools', /"partition":"tools-0"/);
   await run('TopicCommand', '--delete --topic tools', /^/);
-  step('the tools have told what they should');
+  step('the tools printed the expected output');
   return problems;
 }

@@ -63,11 +63,11 @@ export const aiokafka: Suite = {
     },
     {
       tests: [`${CONSUMER}::test_consumer_invalid_session_timeout`],
-      reason: 'a session timeout out of the range of the cluster is raised or cut to it, and not refused',
+      reason: 'a session timeout outside the allowed range is clamped instead of rejected',
     },
     {
       tests: [`${CONSUMER}::test_consumer_subscribe_pattern_*`],
-      reason: 'a busy machine takes longer than 0.3 s to make a topic and to hear of it',
+      reason: 'a busy machine takes longer than 0.3 s to create a topic and propagate its metadata',
       message: /^AssertionError: False is not true/,
       isRare: true,
     },
@@ -79,7 +79,7 @@ export const aiokafka: Suite = {
     },
     {
       tests: [`${CONSUMER}::test_max_poll_interval_ms`],
-      reason: 'measures from the end of a rebalance, to which members come one after the other here',
+      reason: 'measures from the end of a rebalance, which members reach one at a time in Barnabas',
       message: /!= 3 within 1 delta/,
       isRare: true,
     },
@@ -91,7 +91,7 @@ export const aiokafka: Suite = {
     },
     {
       tests: ['abort', 'commit'].map((name) => `${COMMITTED}::test_consumer_transactional_${name}`),
-      reason: 'a reader of committed records hears of a higher high watermark with the next records that it may have',
+      reason: 'a read_committed consumer learns of a new high watermark only with the next visible records',
       message: /^AssertionError: [01] != 2/,
     },
   ],

@@ -42,7 +42,7 @@ export const confluentKafka: Suite = {
   differences: [
     {
       tests: ['tests/integration/consumer/test_consumer_error.py::test_consume_error_store_offsets'],
-      reason: 'a session timeout out of the range of the cluster is raised or cut to it, and not refused',
+      reason: 'a session timeout outside the allowed range is clamped instead of rejected',
     },
     {
       tests: ['tests/integration/schema_registry/_sync/test_api_client.py::*'],
@@ -66,7 +66,7 @@ export const confluentKafka: Suite = {
           (name) => `${SHARES}_ack.py::test_callback_reports_${name}`,
         ),
       ],
-      reason: 'an ACCEPT that comes late counts while no other consumer has the record: the work is done',
+      reason: 'a late ACCEPT succeeds unless another consumer holds the record, because the work is done',
     },
   ],
 };

@@ -37,7 +37,7 @@ export const franzGo: Suite = {
   differences: [
     {
       tests: ['Test848RegexBrokerResolves'],
-      reason: 'a pattern matches no internal topics, whose records are not of the form that Kafka gives them',
+      reason: 'patterns do not match internal topics, whose record format differs from that of Kafka',
       message: /__consumer_offsets is not assigned/,
     },
   ],

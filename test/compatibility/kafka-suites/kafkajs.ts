@@ -133,7 +133,7 @@ export const kafkajs: Suite = {
     },
     {
       tests: [`${EVENTS} emits request timeout events`],
-      reason: 'needs a broker that takes more than a millisecond for an answer',
+      reason: 'needs a broker that takes more than a millisecond to respond',
       isRare: true,
     },
     {
@@ -142,14 +142,14 @@ export const kafkajs: Suite = {
     },
     {
       tests: [`${EVENTS} emits rebalancing`],
-      reason: 'a member that keeps its partitions hears of no other that joins',
+      reason: 'a member that keeps its partitions is not notified when another joins',
     },
     {
       tests: [
         `${EVENTS} emits received unsubscribed topics events`,
         `${CONSUMER}/assignmentForUnsubscribedTopic.spec.js: Consumer [flaky] starts consuming from new topics*`,
       ],
-      reason: 'the coordinator tells members of the topics alone of which they have partitions',
+      reason: 'an assignment lists only the topics in which the member has partitions',
     },
     {
       tests: [
@@ -164,7 +164,7 @@ export const kafkajs: Suite = {
         `${CONSUMER}/errorRecovery.spec.js: Consumer recovers from offset out of range`,
         `${BROKER}/heartbeat.spec.js: Broker > Heartbeat request`,
       ],
-      reason: 'joins with a rebalance timeout of 0, after which members are given up, as by Kafka 4',
+      reason: 'joins with a rebalance timeout of 0, after which members are removed, as in Kafka 4',
       isRare: true,
     },
     {
@@ -177,7 +177,7 @@ export const kafkajs: Suite = {
     },
     {
       tests: [`${BROKER}/txnOffsetCommit.spec.js: Broker > TxnOffsetCommit ignores invalid transaction fields`],
-      reason: 'offsets of a producer that has not begun are refused, as by Kafka 4',
+      reason: 'offsets from an uninitialized producer are rejected, as in Kafka 4',
     },
     {
       tests: [`${BROKER}/endTxn.spec.js: Broker > EndTxn throws if transaction is in invalid state*`],
@@ -193,7 +193,7 @@ export const kafkajs: Suite = {
     },
     {
       tests: [`${BROKER}/createTopics.spec.js: Broker > createTopics should use the default replication factor*`],
-      reason: 'asks a broker for num.partitions, which controllers have',
+      reason: 'requests num.partitions from a broker, but it is a controller setting',
     },
     {
       tests: [`${ADMIN}/alterConfigs.spec.js: Admin alter broker configs`],

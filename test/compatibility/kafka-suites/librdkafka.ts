@@ -88,7 +88,7 @@ export const librdkafka: Suite = {
   differences: [
     {
       tests: ['0011_produce_batch'],
-      reason: 'all records of a batch that is refused have one error: which of them were wrong is not told',
+      reason: 'a rejected batch has one error for all its records, without per-record errors',
       message: /invalid_record_fail_cnt == 10/,
     },
     {
@@ -99,7 +99,7 @@ export const librdkafka: Suite = {
     {
       tests: ['0093_holb_consumer'],
       reason:
-        'a new member for which there are no partitions hears so at once, and not when all others have joined again',
+        'a new member gets its empty assignment immediately, not after all others have rejoined',
       message: /rebalanced 1 times, max was 0/,
     },
     {
@@ -110,7 +110,7 @@ export const librdkafka: Suite = {
     },
     {
       tests: ['0030_offset_commit', '0091_max_poll_interval_timeout'],
-      reason: 'a member is given up whose heartbeats a busy machine has held for the 6 s of its session',
+      reason: 'a member is removed if a busy machine delays its heartbeats for its 6 s session timeout',
       message: /Unknown member|rebalanced \d times/,
       isRare: true,
     },

@@ -66,7 +66,7 @@ async function main(): Promise<number> {
   const { values } = parseArgs({ options: { suite: { type: 'string' }, only: { type: 'string' } } });
   const chosen = (values.suite?.split(',') ?? Object.keys(SUITES)).flatMap((name) => {
     const suite = SUITES[name];
-    if (suite === undefined) throw new Error(`there is no suite ${name}: choose of ${Object.keys(SUITES).join(', ')}`);
+    if (suite === undefined) throw new Error(`there is no suite ${name}: choose from ${Object.keys(SUITES).join(', ')}`);
     const { variable } = suite;
     const isLeftOut = values.suite === undefined && variable !== undefined && process.env[variable] === undefined;
     if (isLeftOut) console.log(`${name}: left out, since ${variable} names no checkout`);

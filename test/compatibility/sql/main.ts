@@ -71,7 +71,7 @@ async function checkTableAcrossKills(directory: string): Promise<readonly string
       const found = sorted(await rowsOf(client, 'SELECT user, n, ms FROM totals'));
       if (JSON.stringify(found) === JSON.stringify(wanted)) return [];
       if (Date.now() > until)
-        return [`the kept table has ${found[0] ?? 'no rows'}, and should have ${wanted[0] ?? 'none'}`];
+        return [`the materialized table has ${found[0] ?? 'no rows'}, and should have ${wanted[0] ?? 'none'}`];
     }
   } finally {
     await client.close(1_000);

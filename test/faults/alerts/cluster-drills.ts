@@ -57,7 +57,7 @@ export const clusterDrills: readonly Drill[] = [
   },
   {
     alerts: ['BarnabasControllersUnsteady'],
-    fault: 'the active controller is killed again and again',
+    fault: 'the active controller is killed repeatedly',
     inject: (drillCluster) => {
       endElections = forceElections(drillCluster);
       drillCluster.afterwards(() => endElections().catch(() => undefined));
@@ -135,7 +135,7 @@ export const clusterDrills: readonly Drill[] = [
   },
   {
     alerts: ['BarnabasInSyncSetsUnsteady'],
-    fault: 'a broker stands still again and again',
+    fault: 'a broker stalls repeatedly',
     inject: async (drillCluster) => {
       const stop = drillCluster.write('clicks');
       for (let times = 0; times < 4; times++) {

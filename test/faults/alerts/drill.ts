@@ -57,7 +57,7 @@ export class Runbook {
 
   #filled(command: string, names: Readonly<Record<string, string>>): string {
     if (!this.#text.includes(`\`${command}\``) && !this.#text.includes(`\n${command}\n`))
-      throw new Error(`the page does not say "${command}"`);
+      throw new Error(`the runbook does not contain "${command}"`);
     return Object.entries(names).reduce((text, [word, name]) => text.replaceAll(word, name), command);
   }
 }

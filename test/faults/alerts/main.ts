@@ -41,7 +41,7 @@ async function main(): Promise<number> {
     return 0;
   }
   if (prometheusProgram === undefined) {
-    console.log('left out: there is no Prometheus (Debian: apt install prometheus, or name one in $PROMETHEUS)');
+    console.log('skipped: Prometheus is not installed (Debian: apt install prometheus, or name one in $PROMETHEUS)');
     return 0;
   }
   const all = [...clusterDrills, ...diskDrills, ...clientDrills, ...edgeDrills, ...processDrills];

@@ -64,7 +64,7 @@ const certificates = (drillCluster: DrillCluster, days: number) =>
 export const processDrills: readonly Drill[] = [
   {
     alerts: ['BarnabasProcessBusy'],
-    fault: 'clients ask one gateway as fast as it answers',
+    fault: 'clients saturate one gateway with requests',
     inject: async (drillCluster) => {
       await drillCluster.start('g2');
       endCallers = keepBusy(drillCluster.targets['g2'] ?? '');
@@ -92,7 +92,7 @@ export const processDrills: readonly Drill[] = [
   },
   {
     alerts: ['BarnabasRestarts'],
-    fault: 'a gateway ends again and again',
+    fault: 'a gateway exits repeatedly',
     inject: async (drillCluster) => {
       await drillCluster.restart('g2');
       endRestarts = keepRestarting(drillCluster);

@@ -175,7 +175,7 @@ class Check {
         if (isAcknowledged) {
           const where = send.offset === undefined ? '' : ` at ${at(partition, send.offset)}`;
           this.#report('lost-write', `${value} of ${process} was acknowledged${where} and is gone`);
-        } else if (isSeen) this.#report('lost-write', `${value} of ${process} was given to a reader and is gone`);
+        } else if (isSeen) this.#report('lost-write', `${value} of ${process} was delivered to a reader and is gone`);
         continue;
       }
       if (found.length > 1) {
@@ -194,7 +194,7 @@ class Check {
       if (isAcknowledged && !isSeen && hasReaders) {
         this.#report(
           'unseen',
-          `${value} of ${process} is at ${at(partition, found[0] ?? -1)} and no reader was given it`,
+          `${value} of ${process} is at ${at(partition, found[0] ?? -1)} and no reader received it`,
         );
       }
     }

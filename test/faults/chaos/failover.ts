@@ -128,7 +128,7 @@ class Failover {
     await this.#client.close();
     for (const [name, latencies] of this.#results) console.log(`${name}: ${latencies.toString()}`);
     const errors = [...this.#load.errors].map(([name, count]) => `${count} ${name}`).join(', ') || 'none';
-    console.log(`${this.#load.acknowledged} acknowledged; errors that clients were given: ${errors}`);
+    console.log(`${this.#load.acknowledged} acknowledged; errors that clients received: ${errors}`);
     if (this.#load.errors.size > 0) process.exitCode = 1;
   }
 

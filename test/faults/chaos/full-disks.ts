@@ -47,7 +47,7 @@ export function fullDisks(scratchDir: string): FullDisks | undefined {
 }
 
 export class SmallFileSystems implements FullDisks {
-  readonly how = 'each broker has a small file system of its own';
+  readonly how = 'each broker has its own small file system';
   readonly #mounted: string[] = [];
 
   constructor(private readonly sizeInBytes: number) {}

@@ -72,7 +72,7 @@ async function liveThrough<Kind extends string>(
   const startMs = performance.now();
   const begun = await begin(fault);
   if (begun === undefined) {
-    console.log(`${clock(startedMs)} ${kind}: there is nothing now that it could hit`);
+    console.log(`${clock(startedMs)} ${kind}: skipped, because it has no target now`);
     return;
   }
   counts.set(kind, (counts.get(kind) ?? 0) + 1);

@@ -17,7 +17,7 @@ const HELP = helpOf(
   --replication N       replicas of each partition (default 3, at most the brokers)
   --min-insync N        min.insync.replicas (default 2, at most the replicas)
   --partitions N        (default 6)
-  --rate N              records a second, of all writers together (default 600)`,
+  --rate N              records per second, of all writers together (default 600)`,
   FAULTS,
 );
 

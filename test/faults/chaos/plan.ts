@@ -33,7 +33,7 @@ export const FAULTS: Readonly<Record<FaultKind, string>> = {
   'kill-broker': 'kill -9 of any broker',
   'kill-controller': 'kill -9 of a controller',
   'kill-gateway': 'kill -9 of a gateway',
-  'stop-broker': 'a broker is stopped in good order (controlled shutdown) and started again',
+  'stop-broker': 'a broker is restarted with a controlled shutdown',
   'pause-broker': 'SIGSTOP and SIGCONT of the leader of a partition',
   'pause-controller': 'SIGSTOP and SIGCONT of a controller',
   'pause-gateway': 'SIGSTOP and SIGCONT of a gateway',
@@ -43,7 +43,7 @@ export const FAULTS: Readonly<Record<FaultKind, string>> = {
   'partition-controller': 'a controller is cut off from the other controllers',
   'slow-link': 'the links of the leader of a partition become slow and narrow',
   'disk-full': 'a broker can write no more bytes to its files',
-  'restart-all': 'every process is stopped in good order and started again',
+  'restart-all': 'every process is restarted gracefully',
   'kill-all': 'kill -9 of every process at once',
 };
 

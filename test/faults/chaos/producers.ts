@@ -133,7 +133,7 @@ export class ThinWriter implements Writer {
 }
 
 function offsetOf(result: v1.ProduceResult | undefined): number {
-  if (result === undefined) throw new BarnabasError('UNKNOWN_SERVER_ERROR', 'the answer has no result');
+  if (result === undefined) throw new BarnabasError('UNKNOWN_SERVER_ERROR', 'the response has no result');
   if (result.error !== undefined) throw errorFromProto(result.error);
   return result.baseOffset;
 }

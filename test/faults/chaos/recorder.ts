@@ -64,7 +64,7 @@ export class Recorder {
     // Under any fault, a client must receive a named error.
     if (errorName === 'UNKNOWN_SERVER_ERROR' && before === 0) {
       const why = cause instanceof Error ? `, by ${cause.stack}` : '';
-      this.problem(`${process} was given an error without a name: ${message} ${JSON.stringify(facts ?? {})}${why}`);
+      this.problem(`${process} received an error without a name: ${message} ${JSON.stringify(facts ?? {})}${why}`);
     }
   }
 

@@ -79,13 +79,13 @@ export async function run(options: RunOptions): Promise<number> {
     return 0;
   }
   if (!canFindSocketOwners) {
-    console.log('chaos needs Linux: it finds out by /proc which process dials. Nothing was run.');
+    console.log('chaos needs Linux, where /proc shows which process owns a connection. Nothing was run.');
     return 0;
   }
   const dataDir = options.dataDir ?? mkdtempSync(path.join(os.tmpdir(), 'barnabas-chaos-'));
   mkdirSync(dataDir, { recursive: true });
   if (readdirSync(dataDir).length > 0) {
-    console.log(`${dataDir} is not empty: every run founds a cluster of its own`);
+    console.log(`${dataDir} is not empty: every run bootstraps a new cluster`);
     return 1;
   }
   const { controllers, brokers, gateways } = shape;
@@ -154,17 +154,17 @@ class Run {
       ]);
       for (const writer of writers) writer.stop();
       const outcomes = Promise.all([writing, transactions.stopWriting()]);
-      await this.#within(OUTCOMES_MS, outcomes, 'a writer has not heard of everything it sent');
+      await this.#within(OUTCOMES_MS, outcomes, 'a writer has sends without an outcome');
       const ends = await endOffsets(cluster.bootstrap, TOPIC, this.#options.partitions);
       for (const reader of readers) reader.drain(ends);
-      await this.#within(DRAIN_MS, reading, 'a reader has not come to the end');
+      await this.#within(DRAIN_MS, reading, 'a reader has not reached the end');
       for (const reader of readers) reader.stop();
       const { bootstrap } = cluster;
       const final = readEverything({ bootstrap, recorder: this.#recorder, topic: TOPIC }, ends);
       await this.#within(DRAIN_MS + this.#recorder.sent / 100, final, 'the log cannot be read to its end');
       const committed = transactions.readToEnd();
       const timeoutMs = DRAIN_MS + transactions.recorder.sent / 100;
-      await this.#within(timeoutMs, committed, 'what is committed cannot be read to its end');
+      await this.#within(timeoutMs, committed, 'the committed records cannot be read to the end');
       transactions.stop();
       await cluster.stopAll();
     } finally {
@@ -288,7 +288,7 @@ class Run {
     const { missing = [], longestPauseMs = 0 } = this.#kafkaGroup ?? {};
     console.log(`the group of Kafka clients: longest pause of a partition ${Math.round(longestPauseMs)} ms`);
     if (missing.length > 0) {
-      this.#recorder.problem(`the group of Kafka clients was not given ${missing.length} records: ${missing[0]}, …`);
+      this.#recorder.problem(`the group of Kafka clients did not receive ${missing.length} records: ${missing[0]}, …`);
     }
     const results = [this.#report('records', this.#recorder, check(this.#recorder.history))];
     const transactions = this.#transactions;
@@ -305,7 +305,7 @@ class Run {
     console.log(
       `${name}: ${sent} sent, ${totalAcknowledged} acknowledged, ${polled} read, ${problems.length} problems, anomalies: ${tally(anomalies.map(({ kind }) => kind))}`,
     );
-    console.log(`  errors that clients were given: ${formatCounts(errors)}`);
+    console.log(`  errors that clients received: ${formatCounts(errors)}`);
     if (declared.length > 0) console.log(`  declared by the API: ${tally(declared.map(({ kind }) => kind))}`);
     for (const { kind, detail } of anomalies.slice(0, MAX_SHOWN_ANOMALIES)) console.log(`  ${kind}: ${detail}`);
     if (anomalies.length > MAX_SHOWN_ANOMALIES) console.log(`  and ${anomalies.length - MAX_SHOWN_ANOMALIES} more`);

@@ -6,7 +6,7 @@ import type { RunningFault } from './faults.js';
 import type { PlannedFault, Span } from './plan.js';
 
 export const TRANSACTION_FAULTS = {
-  'delay-to-broker': 'what other brokers send to a broker, such as markers, arrives seconds late',
+  'delay-to-broker': 'inter-broker traffic to one broker, such as markers, is delayed by seconds',
   'delay-broker': 'all traffic between a broker and other nodes is seconds late, in one or both directions',
   'delay-gateway': 'the same for a gateway',
   'move-leaders': 'planned leader changes of all partitions, including those of the coordinators',

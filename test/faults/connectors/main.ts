@@ -199,7 +199,7 @@ async function main(): Promise<number> {
   await mosquitto?.stop();
   await rabbit?.stop();
   if (differences.length + stuck.length > 0) {
-    console.log(`the ends differ, or data stood still; logs are in ${folder}`);
+    console.log(`the ends differ, or data stalled; logs are in ${folder}`);
     return 1;
   }
   if (values.keep) console.log(`logs are in ${folder}`);

@@ -141,7 +141,7 @@ export class MysqlTables implements Scenario {
     const columns = 'id, customer, price, md5(note), paid, data, at, day, share';
     const rows = await this.#query(
       `SELECT concat(count(*), ' rows ', sum(conv(left(md5(concat_ws('|', ${columns}, isnull(note), isnull(data), isnull(day))), 12), 16, 10))) AS digest FROM ${table} WHERE customer <> '${REFUSED}'`,
-    ).catch((error: Error) => [{ digest: `no answer for ${table}: ${error.message}` }]);
+    ).catch((error: Error) => [{ digest: `no response for ${table}: ${error.message}` }]);
     return String(rows[0]?.digest ?? `no rows in ${table}`);
   }
 

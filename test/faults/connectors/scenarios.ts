@@ -213,7 +213,7 @@ export class Tables implements Scenario {
       `SELECT count(*) || ' rows ' || md5(string_agg(o::text, '' ORDER BY id)) AS digest FROM ${table} o WHERE customer <> '${REFUSED}'`,
     ).catch((error: Error) => [{ digest: `no answer: ${error.message}` }]);
     // Two failed queries do not count as equal tables.
-    return rows[0]?.digest?.replace(/^no answer/, `no answer for ${table}`) ?? `no rows in ${table}`;
+    return rows[0]?.digest?.replace(/^no answer/, `no response for ${table}`) ?? `no rows in ${table}`;
   }
 
   async #query(text: string, by: 'writer' | 'reader' = 'writer'): Promise<{ readonly digest?: string }[]> {

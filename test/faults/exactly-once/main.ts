@@ -19,7 +19,7 @@ const HELP = helpOf(
   --controllers N       (default 3)
   --gateways N          (default 2)
   --partitions N        of each of the two topics (default 6)
-  --rate N              inputs a second (default 300)`,
+  --rate N              inputs per second (default 300)`,
   PIPELINE_FAULTS,
 );
 
@@ -49,7 +49,7 @@ async function main(): Promise<number> {
     return 0;
   }
   if (!canFindSocketOwners) {
-    console.log('this needs Linux: it finds out by /proc which process dials. Nothing was run.');
+    console.log('this needs Linux, where /proc shows which process owns a connection. Nothing was run.');
     return 0;
   }
   return withDataDirectory(values['data-dir'], 'exactly-once', (dataDir) =>

@@ -157,7 +157,7 @@ export class GroupChecker {
       partitionOf.set(value, partition);
       if (!isAcknowledged || this.#offsetOf.has(value)) continue;
       const where = offset === undefined ? `in partition ${partition}` : `at ${at(partition, offset)}`;
-      this.#report('lost', `${value} was acknowledged ${where} and no member was given it`);
+      this.#report('lost', `${value} was acknowledged ${where} and no member received it`);
     }
     for (const [value, [partition, offset]] of this.#offsetOf) {
       const sentTo = partitionOf.get(value);
@@ -284,7 +284,7 @@ export class GroupChecker {
     for (const { partition, from, to, start, ending, isDisturbed, repeated } of handovers) {
       if (repeated === 0 || ending !== 'orderly' || isDisturbed) continue;
       const what = `${to} was given ${repeated} records from ${at(partition, start)} once more`;
-      this.#report('needless-repeat', `${what}: ${from} had given the partition up in good order`);
+      this.#report('needless-repeat', `${what}: ${from} had revoked the partition gracefully`);
     }
     return handovers;
   }

@@ -39,16 +39,16 @@ export type GroupFaultKind = (typeof GROUP_FAULT_KINDS)[number];
 /** A readable description of each fault. */
 export const GROUP_FAULTS: Readonly<Record<GroupFaultKind, string>> = {
   'kill-member': 'kill -9 of a member; another process takes its seat',
-  'stop-member': 'a member is told to leave (SIGTERM), and another process takes its seat',
+  'stop-member': 'a member is asked to leave (SIGTERM), and a new process replaces it',
   'kill-gateway': 'kill -9 of a gateway',
-  'stop-gateway': 'a gateway is stopped in good order and started again',
+  'stop-gateway': 'a gateway is restarted gracefully',
   'kill-leader': 'kill -9 of the broker that leads a partition',
   'kill-coordinator': 'kill -9 of the broker that coordinates the group',
-  'stop-broker': 'a broker is stopped in good order (controlled shutdown) and started again',
+  'stop-broker': 'a broker is restarted with a controlled shutdown',
   'pause-member': 'SIGSTOP and SIGCONT of a member; a gateway speaks for it meanwhile',
   'long-pause-member':
-    'the same of one behind a gateway, until the gateway has given its client up and the session is over',
-  'pause-member-and-gateway': 'a member and the gateway that speaks for it stand still together',
+    'the same for a member behind a gateway, until the gateway drops it and its session expires',
+  'pause-member-and-gateway': 'a member and its gateway are paused together',
   'pause-gateway': 'SIGSTOP and SIGCONT of a gateway',
   'pause-broker': 'SIGSTOP and SIGCONT of the broker that leads a partition',
   'pause-coordinator': 'SIGSTOP and SIGCONT of the broker that coordinates the group',

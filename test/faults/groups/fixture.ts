@@ -79,11 +79,11 @@ export async function buildMembers(names: readonly string[]): Promise<MemberProg
     if (problem === undefined) programs.set(name, await example(language, 'group'));
     else leftOut.set(name, problem);
   }
-  for (const name of KNOWN_MEMBERS) if (!names.includes(name)) leftOut.set(name, 'not asked for by --languages');
+  for (const name of KNOWN_MEMBERS) if (!names.includes(name)) leftOut.set(name, 'not requested by --languages');
   return { programs, leftOut };
 }
 
-/** `java (Maven is not installed), rust (not asked for by --languages)`, or `none`. */
+/** `java (Maven is not installed), rust (not requested by --languages)`, or `none`. */
 export function leftOutOf({ leftOut }: MemberPrograms): string {
   return [...leftOut].map(([name, why]) => `${name} (${why})`).join(', ') || 'none';
 }
@@ -189,7 +189,7 @@ export class Fixture {
       timer = setTimeout(() => resolve(true), OUTCOMES_MS);
     });
     if (await Promise.race([this.#writing.then(() => false), late])) {
-      this.problem('a writer has not heard of everything it sent');
+      this.problem('a writer has sends without an outcome');
     }
     clearTimeout(timer);
   }
@@ -230,7 +230,7 @@ export class Fixture {
       const behind = ends.flatMap((end, partition) =>
         (committed[partition] ?? 0) < end ? [`${partition}: ${committed[partition]} of ${end}`] : [],
       );
-      return behind.length === 0 ? undefined : `committed is behind in ${behind.join(', ')}`;
+      return behind.length === 0 ? undefined : `committed offsets lag in ${behind.join(', ')}`;
     };
     await this.until(why, 'the group has lag');
   }

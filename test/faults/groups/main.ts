@@ -21,7 +21,7 @@ const HELP = helpOf(
   --brokers N           (default 3)
   --controllers N       (default 1)
   --gateways N          (default 2)
-  --rate N              records a second (default 600)`,
+  --rate N              records per second (default 600)`,
   GROUP_FAULTS,
 );
 
@@ -74,7 +74,7 @@ async function main(): Promise<number> {
 /** Cutting a member's link requires knowing which process owns each connection. */
 function possible(kinds: readonly GroupFaultKind[]): readonly GroupFaultKind[] {
   if (canFindSocketOwners || !kinds.some(isLinkFault)) return kinds;
-  console.log('faults of links are left out: they need Linux, where /proc tells which process dials');
+  console.log('link faults are skipped: they need Linux, where /proc shows which process owns a connection');
   return kinds.filter((kind) => !isLinkFault(kind));
 }
 

@@ -129,7 +129,7 @@ export class MemberPool {
     void member.exited.then(async ({ code, signal }) => {
       onEvent({ kind: 'exit', atMs: now(), member: name });
       if (slot.isExpectedToEnd || this.#isClosing) return;
-      onProblem(`${name} has ended by itself with ${signal ?? `code ${code}`}`);
+      onProblem(`${name} exited unexpectedly with ${signal ?? `code ${code}`}`);
       await sleep(RESTART_AFTER_MS);
       if (slot.member === member) this.start(slot);
     });

@@ -104,7 +104,7 @@ class Rolling {
     }
     const waitedMs = this.#waits.percentile(1);
     if (isChecked && waitedMs > ALLOWED_MS) {
-      fixture.problem(`one of the others was given a record ${Math.round(waitedMs)} ms after it was there`);
+      fixture.problem(`another member received a record ${Math.round(waitedMs)} ms after it was available`);
     }
     for (const { kind, detail } of anomalies) console.log(`  ${kind}: ${detail}`);
     const { problems, totalAcknowledged } = fixture.recorder;

@@ -81,16 +81,16 @@ class Run {
     const { anomalies, handovers, deliveredToFenced } = checker.finish(fixture.written());
     const { problems, errors, sent, totalAcknowledged } = recorder;
     console.log(`faults: ${formatCounts(this.#faultsByKind)}`);
-    console.log(`errors that writers were given: ${formatCounts(errors)}`);
+    console.log(`errors that writers received: ${formatCounts(errors)}`);
     console.log(`programs that ran: ${this.#programs()}`);
     this.#reportHandovers(handovers);
-    console.log(`given to members that had been fenced and had not heard of it: ${deliveredToFenced} records`);
+    console.log(`delivered to members that did not yet know they were fenced: ${deliveredToFenced} records`);
     for (const { kind, detail } of anomalies.slice(0, MAX_SHOWN_ANOMALIES)) console.log(`  ${kind}: ${detail}`);
     if (anomalies.length > MAX_SHOWN_ANOMALIES) console.log(`  and ${anomalies.length - MAX_SHOWN_ANOMALIES} more`);
     for (const problem of problems) console.log(`  problem: ${problem}`);
     const hasPassed = anomalies.length === 0 && problems.length === 0;
     console.log(
-      `${hasPassed ? 'GOOD' : `BAD (data, logs and history.jsonl in ${options.dataDir})`}: ${sent} sent, ${totalAcknowledged} acknowledged, ${fixture.records} given to members, committed offsets asked for ${fixture.observer.asked} times, ${problems.length} problems, anomalies: ${tally(anomalies.map(({ kind }) => kind))}`,
+      `${hasPassed ? 'GOOD' : `BAD (data, logs and history.jsonl in ${options.dataDir})`}: ${sent} sent, ${totalAcknowledged} acknowledged, ${fixture.records} delivered to members, committed offsets polled ${fixture.observer.asked} times, ${problems.length} problems, anomalies: ${tally(anomalies.map(({ kind }) => kind))}`,
     );
     return hasPassed ? 0 : 1;
   }
@@ -101,7 +101,7 @@ class Run {
     const report = (name: string, of: readonly Handover[]) => {
       const largest = Math.max(0, ...of.map(({ repeated }) => repeated));
       console.log(
-        `  ${name}: ${of.length}, ${sum(of, 'repeated')} records given twice of ${sum(of, 'inFlight')} in flight, at most ${largest} at once`,
+        `  ${name}: ${of.length}, ${sum(of, 'repeated')} records redelivered of ${sum(of, 'inFlight')} in flight, at most ${largest} at once`,
       );
     };
     console.log('partitions that changed hands:');
@@ -111,7 +111,7 @@ class Run {
       ended('orderly').filter(({ isDisturbed }) => !isDisturbed),
     );
     report(
-      'in good order while a node was in trouble',
+      'gracefully, during a node fault',
       ended('orderly').filter(({ isDisturbed }) => isDisturbed),
     );
     report('of members killed', ended('killed'));

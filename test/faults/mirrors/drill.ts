@@ -160,7 +160,7 @@ export class Drill {
   /** A queue whose state is mirrored before the cluster is lost. Some of its jobs are due only afterwards. */
   async #workAtFirst(): Promise<{ readonly jobs: readonly Job[]; readonly done: readonly Delivery[] }> {
     const { west, east, seconds, step } = this.options;
-    step('workers of a queue do what can be done');
+    step('queue workers complete the jobs that are due');
     const jobs = await sendJobs(west, JOBS, seconds * 1_000 + JOB_DELAY_MS);
     const hard = new Set(jobs.filter(({ isHard }) => isHard).map(({ value }) => value));
     const worker = new Worker(west, (value) => hard.has(value));
@@ -203,7 +203,7 @@ export class Drill {
         ? []
         : [`${groupId}: ${sorted(all)} in the second cluster, ${sorted(positions.get(groupId) ?? [])} in the first`];
     });
-    this.#recordCheck('every commit has come along', texts.flat());
+    this.#recordCheck('every commit has been mirrored', texts.flat());
     await west.run(documentedCommand('mirrors promote to-east'));
     const producers = this.#producers(west);
     const members = this.#members(west);
@@ -254,7 +254,7 @@ export class Drill {
       round.map(({ name }) => `${name} goes round in a circle`),
     );
     await west.run(['mirrors', 'create', 'to-itself', '--source', west.bootstrap, ...REFRESH]);
-    await waitFor('a link to its own cluster is refused', async () =>
+    await waitFor('a link to its own cluster is rejected', async () =>
       (await this.#describeLink(west, 'to-itself')).problems.some((problem) => problem.includes('this cluster itself')),
     );
     await west.run(['mirrors', 'delete', 'to-itself']);

@@ -29,7 +29,7 @@ const { values } = parseArgs({
 
 async function main(): Promise<number> {
   if (!canFindSocketOwners) {
-    console.log('the drill needs Linux: it finds out by /proc which process dials. Nothing was run.');
+    console.log('the drill needs Linux, where /proc shows which process owns a connection. Nothing was run.');
     return 0;
   }
   const dataDir = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-mirrors-'));

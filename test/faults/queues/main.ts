@@ -13,14 +13,14 @@ import { QUEUE_FAULTS, run } from './run.js';
 const DIRECT = 'typescript';
 const HELP = `npm run suite -- queues [options]
 
-  --minutes N           how long faults go on (default 5)
-  --seed S              the plan of faults (default 1)
-  --faults a,b,c        only these (default all: ${QUEUE_FAULTS.join(', ')}); none for a run without
+  --minutes N           how long faults are injected (default 5)
+  --seed S              the seed of the fault plan (default 1)
+  --faults a,b,c        only these (default all: ${QUEUE_FAULTS.join(', ')}); none disables faults
   --workers N           (default 9)
   --languages a,b,c     of the workers, in turn (default typescript,python,go; there is java, too)
-  --rate N              records a second (default 300)
+  --rate N              records per second (default 300)
   --delay-seconds N     the shortest delay in the second queue, whose retention is 5 s (default 60)
-  --data-dir DIR        keep data and logs here (default: a temporary directory, removed after a good run)
+  --data-dir DIR        keep data and logs here (default: a temporary directory, removed after a successful run)
 `;
 
 async function main(): Promise<number> {

@@ -95,7 +95,7 @@ class Run {
     const responded = (await Promise.all(queries)).filter(Boolean).length;
     const lost = await this.#lost();
     console.log(
-      `pause: controller ${leaderId} stood still for ${given.pauseSeconds} s; controller ${newLeader} led ${tookMs.toFixed(0)} ms later and acknowledged ${changes} changes; ${queries.length} queries waited for the stopped one, which answered ${responded}; ${lost} lost`,
+      `pause: controller ${leaderId} was paused for ${given.pauseSeconds} s; controller ${newLeader} led ${tookMs.toFixed(0)} ms later and acknowledged ${changes} changes; ${queries.length} queries waited for the stopped one, which answered ${responded}; ${lost} lost`,
     );
   }
 
@@ -106,7 +106,7 @@ class Run {
     if (problem !== undefined) problems.push(`a query was not linearizable: ${problem}`);
     for (const fault of workload.faults.slice(0, 5)) problems.push(`unexpected: ${fault}`);
     console.log(
-      `${workload.acknowledged} changes acknowledged, ${workload.acknowledgedTopics.length} of them topics; ${history.length} writes and reads judged, ${workload.answered} of them queries: ${problem === undefined ? 'linearizable' : 'NOT linearizable'}`,
+      `${workload.acknowledged} changes acknowledged, ${workload.acknowledgedTopics.length} of them topics; ${history.length} writes and reads checked, ${workload.answered} of them queries: ${problem === undefined ? 'linearizable' : 'NOT linearizable'}`,
     );
   }
 

@@ -113,7 +113,7 @@ export class Workload {
       .describeConfigs(v1.DescribeConfigsRequest.create({ resources: [topic(register)], keys: [KEY] }), { timeoutMs });
     const [result] = results;
     const entry = result?.entries.find(({ key }) => key === KEY);
-    if (result?.error !== undefined || entry === undefined) throw new Error(`no answer for ${register}`);
+    if (result?.error !== undefined || entry === undefined) throw new Error(`no response for ${register}`);
     const isSet = entry.source === v1.ConfigSource.DYNAMIC_TOPIC_CONFIG;
     recorded.operation.action = { type: 'read', register, value: isSet ? entry.value : undefined };
     recorded.operation.endedAt = this.#moment++;

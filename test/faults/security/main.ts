@@ -137,14 +137,14 @@ class Rollout {
     try {
       for (const address of [...nodes, `${addressOf('b1')}:7701`, `${addressOf('g1')}:7601`]) {
         const error = await errorOf(plain.channel(address).client(v1.MetadataServiceDefinition).describeCluster({}));
-        if (error !== 'NETWORK_EXCEPTION') this.problems.push(`${address} has answered a call in plaintext: ${error}`);
+        if (error !== 'NETWORK_EXCEPTION') this.problems.push(`${address} accepted a plaintext call: ${error}`);
       }
       for (const address of nodes) {
         if (await acceptsCertificate(address, undefined, authority))
-          this.problems.push(`${address} asks for no certificate`);
+          this.problems.push(`${address} does not require a certificate`);
         const error = await errorOf(known.channel(address).client(v1.AdminServiceDefinition).describeFeatures({}));
         if (error !== 'CLUSTER_AUTHORIZATION_FAILED') {
-          this.problems.push(`${address} has taken a client for a node: ${error}`);
+          this.problems.push(`${address} authenticated a client as a node: ${error}`);
         }
       }
     } finally {

@@ -38,6 +38,6 @@ function blocks(section: string, language: string): readonly string[] {
 
 function pair(line: string, separator: string): readonly [string, string] {
   const at = line.indexOf(separator);
-  if (at < 1) throw new Error(`this line of the page says nothing: ${line}`);
+  if (at < 1) throw new Error(`cannot parse this line of the guide: ${line}`);
   return [line.slice(0, at), line.slice(at + separator.length)];
 }

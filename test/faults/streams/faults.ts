@@ -4,13 +4,13 @@ import type { PlannedFault } from '../chaos/plan.js';
 import type { Instance } from './instance.js';
 
 export const KILLS = {
-  'kill-instance': 'kill -9 of an instance, which comes back with its state',
-  'lose-instance': 'kill -9 of an instance, which comes back without its state',
-  'stop-instance': 'an instance is stopped in good order and started again',
+  'kill-instance': 'kill -9 of an instance, which restarts with its state',
+  'lose-instance': 'kill -9 of an instance, which restarts without its state',
+  'stop-instance': 'an instance is restarted gracefully',
   'pause-instance': 'SIGSTOP and SIGCONT of an instance: others may have its tasks when it wakes up',
   'kill-all-instances': 'kill -9 of every instance at once',
   'kill-broker': 'kill -9 of a broker',
-  'stop-broker': 'a broker is stopped in good order and started again',
+  'stop-broker': 'a broker is restarted gracefully',
 } as const;
 export type KillKind = keyof typeof KILLS;
 export const KILL_KINDS = Object.keys(KILLS) as readonly KillKind[];

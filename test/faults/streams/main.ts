@@ -26,15 +26,15 @@ import { APPLICATION, INPUTS, OUTPUTS, PARTITIONS, WINDOW_MS } from './topology.
 
 const HELP = `npm run suite -- streams [options]
 
-  --minutes N           how long faults go on (default 5)
-  --seed S              the plan of faults (default 1)
-  --faults a,b,c        only these (default all); --faults none for a run without
+  --minutes N           how long faults are injected (default 5)
+  --seed S              the seed of the fault plan (default 1)
+  --faults a,b,c        only these (default all); --faults none disables faults
   --instances N         (default 3)
   --threads N           of each instance (default 1)
   --standbys N          copies of each task's state (default 0)
-  --rate N              records a second (default 300)
-  --guarantee G         exactly_once_v2 (default), or at_least_once, which the comparison must find out
-  --data-dir DIR        keep data and logs here (default: a temporary directory, removed after a good run)
+  --rate N              records per second (default 300)
+  --guarantee G         exactly_once_v2 (default), or at_least_once, whose duplicates the comparison must detect
+  --data-dir DIR        keep data and logs here (default: a temporary directory, removed after a successful run)
 
 faults:
 ${KILL_KINDS.map((kind) => `  ${kind.padEnd(22)}${KILLS[kind]}`).join('\n')}

@@ -50,7 +50,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
     await other.close();
   },
 
-  async 'shows what goes on, without being set up'({ visitor }) {
+  async 'shows cluster activity without any setup'({ visitor }) {
     const { page } = visitor;
     await visitor.go('');
     const tile = (title: string) => page.locator('.tile').filter({ hasText: title });
@@ -328,7 +328,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
     await page.getByRole('alert').waitFor();
   },
 
-  async 'lets others see and do what they may'({ browser, cluster }) {
+  async 'limits other users to their permissions'({ browser, cluster }) {
     const ann = await Visitor.open(browser, cluster.url);
     await ann.page.goto(cluster.url);
     await ann.signIn('ann', PASSWORDS.ann);
@@ -346,7 +346,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
   },
 
   /** The other site is a server of this test. */
-  async 'answers no other site'({ browser, cluster }) {
+  async 'rejects cross-site requests'({ browser, cluster }) {
     const server = createServer((_, response) => {
       response.setHeader('content-type', 'text/html');
       response.end(`<iframe src="${cluster.url}"></iframe>`);

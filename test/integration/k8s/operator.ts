@@ -172,7 +172,7 @@ async function install(server: ApiServer, directory: string): Promise<void> {
 async function quickStart(proof: Proof, server: ApiServer): Promise<void> {
   const config = { 'retention.ms': 7_200_000, 'segment.bytes': 1_073_741_824 };
   await proof.apply('topics', 'Topic', 'my-topic', { partitions: 1, replicas: 1, config });
-  await proof.becomes("a topic in Strimzi's fields is made", () => proof.isReady(`${API}/topics/my-topic`));
+  await proof.becomes("a topic with Strimzi's fields is created", () => proof.isReady(`${API}/topics/my-topic`));
   const resource = { type: 'topic', name: 'my-topic', patternType: 'literal' };
   const acls = [{ resource, operations: ['Create', 'Describe', 'Write'], host: '*' }];
   const user = { authentication: { type: 'tls' }, authorization: { type: 'simple', acls } };
@@ -185,7 +185,7 @@ async function quickStart(proof: Proof, server: ApiServer): Promise<void> {
   proof.is('and may not see other topics', !(await proof.canAuthenticate(proof.file('my-user.properties'))), undefined);
   const connector = { tasksMax: 2, config: { file: '/opt/LICENSE', topic: 'my-topic' } };
   const wrong = await proof.apply('connectors', 'Connector', 'my-source', connector);
-  proof.is('a connector without a class is refused', wrong.status === 422, wrong.body.message);
+  proof.is('a connector without a class is rejected', wrong.status === 422, wrong.body.message);
   const right = await proof.apply('connectors', 'Connector', 'my-source', { class: 'FileStreamSource', ...connector });
   proof.is('and taken with one', right.status === 201, right.body.message);
   for (const one of ['connectors/my-source', 'users/my-user']) await server.request('DELETE', `${API}/${one}`);
@@ -201,8 +201,8 @@ async function prove(proof: Proof, server: ApiServer): Promise<void> {
   let operator = await proof.startOperator('--http', proof.probes);
 
   await proof.apply('topics', 'Topic', 'orders', { partitions: 2, config: { 'retention.ms': 3_600_000 } });
-  await proof.becomes('a Topic is made in the cluster', () => proof.has('orders'));
-  await proof.becomes('and its condition Ready says so', () => proof.isReady(topic('orders')));
+  await proof.becomes('a Topic is created in the cluster', () => proof.has('orders'));
+  await proof.becomes('its Ready condition is true', () => proof.isReady(topic('orders')));
   const table = await server.request<Resource>(
     ...(['GET', `${API}/topics`, undefined, undefined, 'application/json;as=Table;v=v1;g=meta.k8s.io'] as const),
   );
@@ -217,11 +217,11 @@ async function prove(proof: Proof, server: ApiServer): Promise<void> {
     /^KEY.*\nretention\.ms +3600000 .*\n$/.test((await proof.barnabas('configs', 'describe', '--topic', 'orders')).out),
   );
   await proof.apply('topics', 'Topic', 'orders', { partitions: 1 });
-  await proof.becomes('fewer partitions are refused in the condition', async () =>
+  await proof.becomes('reducing the partition count is rejected in the condition', async () =>
     /Partitions cannot be removed/.test((await proof.condition(topic('orders')))?.message ?? ''),
   );
   await proof.apply('topics', 'Topic', 'orders', { partitions: 3 });
-  await proof.becomes('and more are made', () => proof.isReady(topic('orders')));
+  await proof.becomes('increasing the partition count succeeds', () => proof.isReady(topic('orders')));
 
   const rejections = [
     { spec: { partition: 3 }, why: /\.spec\.partition: field not declared in schema/ },
@@ -243,7 +243,7 @@ async function prove(proof: Proof, server: ApiServer): Promise<void> {
     fs.writeFileSync(properties, Buffer.from(data['client.properties'] ?? '', 'base64'));
     return proof.canAuthenticate(properties);
   };
-  await proof.becomes('a User gets a Secret whose client.properties log in', logIn);
+  await proof.becomes('a User gets a Secret whose client.properties authenticate', logIn);
   await proof.barnabas('users', 'remove', 'shop');
   await proof.becomes('and does so again after its password was removed by hand', logIn);
   const secret = { apiVersion: 'v1', kind: 'Secret', metadata: { name: 'own' }, stringData: { password: 'chosen' } };
@@ -292,7 +292,7 @@ async function prove(proof: Proof, server: ApiServer): Promise<void> {
     );
   }
   await proof.apply('topics', 'Topic', 'rival', { name: 'orders', partitions: 9, deletionPolicy: 'Delete' });
-  await proof.becomes('of two resources for one topic the older has it', async () =>
+  await proof.becomes('the older of two resources for one topic owns it', async () =>
     /Topic orders already declares orders/.test((await proof.condition(topic('rival')))?.message ?? ''),
   );
   await server.request('DELETE', topic('rival'));
@@ -320,7 +320,7 @@ async function prove(proof: Proof, server: ApiServer): Promise<void> {
 
   await proof.stopNode();
   await proof.apply('topics', 'Topic', 'without', {});
-  await proof.becomes('a cluster that does not answer is told in the condition', async () =>
+  await proof.becomes('an unreachable cluster is reported in the condition', async () =>
     /^(NETWORK_EXCEPTION|BROKER_NOT_AVAILABLE)$/.test((await proof.condition(topic('without')))?.reason ?? ''),
   );
   await proof.restartNode();
@@ -329,7 +329,7 @@ async function prove(proof: Proof, server: ApiServer): Promise<void> {
   await operator.kill();
   await proof.apply('topics', 'Topic', 'meanwhile', {});
   operator = await proof.startOperator();
-  await proof.becomes('an operator that was killed goes on once its lease is over', () => proof.has('meanwhile'));
+  await proof.becomes('a killed operator resumes once its lease has expired', () => proof.has('meanwhile'));
   const second = await proof.startOperator();
   await operator.stop();
   await proof.apply('topics', 'Topic', 'second', {});

@@ -188,7 +188,7 @@ async function play(release: Release, pods: Pods, authority: string): Promise<vo
 
 async function main(): Promise<void> {
   if (helm === undefined) {
-    console.log('left out: there is no Helm, which "node scripts/k8s.mjs" builds where Go is installed');
+    console.log('skipped: Helm is not installed, which "node scripts/k8s.mjs" builds where Go is installed');
     return;
   }
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-pods-'));
@@ -217,7 +217,7 @@ async function main(): Promise<void> {
     fs.rmSync(directory, { recursive: true });
   } catch (error) {
     console.error(error instanceof Error ? error.message : error);
-    console.error(`what the pods have written is in ${directory}`);
+    console.error(`the pod logs are in ${directory}`);
     process.exitCode = 1;
     await pods.close();
   } finally {

@@ -97,7 +97,7 @@ async function main(): Promise<void> {
     });
 
     await step(
-      'the user has the rights of its principal and groups and no others, and its changes are on record',
+      'the user has the rights of its principal and groups and no others, and its changes are audited',
       async () => {
         const cookie = await cookies();
         assert.equal(await call('sql', cookie, { sql: 'SELECT * FROM orders' }), 200);

@@ -18,22 +18,22 @@ const CLUSTER_SPECIFIC_FIELDS =
 
 /** Keyed by request name, title and field. */
 const KNOWN: readonly (readonly [RegExp, string])[] = [
-  [/^fetch .*abortedTransactions/, 'null and an empty list say the same'],
-  [/^fetch \d+ diverged:.*(Offset|highWatermark)$/, 'the client reads nothing of an answer with a diverging epoch'],
-  [/^produce .*(logStartOffset|recordErrors.*)$/, 'a refused batch has one error for all its records'],
+  [/^fetch .*abortedTransactions/, 'null and an empty list are equivalent'],
+  [/^fetch \d+ diverged:.*(Offset|highWatermark)$/, 'the client ignores the rest of a response with a diverging epoch'],
+  [/^produce .*(logStartOffset|recordErrors.*)$/, 'a rejected batch has one error for all its records'],
   [
     /^produce repeated:.*logAppendTimeMs$/,
-    'Kafka tells the time of the records, though the topic has no time of append',
+    'Kafka returns the record timestamp even though the topic does not use log append time',
   ],
   [
     /^(read|write)ShareGroupState (not begun|no partition|no topic):/,
-    'Kafka says only that it is not initialized; here none needs that',
+    'Kafka only reports that the state is uninitialized; Barnabas needs no initialization',
   ],
   [
     /^readShareGroupStateSummary .*(pages|deliveries):.*Count$/,
-    'it is counted here; Kafka keeps what was last said with a start offset',
+    'Barnabas computes the count; Kafka keeps the last value written with a start offset',
   ],
-  [/^unregisterController 77:/, 'controllers are not registered, so that none is left after it has left the quorum'],
+  [/^unregisterController 77:/, 'controllers are not registered, so none remains after it leaves the quorum'],
 ];
 
 export async function compareResponses(step: (text: string) => void): Promise<readonly string[]> {
