@@ -8,8 +8,8 @@ import { BatchBuilder, ERRORS, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import type { RunningNode } from '@barnabas/node';
 import { addressOf, metric, Nodes, until } from '../support/nodes';
-import { framed, outcomeOf, Wire } from '../support/wire';
-import type { Outcome } from '../support/wire';
+import { framed, outcomeOf, Wire } from '../support/raw-grpc-client';
+import type { Outcome } from '../support/raw-grpc-client';
 
 const LOG = 'barnabas.v1.LogService';
 const MiB = 1024 * 1024;

@@ -5,9 +5,9 @@ import path from 'node:path';
 import type { RoleName, RunningNode } from '@barnabas/node';
 import { v1 } from '@barnabas/protocol';
 import { addressOf, Nodes, readAll } from '../support/nodes';
-import { flip } from '../support/rot';
+import { flip } from '../support/bit-rot';
 import { program } from '../support/server';
-import { framed, Wire } from '../support/wire';
+import { framed, Wire } from '../support/raw-grpc-client';
 
 const SPECIMEN = 'the record that rots';
 

@@ -7,7 +7,7 @@ import { createConnector } from '@barnabas/rpc';
 import type { Connector } from '@barnabas/rpc';
 import { v1 } from '@barnabas/protocol';
 import { addressOf, Nodes, readAll, until } from '../support/nodes';
-import { flip } from '../support/rot';
+import { flip } from '../support/bit-rot';
 
 const BROKERS = [1, 2, 3];
 

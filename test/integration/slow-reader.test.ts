@@ -10,7 +10,7 @@ import { BarnabasClient } from '@barnabas/client';
 import { v1 } from '@barnabas/protocol';
 import { readAll } from '../support/nodes';
 import { Server } from '../support/server';
-import { framed, Wire } from '../support/wire';
+import { framed, Wire } from '../support/raw-grpc-client';
 
 const MiB = 1024 * 1024;
 const TOTAL = 50 * MiB;

@@ -6,7 +6,7 @@ import type { RunningNode } from '@barnabas/node';
 import { command } from '../support/command';
 import { addressOf, Nodes, until } from '../support/nodes';
 import { reservePorts } from '../support/ports';
-import { forge } from '../support/rot';
+import { forge } from '../support/bit-rot';
 
 let nodes: Nodes;
 beforeEach(() => {

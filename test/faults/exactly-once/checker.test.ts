@@ -1,4 +1,4 @@
-import { checkResults } from './judge';
+import { checkResults } from './checker';
 
 const kinds = (inputs: number[], outputs: number[], seen: number[] = outputs) =>
   checkResults({ inputs, outputs, seen }).map(({ kind }) => kind);

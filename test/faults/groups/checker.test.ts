@@ -1,7 +1,7 @@
 /** Injects each anomaly once into an otherwise correct history. */
 import { GroupChecker } from './checker';
 import type { AnomalyKind } from './checker';
-import type { Handover } from './hand-overs';
+import type { Handover } from './handovers';
 import type { GroupEvent, Written } from './history';
 
 /** By default, the value at an offset of partition p is 100 p + offset. */

@@ -1,5 +1,5 @@
 import type { GroupEvent } from './history';
-import { Waits } from './waits';
+import { Waits } from './delivery-delays';
 
 const acknowledged = (partition: number, values: number[], atMs: number): GroupEvent => ({
   kind: 'acknowledged',

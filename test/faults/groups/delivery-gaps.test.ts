@@ -1,4 +1,4 @@
-import { Gaps } from './gaps';
+import { Gaps } from './delivery-gaps';
 import type { GroupEvent } from './history';
 
 const record = (member: string, partition: number, atMs: number): GroupEvent => ({

@@ -1,6 +1,6 @@
 /** Injects each kind of damage that the drill must detect into a correct history. */
-import { differences, hiddenLag, wrongCuts, wrongJobs, wrongPositions, wrongReads } from './judge';
-import type { LoggedRecord } from './judge';
+import { differences, hiddenLag, wrongCuts, wrongJobs, wrongPositions, wrongReads } from './checker';
+import type { LoggedRecord } from './checker';
 
 const at = { topic: 'orders', partition: 0 };
 const record = (offset: number, value = `${offset}`): LoggedRecord => ({

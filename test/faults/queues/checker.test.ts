@@ -1,5 +1,5 @@
-import { checkResults } from './judge';
-import type { QueueHistory, Sent } from './judge';
+import { checkResults } from './checker';
+import type { QueueHistory, Sent } from './checker';
 
 const sent = (number: number, change: Partial<Sent> = {}): Sent => ({
   number,
