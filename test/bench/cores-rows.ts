@@ -93,7 +93,7 @@ async function createTopic(server: Server, kafkaAddress: string): Promise<Leader
     const producer = client.producer();
     for (let partition = 0; partition < PARTITIONS; partition++)
       await producer.send({ topic: TOPIC, partition, value: '' });
-    const { brokers, topics } = await kafkaClient.ask('metadata', { topics: [{ name: TOPIC }] });
+    const { brokers, topics } = await kafkaClient.request('metadata', { topics: [{ name: TOPIC }] });
     return (topics[0]?.partitions ?? []).flatMap(({ leaderId }) => brokers.filter(({ nodeId }) => nodeId === leaderId));
   } finally {
     kafkaClient.close();
@@ -107,12 +107,12 @@ async function run(leaders: readonly Leader[], { records, inFlight }: Load, seco
     builder.tryAppend({ key: null, value: noise(RECORD_BYTES, n + 1), headers: [], timestamp: Date.now() });
   }
   const batch = builder.build();
-  const [began, cpu, busy] = [performance.now(), cpuSeconds(process.pid) ?? 0, busySeconds()];
-  const end = began + seconds * 1_000;
+  const [startedAt, cpu, busy] = [performance.now(), cpuSeconds(process.pid) ?? 0, busySeconds()];
+  const end = startedAt + seconds * 1_000;
   const sent = await Promise.all(
     leaders.map((leader, partition) => send(leader, requestOf(partition, batch), inFlight, end)),
   );
-  const took = (performance.now() - began) / 1_000;
+  const took = (performance.now() - startedAt) / 1_000;
   return {
     rate: (sent.reduce((sum, one) => sum + one, 0) * records) / took,
     clientCores: ((cpuSeconds(process.pid) ?? 0) - cpu) / took,

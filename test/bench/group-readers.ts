@@ -119,10 +119,10 @@ async function readInGroup(
     }
   });
   await divided;
-  const began = performance.now();
+  const startedAt = performance.now();
   for (const [consumer, partitions] of shares) consumer.resume(partitions);
   await Promise.race(reading);
-  const rate = records / ((performance.now() - began) / 1000);
+  const rate = records / ((performance.now() - startedAt) / 1000);
   await Promise.allSettled(reading);
   return rate;
 }
@@ -133,7 +133,7 @@ async function subscribe(gateway: string, groupId: string, topic: string, record
   const stream = connector.channel(gateway).client(v1.GroupServiceDefinition).subscribe();
   const print = (request: NonNullable<v1.SubscribeRequest['request']>) => stream.write({ request });
   let seen = 0;
-  let began = 0;
+  let startedAt = 0;
   try {
     return await new Promise<number>((resolve, reject) => {
       stream.handle({
@@ -143,11 +143,11 @@ async function subscribe(gateway: string, groupId: string, topic: string, record
             reject(error === undefined ? new Error('the membership was lost') : errorFromProto(error));
           }
           if (response?.$case !== 'records') return;
-          began ||= performance.now();
+          startedAt ||= performance.now();
           const { records: pushed, position } = response.records;
           for (const record of pushed) if (record.value !== undefined) seen++;
           if (position !== undefined) print({ $case: 'ack', ack: { positions: [position] } });
-          if (seen >= records) resolve(records / ((performance.now() - began) / 1000));
+          if (seen >= records) resolve(records / ((performance.now() - startedAt) / 1000));
         },
         onClose: (error) => reject(error ?? new Error('the stream is over')),
       });

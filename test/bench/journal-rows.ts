@@ -56,8 +56,8 @@ async function write(subject: Subject, partitions: number, seconds: number): Pro
   const value = Buffer.alloc(RECORD_BYTES, 'x');
   const latencies: number[] = [];
   await Promise.all(Array.from({ length: partitions }, (_, partition) => producer.send({ topic, partition, value })));
-  const began = performance.now();
-  const end = began + seconds * 1000;
+  const startedAt = performance.now();
+  const end = startedAt + seconds * 1000;
   await Promise.all(
     Array.from({ length: partitions }, async (_, partition) => {
       for (let now = performance.now(); now < end; ) {
@@ -68,7 +68,7 @@ async function write(subject: Subject, partitions: number, seconds: number): Pro
       }
     }),
   );
-  const rate = latencies.length / ((performance.now() - began) / 1000);
+  const rate = latencies.length / ((performance.now() - startedAt) / 1000);
   await producer.close();
   await subject.dropTopic(topic);
   return { rate, p50: median(latencies) };

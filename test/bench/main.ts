@@ -58,7 +58,7 @@ const PARTS: Readonly<Record<string, (bench: Bench) => Promise<void>>> = {
   sql: benchSql,
 };
 /** These need Go, or start clusters or databases of their own, and are measured only where `--only` names them. */
-const ON_REQUEST: ReadonlySet<string> = new Set([
+const OPTIONAL_PARTS: ReadonlySet<string> = new Set([
   'keyed',
   'libraries',
   'partitions',
@@ -89,7 +89,7 @@ async function main(): Promise<number> {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-bench-'));
   try {
     for (const [name, part] of Object.entries(PARTS)) {
-      if (values.only === undefined ? ON_REQUEST.has(name) : values.only !== name) continue;
+      if (values.only === undefined ? OPTIONAL_PARTS.has(name) : values.only !== name) continue;
       await part({ rows, directory, bytes: Number(values.gib) * 1024 * MiB * scale, scale });
     }
   } finally {

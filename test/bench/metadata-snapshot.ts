@@ -27,7 +27,7 @@ export interface SnapshotFigures {
 const PARTITIONS_PER_TOPIC = 1_000;
 const PIECE_BYTES = 128 * 1024;
 
-class Holder implements StateMachine {
+class ImageStateMachine implements StateMachine {
   bytes = 0;
   constructor(public image: MetadataImage) {}
   apply(): void {}
@@ -86,7 +86,7 @@ function start(store: KeyValueStore, stateMachine: StateMachine): Promise<RaftNo
 
 async function main(location: string, partitions: number): Promise<SnapshotFigures> {
   const before = process.memoryUsage().rss;
-  const holder = new Holder(imageOf(partitions));
+  const holder = new ImageStateMachine(imageOf(partitions));
   const imageBytes = process.memoryUsage().rss - before;
   const store = await levelStoreFactory.open(location);
   const node = await start(store, holder);
@@ -99,7 +99,7 @@ async function main(location: string, partitions: number): Promise<SnapshotFigur
   await store.close();
 
   const again = await levelStoreFactory.open(location);
-  const loaded = new Holder(emptyImage);
+  const loaded = new ImageStateMachine(emptyImage);
   const loadStarted = performance.now();
   const second = await start(again, loaded);
   const loadMs = performance.now() - loadStarted;

@@ -112,7 +112,7 @@ export async function zoneDelay(directory: string, delayMs: number, seconds: num
     const workload = new Workload(client, { serverPids: () => [], replicationFactor: 3, configs });
     for (const one of cluster.nodes) {
       for (const other of cluster.nodes) {
-        if (one.id !== other.id) cluster.network.link(one.name, other.name).slow(apart(delayMs));
+        if (one.id !== other.id) cluster.network.link(one.name, other.name).slow(withDelay(delayMs));
       }
     }
     return await workload.endToEnd(RATE, seconds, true, async (topic) => {
@@ -120,7 +120,7 @@ export async function zoneDelay(directory: string, delayMs: number, seconds: num
       for (const { id, name } of cluster.of('broker')) {
         if (id === partition?.leader) continue;
         for (const link of [cluster.network.link(CLIENTS, name), cluster.network.link(name, CLIENTS)]) {
-          link.slow(apart(delayMs));
+          link.slow(withDelay(delayMs));
         }
       }
       return client;
@@ -158,6 +158,6 @@ export async function mirrorDelay(directory: string, delayMs: number, seconds: n
   }
 }
 
-function apart(delayMs: number) {
+function withDelay(delayMs: number) {
   return { delayMs, bytesPerSecond: Number.POSITIVE_INFINITY };
 }

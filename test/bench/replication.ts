@@ -55,9 +55,9 @@ export async function catchUp(
     const { bytes, topic } = await workload.produce({ acks: 'all', recordBytes: 1024, totalBytes, fsync: true });
     await cluster.startNode(away);
     // Measured from when the broker is ready. Startup time is measured elsewhere.
-    const began = performance.now();
+    const startedAt = performance.now();
     await untilLevel(client, topic);
-    return { bytes, bytesPerSecond: bytes / ((performance.now() - began) / 1000) };
+    return { bytes, bytesPerSecond: bytes / ((performance.now() - startedAt) / 1000) };
   });
 }
 

@@ -9,10 +9,10 @@ function main([bootstrap = '', clientId = '', topic = '', bytesPerSecond = '', b
   const recordBytes = Number(bytes);
   const producer = new BarnabasClient({ bootstrap, clientId }).producer({ bufferMemory: 4 * MiB });
   const value = Buffer.alloc(recordBytes, 'x');
-  const began = performance.now();
+  const startedAt = performance.now();
   let sent = 0;
   setInterval(() => {
-    const due = ((performance.now() - began) / 1000) * Number(bytesPerSecond);
+    const due = ((performance.now() - startedAt) / 1000) * Number(bytesPerSecond);
     for (; sent < due && producer.writable; sent += recordBytes) producer.send({ topic, value }).catch(() => {});
   }, 5);
 }

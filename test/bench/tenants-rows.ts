@@ -60,12 +60,12 @@ async function tenants({ rows, scale }: Bench, subject: Subject): Promise<void> 
         // Waits out the burst that a quota allows after a pause.
         await sleep(BURST_MS);
       }
-      const [before, began] = [await records(), performance.now()];
+      const [before, startedAt] = [await records(), performance.now()];
       const latencies = await subject.endToEnd(500, seconds, true);
       const written = ((await records()) - before) * TENANT_RECORD_BYTES;
       return {
         p99Ms: latencies.getValueAtPercentile(99) / 1000,
-        written: written / ((performance.now() - began) / 1000),
+        written: written / ((performance.now() - startedAt) / 1000),
       };
     } finally {
       tenant?.kill('SIGKILL');

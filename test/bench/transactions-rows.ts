@@ -46,9 +46,9 @@ export async function benchTransactions({ rows, directory, scale }: Bench): Prom
     const many = (options: (at: number) => Parameters<typeof client.producer>[0]) =>
       Array.from({ length: PRODUCERS }, (_, at) => client.producer({ lingerMs: 0, ...options(at) }));
     const [without, within] = [many(() => ({})), many((at) => ({ transactionalId: `bench-${at}` }))];
-    const plain100 = () => inHundreds(without, records, (producer) => Promise.all(sendHundred(producer)));
+    const plain100 = () => sendInHundreds(without, records, (producer) => Promise.all(sendHundred(producer)));
     const sent = await compare(plain100, () =>
-      inHundreds(within, records, (producer) => producer.transaction(async (open) => void sendHundred(open))),
+      sendInHundreds(within, records, (producer) => producer.transaction(async (open) => void sendHundred(open))),
     );
     rows.add({
       name: `transactions of ${TRANSACTION} records, ${PRODUCERS} producers`,
@@ -57,7 +57,7 @@ export async function benchTransactions({ rows, directory, scale }: Bench): Prom
       ...against('the same without transactions', sent, TRANSACTIONS_GOAL),
     });
     const awaited = await compare(plain100, () =>
-      inHundreds(within, records, (producer) => producer.transaction((open) => Promise.all(sendHundred(open)))),
+      sendInHundreds(within, records, (producer) => producer.transaction((open) => Promise.all(sendHundred(open)))),
     );
     rows.add({
       name: 'the same, each record awaited before the commit',
@@ -109,7 +109,7 @@ async function stream(producer: Producer, records: number): Promise<number> {
   return records / seconds;
 }
 
-async function inHundreds(
+async function sendInHundreds(
   producers: readonly Producer[],
   records: number,
   write: (producer: Producer) => Promise<unknown>,

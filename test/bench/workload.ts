@@ -157,14 +157,14 @@ export class Workload {
       }
     })();
     const producer = this.client.producer({ lingerMs: 0 });
-    const began = performance.now() + 100;
+    const startedAt = performance.now() + 100;
     await new Promise<void>((resolve, reject) => {
       let sent = 0;
       const tick = () => {
         // The first record is sent immediately.
-        const due = Math.min(total, Math.floor(((performance.now() - began) / 1000) * recordsPerSecond) + 1);
+        const due = Math.min(total, Math.floor(((performance.now() - startedAt) / 1000) * recordsPerSecond) + 1);
         for (; sent < due; sent++) {
-          const at = began + (sent * 1000) / recordsPerSecond;
+          const at = startedAt + (sent * 1000) / recordsPerSecond;
           producer.send({ topic, value: String(at).padEnd(100) }).catch(reject);
         }
         if (sent === total) resolve();

@@ -18,7 +18,7 @@ afterAll(async () => {
   rmSync(dataDir, { recursive: true, force: true });
 });
 
-interface Ran {
+interface CommandResult {
   readonly code: number | null;
   readonly signal: string | null;
   readonly out: Buffer;
@@ -32,7 +32,7 @@ interface RunOptions {
   readonly onlyFirst?: boolean;
 }
 
-async function barnabas(args: readonly string[], wanted: RunOptions = {}): Promise<Ran> {
+async function barnabas(args: readonly string[], wanted: RunOptions = {}): Promise<CommandResult> {
   const { input = Buffer.alloc(0), bootstrap = server.bootstrap, onlyFirst = false } = wanted;
   const child = spawn(process.execPath, [program, ...args, '--bootstrap', bootstrap]);
   const [out, err]: [Buffer[], Buffer[]] = [[], []];

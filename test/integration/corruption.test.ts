@@ -9,7 +9,7 @@ import { flip } from '../support/bit-rot';
 import { program } from '../support/server';
 import { framed, Wire } from '../support/raw-grpc-client';
 
-const SPECIMEN = 'the record that rots';
+const CORRUPT_VALUE = 'the record that rots';
 
 let nodes: Nodes;
 beforeEach(() => {
@@ -53,7 +53,7 @@ test.each([
   await client.admin().createTopics([{ name: 'rot', partitions: 2 }]);
   const producer = client.producer({ lingerMs: 0 });
   for (let n = 0; n < 10; n++) {
-    const value = n === at ? SPECIMEN : `sound ${n}`;
+    const value = n === at ? CORRUPT_VALUE : `sound ${n}`;
     // Sends the records one by one, so that each has its own batch.
     expect((await producer.send({ topic: 'rot', partition: 0, value })).offset).toBe(n);
   }
@@ -63,7 +63,7 @@ test.each([
 
   const logs = path.join(nodes.directory('node'), 'broker');
   const location = path.join(logs, readdirSync(logs).find((name) => name.startsWith('rot-0.')) ?? 'missing');
-  await flip(location, SPECIMEN);
+  await flip(location, CORRUPT_VALUE);
 
   const dumped = await barnabas('log', 'dump', location);
   expect(dumped.out).toMatch(new RegExp(`^CORRUPT at ${at}: `, 'm'));

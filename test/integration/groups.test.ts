@@ -63,7 +63,7 @@ function client(index: number): BarnabasClient {
 /** Runs a handler, and records the assignment changes and the handled records. */
 class Worker {
   readonly handled: { partition: number; offset: number }[] = [];
-  readonly told: string[] = [];
+  readonly events: string[] = [];
   readonly consumer: Consumer;
   readonly ended: Promise<unknown>;
   handle: (record: ConsumerRecord) => void | Promise<void> = () => undefined;
@@ -71,7 +71,7 @@ class Worker {
   constructor(of: BarnabasClient, options: ConsumerOptions = {}, concurrency = PARTITIONS) {
     this.consumer = of.consumer({ groupId: GROUP, autoOffsetReset: 'earliest', autoCommitIntervalMs: 100, ...options });
     const note = (what: string) => (partitions: readonly { partition: number }[]) => {
-      this.told.push(
+      this.events.push(
         `${what}${partitions
           .map(({ partition }) => partition)
           .sort()
@@ -140,7 +140,7 @@ async function allHandled(count: number, ...workers: readonly Worker[]): Promise
 
 /** A worker's offsets increase within a partition, unless the partition is assigned to it again. */
 function expectOrder(worker: Worker): void {
-  const given = worker.told.filter((line) => line.startsWith('+'));
+  const given = worker.events.filter((line) => line.startsWith('+'));
   for (let partition = 0; partition < PARTITIONS; partition++) {
     const offsets = worker.handled.filter((one) => one.partition === partition).map(({ offset }) => offset);
     const stepsBack = offsets.filter((offset, at) => at > 0 && offset <= (offsets[at - 1] ?? -1)).length;
@@ -192,12 +192,12 @@ test('a group keeps its members, offsets and assignment when its coordinator die
   const place = topic?.partitions[coordinatorPartition(GROUP, topic.partitions.length)];
   expect(topic?.partitions).toHaveLength(4);
   expect(place?.replicas).toHaveLength(3);
-  const before = [one.told.length, two.told.length];
+  const before = [one.events.length, two.events.length];
   await nodes.stop(`broker-${place?.leader}`, 0);
   await produce(50);
   await allHandled(100, one, two);
   // Nothing moved, and commits reach the new coordinator.
-  expect([one.told.length, two.told.length]).toEqual(before);
+  expect([one.events.length, two.events.length]).toEqual(before);
   await until(async () => (await committed()).every((offset) => offset === 100));
   await two.consumer.close();
   await share(one);
@@ -221,12 +221,12 @@ test('a slow handler keeps its membership, a stuck one loses it, and no record i
   await produce(10);
   await until(() => Promise.resolve(startedAt > 0));
   // It is still a member well after the session timeout, because heartbeats do not wait for handlers.
-  const reported = slow.told.length;
+  const reported = slow.events.length;
   await until(() => Promise.resolve(performance.now() - startedAt > 2 * SESSION_MS));
-  expect([slow.told.length, slow.owned.length]).toEqual([reported, 3]);
+  expect([slow.events.length, slow.owned.length]).toEqual([reported, 3]);
   // After max.poll.interval.ms it is removed, and the other member owns all partitions.
   await until(() => Promise.resolve(other.owned.length === PARTITIONS));
-  expect(slow.told.at(-1)).toMatch(/^!/);
+  expect(slow.events.at(-1)).toMatch(/^!/);
   release();
   await share(slow, other);
   await allHandled(10, slow, other);
@@ -237,7 +237,7 @@ test('restarting a static member moves no partitions', async () => {
   const [one, two] = [new Worker(client(1), { groupInstanceId: 'one' }), new Worker(client(2))];
   await share(one, two);
   const before = one.owned;
-  const reported = two.told.length;
+  const reported = two.events.length;
   await produce(20);
   await allHandled(20, one, two);
   await one.consumer.close();
@@ -246,7 +246,7 @@ test('restarting a static member moves no partitions', async () => {
   await share(again, two);
   expect(again.owned).toEqual(before);
   expect(await allHandled(40, one, two, again)).toBe(0);
-  expect(two.told).toHaveLength(reported);
+  expect(two.events).toHaveLength(reported);
   await Promise.all([again, two].map(({ consumer }) => consumer.close()));
 }, 180_000);
 

@@ -46,10 +46,10 @@ async function connected<One extends Pick<Admin, 'connect' | 'disconnect'>>(one:
 }
 
 /** Sends every request to this gateway, whichever broker the client chooses. */
-async function asked<Answer>(
+async function withAdmin<Result>(
   gateway: Pick<Gateway, 'port'>,
-  request: (admin: Admin) => Promise<Answer>,
-): Promise<Answer> {
+  request: (admin: Admin) => Promise<Result>,
+): Promise<Result> {
   const socketFactory: ISocketFactory = ({ onConnect }) => connect(gateway.port, '127.0.0.1', onConnect);
   const admin = kafkaAt(gateway, { socketFactory }).admin();
   await admin.connect();
@@ -57,7 +57,7 @@ async function asked<Answer>(
 }
 
 const brokersAt = (gateway: Pick<Gateway, 'port'>) =>
-  asked(gateway, async (admin) => (await admin.describeCluster()).brokers);
+  withAdmin(gateway, async (admin) => (await admin.describeCluster()).brokers);
 
 /** Waits until each gateway advertises exactly these. */
 async function untilNamed(gateways: readonly Pick<Gateway, 'port'>[]): Promise<void> {
@@ -67,7 +67,7 @@ async function untilNamed(gateways: readonly Pick<Gateway, 'port'>[]): Promise<v
 
 /** The leader id of each partition. */
 async function leadersAt(gateway: Gateway, topic: string): Promise<readonly number[]> {
-  const { topics } = await asked(gateway, (admin) => admin.fetchTopicMetadata({ topics: [topic] }));
+  const { topics } = await withAdmin(gateway, (admin) => admin.fetchTopicMetadata({ topics: [topic] }));
   return topics[0]?.partitions.toSorted((a, b) => a.partitionId - b.partitionId).map(({ leader }) => leader) ?? [];
 }
 

@@ -26,7 +26,7 @@ const batch = (firstOffset: number, lastOffset: number, deliveryState: number, d
   return { firstOffset, lastOffset, deliveryState, deliveryCount };
 };
 const write = async (startOffset: number, ...stateBatches: ReturnType<typeof batch>[]) =>
-  (await kafkaClient.ask('writeShareGroupState', of({ startOffset, stateBatches }))).results[0]?.partitions[0]
+  (await kafkaClient.request('writeShareGroupState', of({ startOffset, stateBatches }))).results[0]?.partitions[0]
     ?.errorCode;
 
 test('share consumers resume from written share state, and their progress can be read back', async () => {
@@ -41,7 +41,7 @@ test('share consumers resume from written share state, and their progress can be
   expect(await write(6)).toBe(v1.ErrorCode.NON_EMPTY_GROUP);
   await consumer.acknowledge({ topic: 'jobs', partition: 0, offset: 5 });
   await consumer.close();
-  const { results } = await kafkaClient.ask('readShareGroupState', of({}));
+  const { results } = await kafkaClient.request('readShareGroupState', of({}));
   expect(results[0]?.partitions).toMatchObject([
     { errorCode: 0, startOffset: 1, stateBatches: [batch(2, 3, 2, 1), batch(4, 4, 0, 2), batch(5, 5, 2, 1)] },
   ]);

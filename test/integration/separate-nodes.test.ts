@@ -159,18 +159,18 @@ test('a metadata watch sees a topic being created and deleted', async () => {
     .channel(addressOf(gateway(2), 'gateway'))
     .client(v1.MetadataServiceDefinition)
     .watchMetadata(v1.WatchMetadataRequest.create({}));
-  const seen = new Watched<v1.WatchMetadataResponse>();
+  const seen = new MessageCollector<v1.WatchMetadataResponse>();
   stream.handle({ onMessage: (message) => seen.add(message), onClose: () => {} });
   const first = await seen.first(({ full }) => full);
   expect(first.brokers.map(({ id, fenced }) => [id, fenced]).sort()).toEqual(BROKERS.map((id) => [id, false]));
 
   const admin = nodes.client(gateway(1)).admin();
   const [created] = await admin.createTopics([{ name: 'watched', partitions: 2 }]);
-  const came = await seen.first(({ topics }) => topics.some(({ name }) => name === 'watched'));
-  expect(came.topics.find(({ name }) => name === 'watched')).toMatchObject({ topicId: created?.topicId });
+  const afterCreate = await seen.first(({ topics }) => topics.some(({ name }) => name === 'watched'));
+  expect(afterCreate.topics.find(({ name }) => name === 'watched')).toMatchObject({ topicId: created?.topicId });
   await admin.deleteTopics(['watched']);
   const removed = await seen.first(({ removedTopics }) => removedTopics.includes('watched'));
-  expect(removed.metadataOffset).toBeGreaterThan(came.metadataOffset);
+  expect(removed.metadataOffset).toBeGreaterThan(afterCreate.metadataOffset);
   stream.cancel();
 });
 
@@ -201,7 +201,7 @@ test('an altered batch size limit takes effect, and so does reverting it', async
 });
 
 /** Collects the messages of a stream, so that a test can wait for them. */
-class Watched<T> {
+class MessageCollector<T> {
   readonly #messages: T[] = [];
   readonly #waiting: (() => void)[] = [];
 

@@ -53,7 +53,7 @@ class Reader {
   #incarnation = 0;
   #stream: MessageStream<v1.SubscribeResponse, v1.SubscribeRequest> | undefined;
   #isLeaving = false;
-  isOver = false;
+  isDone = false;
 
   constructor(private readonly addresses: string[]) {
     this.#open();
@@ -86,7 +86,7 @@ class Reader {
   #closed(error: BarnabasError | undefined): void {
     this.errors.push(error);
     if (this.#isLeaving) {
-      this.isOver = true;
+      this.isDone = true;
       return;
     }
     this.resumptions += 1;
@@ -202,7 +202,7 @@ test('subscribers resume elsewhere without a rebalance or loss when their gatewa
   await until(() => Promise.resolve(produced.every((value) => first.values.has(value) || second.values.has(value))));
   first.leave();
   second.leave();
-  await until(() => Promise.resolve(first.isOver && second.isOver));
+  await until(() => Promise.resolve(first.isDone && second.isDone));
 
   const groups = connector.channel(one.address).client(v1.GroupServiceDefinition);
   const { offsets } = await groups.fetchOffsets(v1.FetchOffsetsRequest.create({ groupId: 'g' }));

@@ -76,11 +76,11 @@ export class Link {
   }
 }
 
-type Held = { readonly dueMs: number } & ({ readonly bytes: Buffer } | { readonly end: 'fin' | 'reset' });
+type BufferedItem = { readonly dueMs: number } & ({ readonly bytes: Buffer } | { readonly end: 'fin' | 'reset' });
 
 /** The bytes of one connection, one way: from the socket that reads to the one that writes. */
 export class Flow {
-  readonly #held: Held[] = [];
+  readonly #held: BufferedItem[] = [];
   #heldBytes = 0;
   #timer: Timer | undefined;
   #isDone = false;
@@ -130,7 +130,7 @@ export class Flow {
     this.link.remove(this);
   }
 
-  #take(held: Held): void {
+  #take(held: BufferedItem): void {
     if (this.#isDone) return;
     this.#held.push(held);
     if ('bytes' in held) this.#heldBytes += held.bytes.length;
@@ -138,7 +138,7 @@ export class Flow {
     this.pump();
   }
 
-  #pass(held: Held): void {
+  #pass(held: BufferedItem): void {
     if ('bytes' in held) {
       this.#heldBytes -= held.bytes.length;
       this.to.write(held.bytes);

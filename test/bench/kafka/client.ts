@@ -61,15 +61,15 @@ async function latency(driver: Driver, { topic, rate, seconds, warmUpSeconds }: 
   const total = rate * (seconds + warmUpSeconds);
   const latencies: number[] = [];
   let seen = 0;
-  let began = Number.POSITIVE_INFINITY;
+  let startedAt = Number.POSITIVE_INFINITY;
   let sending: NodeJS.Timeout | undefined;
   await new Promise<void>((resolve, reject) => {
     const start = (): void => {
-      began = performance.now() + 50;
+      startedAt = performance.now() + 50;
       let sent = 0;
       sending = setInterval(() => {
         // The first record is sent immediately.
-        const due = Math.min(total, Math.floor(((performance.now() - began) / 1000) * rate) + 1);
+        const due = Math.min(total, Math.floor(((performance.now() - startedAt) / 1000) * rate) + 1);
         for (; sent < due; sent++) driver.sendNow(topic, Buffer.from(`${sent}`.padEnd(100))).catch(reject);
         if (sent === total) clearInterval(sending);
       }, 1);
@@ -82,7 +82,7 @@ async function latency(driver: Driver, { topic, rate, seconds, warmUpSeconds }: 
         if (number < 0) start();
         else if (number === seen) {
           seen += 1;
-          if (number >= rate * warmUpSeconds) latencies.push(now - began - (number * 1000) / rate);
+          if (number >= rate * warmUpSeconds) latencies.push(now - startedAt - (number * 1000) / rate);
         } else reject(new Error(`record ${number} came where ${seen} was due`));
       }
       if (seen === total) resolve();

@@ -33,7 +33,7 @@ interface Row {
 export class Results {
   readonly failures: string[] = [];
   readonly #rows: Row[] = [];
-  readonly #began = new Date();
+  readonly #startedAt = new Date();
 
   constructor(private readonly rounds: number) {}
 
@@ -45,16 +45,16 @@ export class Results {
 
   /** The matching row for Barnabas with its own client. */
   #ratio(row: Row): string {
-    return this.#beside(row, ({ isReference }) => isReference === true) ?? '?';
+    return this.#comparison(row, ({ isReference }) => isReference === true) ?? '?';
   }
 
   /** Barnabas with the client of this row, where that was measured. */
   #sameClient(row: Row): string {
-    return this.#beside(row, ({ server, client }) => server === 'barnabas' && client === row.variant.client) ?? '';
+    return this.#comparison(row, ({ server, client }) => server === 'barnabas' && client === row.variant.client) ?? '';
   }
 
   /** Compared within each round, because the speed of a shared machine varies. */
-  #beside(row: Row, isWanted: (variant: Variant) => boolean): string | undefined {
+  #comparison(row: Row, isWanted: (variant: Variant) => boolean): string | undefined {
     if (row.variant.server !== 'kafka') return '';
     const isMatch = ({ test, what, variant }: Row): boolean =>
       test === row.test && what === row.what && variant.group === row.variant.group && isWanted(variant);
@@ -66,7 +66,7 @@ export class Results {
   markdown(titles: Readonly<Record<string, string>>): string {
     const lines = [
       '# Barnabas beside Apache Kafka',
-      `${this.#began.toISOString()}, ${this.rounds} round(s), in turns. ${os.cpus().length} cores (${os.cpus()[0]?.model}), which servers and clients share; ${versions()}, ${KAFKA_HEAP} for each broker.`,
+      `${this.#startedAt.toISOString()}, ${this.rounds} round(s), in turns. ${os.cpus().length} cores (${os.cpus()[0]?.model}), which servers and clients share; ${versions()}, ${KAFKA_HEAP} for each broker.`,
       '',
       'Medians of the rounds. The last columns are Barnabas / Kafka: for rates more than 1 is better for Barnabas, for times and memory less than 1.',
     ];

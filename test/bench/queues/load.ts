@@ -61,11 +61,11 @@ class Load {
 
   async rate(): Promise<number> {
     const { seconds } = this.options;
-    const whenFull = (): number => Math.max(0, MAX_IN_FLIGHT - (this.#sentAt.length - this.#handled));
+    const freeSlots = (): number => Math.max(0, MAX_IN_FLIGHT - (this.#sentAt.length - this.#handled));
     // Consumers have joined, and connections, caches and compilers are warm.
-    await this.#send(whenFull, (passed) => passed >= seconds / 4 && this.#handled >= WARM);
+    await this.#send(freeSlots, (passed) => passed >= seconds / 4 && this.#handled >= WARM);
     const [before, fromMs] = [this.#handled, performance.now()];
-    await this.#send(whenFull, (passed) => passed >= seconds);
+    await this.#send(freeSlots, (passed) => passed >= seconds);
     const perSecond = ((this.#handled - before) * 1_000) / (performance.now() - fromMs);
     await this.#settle();
     return perSecond;

@@ -4,7 +4,7 @@ import type { RestResponse } from './rest-calls.js';
 
 const BAD_REQUEST = 'Kafka responds to an invalid request with 500, and names its own classes';
 const WHILE_IT_RUNS = 'offsets can be changed while a connector runs';
-const OTHER_PLACES = 'what was read before is not the same';
+const DIFFERENT_OFFSETS = 'what was read before is not the same';
 
 const DIFFERENCES: Readonly<Record<string, string>> = {
   'GET /connector-plugins?connectorsOnly=false': 'Avro and Protocol Buffers converters are also installed',
@@ -23,8 +23,8 @@ const DIFFERENCES: Readonly<Record<string, string>> = {
   'DELETE /connectors/s/offsets': WHILE_IT_RUNS,
   'GET /connectors/s/status': 'Kafka still names tasks that have stopped',
   'PATCH /connectors/s/offsets {"offsets":[{"offset":{"at":1}}]}': 'Kafka takes an offset without a partition',
-  'GET /connectors/s/offsets': OTHER_PLACES,
-  'GET /connectors/k/offsets': OTHER_PLACES,
+  'GET /connectors/s/offsets': DIFFERENT_OFFSETS,
+  'GET /connectors/k/offsets': DIFFERENT_OFFSETS,
 };
 
 /** The key of a call in DIFFERENCES, including the distinguishing part of its body. */

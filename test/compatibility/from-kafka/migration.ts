@@ -39,7 +39,7 @@ interface Client {
 export class Move {
   readonly #kafka: KafkaServer;
   readonly #problems: string[] = [];
-  readonly #began = performance.now();
+  readonly #startedAt = performance.now();
   #node: NodeProcess | undefined;
   #bootstrap = '127.0.0.1:7600';
   /** Kafka's listener with TLS and SASL. */
@@ -288,7 +288,7 @@ export class Move {
   }
 
   #step(text: string): void {
-    console.log(`${((performance.now() - this.#began) / 1000).toFixed(0)} s: ${text}`);
+    console.log(`${((performance.now() - this.#startedAt) / 1000).toFixed(0)} s: ${text}`);
   }
 }
 

@@ -36,9 +36,9 @@ function expectTenRecords(output: string): void {
   }));
   expect(read.map(({ value }) => value).sort()).toEqual(Array.from({ length: 10 }, (_, n) => `hello ${n}`));
   for (const key of ['key-0', 'key-1', 'key-2']) {
-    const ofKey = read.filter((record) => record.key === key);
-    expect(new Set(ofKey.map(({ partition }) => partition)).size).toBe(1);
-    expect(ofKey.map(({ value }) => value)).toEqual(
+    const withKey = read.filter((record) => record.key === key);
+    expect(new Set(withKey.map(({ partition }) => partition)).size).toBe(1);
+    expect(withKey.map(({ value }) => value)).toEqual(
       Array.from({ length: 10 }, (_, n) => n)
         .filter((n) => `key-${n % 3}` === key)
         .map((n) => `hello ${n}`),

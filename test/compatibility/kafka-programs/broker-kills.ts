@@ -43,7 +43,7 @@ export async function killBrokers(
   const { brokers } = cluster;
   const isStuck = () => stretches.some(({ done }) => Object.values(done).includes(0));
   for (let kill = 0; (kill < brokers.length || performance.now() < end) && !isStuck(); kill += 1) {
-    const [id = -1, began] = [brokers[kill % brokers.length], performance.now()];
+    const [id = -1, startedAt] = [brokers[kill % brokers.length], performance.now()];
     await cluster.killBroker(id);
     if (kill % 2 === 0) {
       await cluster.untilInSync(brokers.length - 1);
@@ -55,7 +55,7 @@ export async function killBrokers(
     stretches.push(await programs.work(`with broker ${id} back, after kill ${kill + 1}`));
     // Otherwise the next broker to be killed might lead no partition.
     await cluster.client.admin().electLeaders('preferred');
-    const seconds = ((performance.now() - began) / 1_000).toFixed(0);
+    const seconds = ((performance.now() - startedAt) / 1_000).toFixed(0);
     step(`kills: ${kill + 1}, of broker ${id}, over in ${seconds} s: ${JSON.stringify(programs.progress())}`);
     await pause(PAUSE_BETWEEN_KILLS_MS);
   }

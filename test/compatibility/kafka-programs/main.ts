@@ -74,8 +74,8 @@ async function main(): Promise<number> {
   });
   installPrograms();
   if (parts.includes(runFlinkJob)) installFlink();
-  const began = performance.now();
-  const step = (text: string) => console.log(`${((performance.now() - began) / 1000).toFixed(0)} s: ${text}`);
+  const startedAt = performance.now();
+  const step = (text: string) => console.log(`${((performance.now() - startedAt) / 1000).toFixed(0)} s: ${text}`);
   const cluster = new Cluster(at);
   const problems: string[] = [];
   try {

@@ -22,7 +22,7 @@ const suite: PythonSuite = {
 };
 
 /** Tests that use SASL, and asyncio duplicates of other tests. */
-const LEFT_OUT = ['share_consumer_oauth', 'share_consumer_sasl', 'schema_registry/_async'];
+const EXCLUDED = ['share_consumer_oauth', 'share_consumer_sasl', 'schema_registry/_async'];
 
 const SHARES = 'tests/integration/share_consumer/test_share_consumer';
 
@@ -33,7 +33,7 @@ export const confluentKafka: Suite = {
     runPytest(suite, options, {
       args: [
         'tests/integration',
-        ...LEFT_OUT.map((name) => `--ignore=tests/integration/${name}`),
+        ...EXCLUDED.map((name) => `--ignore=tests/integration/${name}`),
         ...['--timeout=150', '-W', 'default'],
       ],
       environment: { BROKERS: options.kafka, SR_URL: options.schemas },

@@ -98,8 +98,7 @@ export const librdkafka: Suite = {
     },
     {
       tests: ['0093_holb_consumer'],
-      reason:
-        'a new member gets its empty assignment immediately, not after all others have rejoined',
+      reason: 'a new member gets its empty assignment immediately, not after all others have rejoined',
       message: /rebalanced 1 times, max was 0/,
     },
     {

@@ -39,7 +39,7 @@ const CLUSTER = {
 
 /** Runs the suite against a cluster of its own. Returns how many tests fail without a known reason. */
 async function runSuite(name: string, suite: Suite, only: string | undefined): Promise<number> {
-  const began = performance.now();
+  const startedAt = performance.now();
   const { config = {}, advertised = [], differences } = suite;
   const layout = { firstBroker: 0, advertised, ...(await suite.layout?.()) };
   const cluster = new Cluster('brokers', { ...layout, config: { ...CLUSTER, ...config } });
@@ -52,7 +52,7 @@ async function runSuite(name: string, suite: Suite, only: string | undefined): P
   for (const test of nowPassing) console.log(`passes ${test}: take it off the list if it always does`);
   for (const { test, message } of problems) console.log(`BAD    ${test}: ${message.slice(0, 1_000)}`);
   const skipped = outcomes.length - passed - problems.length - known.length;
-  const seconds = ((performance.now() - began) / 1_000).toFixed(0);
+  const seconds = ((performance.now() - startedAt) / 1_000).toFixed(0);
   const counts = `${passed} pass, ${known.length} differ as known, ${problems.length} fail, ${skipped} are left out`;
   console.log(`${name}: ${counts} (${seconds} s)`);
   // A suite that runs nothing proves nothing.
@@ -66,7 +66,8 @@ async function main(): Promise<number> {
   const { values } = parseArgs({ options: { suite: { type: 'string' }, only: { type: 'string' } } });
   const chosen = (values.suite?.split(',') ?? Object.keys(SUITES)).flatMap((name) => {
     const suite = SUITES[name];
-    if (suite === undefined) throw new Error(`there is no suite ${name}: choose from ${Object.keys(SUITES).join(', ')}`);
+    if (suite === undefined)
+      throw new Error(`there is no suite ${name}: choose from ${Object.keys(SUITES).join(', ')}`);
     const { variable } = suite;
     const isLeftOut = values.suite === undefined && variable !== undefined && process.env[variable] === undefined;
     if (isLeftOut) console.log(`${name}: left out, since ${variable} names no checkout`);

@@ -26,7 +26,7 @@ const LITERALS = String.raw`a a a b b A 1 _ - & é \. \- \n \r \x61 \x{62} \u004
   ' ',
 );
 const OTHERS = String.raw`. . . ^ $ \A \z \Z \b \B \1 \2 \k<n> (?i) (?-i) (?s) (?m) \R \G { \y (?x) (?iu)`.split(' ');
-const OPENINGS = '( ( ( ( (?: (?: (?<n> (?i: (?> (?= (?! (?<= (?<!'.split(' ');
+const GROUP_OPENERS = '( ( ( ( (?: (?: (?<n> (?i: (?> (?= (?! (?<= (?<!'.split(' ');
 const COUNTS = '* + ? {2} {1,2} {0,} *? +? ?? *+ ++ ?+ {1,2}+'.split(' ');
 
 function characterClass(depth: number): string {
@@ -40,7 +40,7 @@ function characterClass(depth: number): string {
 function patternOf(depth: number): string {
   const atom = (): string => {
     const kind = random.below(depth > 0 ? 7 : 5);
-    if (kind >= 5) return `${one(OPENINGS)}${patternOf(depth - 1)})`;
+    if (kind >= 5) return `${one(GROUP_OPENERS)}${patternOf(depth - 1)})`;
     return kind === 4 ? characterClass(1) : one(one([LITERALS, LITERALS, SETS, OTHERS]));
   };
   const sequence = () => several(1, 3, () => atom() + (random.below(3) === 0 ? one(COUNTS) : '')).join('');

@@ -95,11 +95,11 @@ export async function idleStreams(route: Route, idleMs: number): Promise<void> {
 export async function grpcWeb(route: Route): Promise<void> {
   const topic = await createTopic(route, 'web');
   await withSession(route, async (session) => {
-    const asks = {
+    const checks = {
       'access-control-request-method': 'POST',
       'access-control-request-headers': 'authorization,content-type,x-grpc-web',
     };
-    const preflight = session.request({ ':method': 'OPTIONS', ':path': `${LOG}/Produce`, origin: ORIGIN, ...asks });
+    const preflight = session.request({ ':method': 'OPTIONS', ':path': `${LOG}/Produce`, origin: ORIGIN, ...checks });
     const [allowed] = (await once(preflight.end(), 'response')) as [IncomingHttpHeaders];
     assert.equal(allowed['access-control-allow-origin'], ORIGIN);
     assert.match(String(allowed['access-control-allow-headers']), /authorization/i);

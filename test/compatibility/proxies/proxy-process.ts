@@ -30,7 +30,7 @@ export const isInstalled = (kind: ProxyKind): boolean =>
   spawnSync(kind, ['--help'], { env: environment }).error === undefined;
 
 /** Each pattern removes documented settings, so that the proxy's own defaults apply. HAProxy gets Debian's. */
-const TO_DEFAULTS: Readonly<Record<ProxyKind, readonly (readonly [RegExp, string])[]>> = {
+const REMOVED_SETTINGS: Readonly<Record<ProxyKind, readonly (readonly [RegExp, string])[]>> = {
   nginx: [[/^ *(client_|keepalive|grpc_\w+_timeout).*\n/gm, '']],
   haproxy: [[/ 1h$/gm, ' 50s']],
   traefik: [[/^ *transport:\n.*\n/m, '']],
@@ -44,7 +44,7 @@ const TO_DEFAULTS: Readonly<Record<ProxyKind, readonly (readonly [RegExp, string
 function configurations({ kind, settings, gateways, directory }: ProxyPlan, port: number): string[] {
   const page = fs.readFileSync(path.join(repository, 'docs', 'proxies.md'), 'utf8');
   let section = page.split(/^## /m).find((one) => one.toLowerCase().startsWith(`${kind}\n`)) ?? '';
-  for (const [pattern, replacement] of settings === 'default' ? TO_DEFAULTS[kind] : []) {
+  for (const [pattern, replacement] of settings === 'default' ? REMOVED_SETTINGS[kind] : []) {
     const changed = section.replace(pattern, replacement);
     if (changed === section) throw new Error(`The ${kind} section of docs/proxies.md no longer matches ${pattern}.`);
     section = changed;

@@ -43,7 +43,7 @@ export const clientDrills: readonly Drill[] = [
       endFlood = flood(drillCluster, 'hot', () => 'the same');
       drillCluster.afterwards(() => endFlood());
     },
-    remedy: async (drillCluster, runbookPage) => {
+    remedy: async (drillCluster, runbook) => {
       const admin = drillCluster.client.admin();
       const [topic] = await admin.describeTopics(['hot']);
       const all = topic?.partitions.map(({ partition }) => ({ topic: 'hot', partition })) ?? [];
@@ -51,7 +51,7 @@ export const clientDrills: readonly Drill[] = [
       const busiest = ends.toSorted((a, b) => b.offset - a.offset)[0]?.partition ?? 0;
       const names = { 'TOPIC:N': `hot:${busiest}` };
       expectText(
-        await runbookPage.run(`barnabas consume TOPIC:N --last 100 --exit-at-end --format '%k\\n'`, names),
+        await runbook.run(`barnabas consume TOPIC:N --last 100 --exit-at-end --format '%k\\n'`, names),
         'the same',
       );
       await endFlood();
@@ -62,8 +62,8 @@ export const clientDrills: readonly Drill[] = [
     alerts: ['BarnabasGroupBehind'],
     fault: 'a group without members has read nothing for an hour',
     inject: (drillCluster) => createLaggingGroup(drillCluster, 'invoices', 'billing'),
-    remedy: async (drillCluster, runbookPage) => {
-      expectText(await runbookPage.run('barnabas groups describe GROUP', { GROUP: 'billing' }), 'invoices');
+    remedy: async (drillCluster, runbook) => {
+      expectText(await runbook.run('barnabas groups describe GROUP', { GROUP: 'billing' }), 'invoices');
       await drillCluster.run('barnabas consume invoices --group billing --from-beginning --max-messages 10');
     },
   },
@@ -71,14 +71,14 @@ export const clientDrills: readonly Drill[] = [
     alerts: ['BarnabasGroupStuck'],
     fault: 'a group does not get past a record',
     inject: (drillCluster) => createLaggingGroup(drillCluster, 'orders', 'shipping'),
-    remedy: async (_, runbookPage) => {
+    remedy: async (_, runbook) => {
       const names = { GROUP: 'shipping', 'TOPIC:N': 'orders:0', COMMITTED: '0' };
-      expectText(await runbookPage.run('barnabas groups describe GROUP --members', names), 'no members');
-      await runbookPage.run('barnabas transactions find-hanging --topic TOPIC', { TOPIC: 'orders' });
-      const record = await runbookPage.run('barnabas consume TOPIC:N --offset COMMITTED --max-messages 1', names);
+      expectText(await runbook.run('barnabas groups describe GROUP --members', names), 'no members');
+      await runbook.run('barnabas transactions find-hanging --topic TOPIC', { TOPIC: 'orders' });
+      const record = await runbook.run('barnabas consume TOPIC:N --offset COMMITTED --max-messages 1', names);
       expectText(record, 'record 0');
       const skip = 'barnabas groups reset-offsets GROUP --topic TOPIC:N --shift-by 1 --execute';
-      for (let skipped = 0; skipped < 10; skipped++) await runbookPage.run(skip, names);
+      for (let skipped = 0; skipped < 10; skipped++) await runbook.run(skip, names);
     },
   },
 ];

@@ -50,8 +50,8 @@ export const clusterDrills: readonly Drill[] = [
       down = CONTROLLERS.filter((name) => name !== active).slice(0, 1);
       await drillCluster.kill(...down);
     },
-    remedy: async (drillCluster, runbookPage) => {
-      await runbookPage.run('barnabas quorum describe --replication');
+    remedy: async (drillCluster, runbook) => {
+      await runbook.run('barnabas quorum describe --replication');
       await restart(drillCluster, down);
     },
   },
@@ -63,9 +63,9 @@ export const clusterDrills: readonly Drill[] = [
       drillCluster.afterwards(() => endElections().catch(() => undefined));
       return Promise.resolve();
     },
-    remedy: async (_, runbookPage) => {
+    remedy: async (_, runbook) => {
       await endElections();
-      await runbookPage.run('barnabas quorum describe --replication');
+      await runbook.run('barnabas quorum describe --replication');
     },
   },
   {
@@ -76,10 +76,10 @@ export const clusterDrills: readonly Drill[] = [
       down = [active, ...CONTROLLERS.filter((name) => name !== active).slice(0, 1)];
       await drillCluster.kill(...down);
     },
-    remedy: async (drillCluster, runbookPage) => {
-      await runbookPage.run('barnabas quorum describe', {}, true);
+    remedy: async (drillCluster, runbook) => {
+      await runbook.run('barnabas quorum describe', {}, true);
       await restart(drillCluster, down);
-      await runbookPage.run('barnabas quorum describe');
+      await runbook.run('barnabas quorum describe');
     },
   },
   {
@@ -95,10 +95,10 @@ export const clusterDrills: readonly Drill[] = [
       await create(drillCluster, 'single', [[2]], 1);
       await drillCluster.kill('b2');
     },
-    remedy: async (drillCluster, runbookPage) => {
-      expectText(await runbookPage.run('barnabas brokers list'), 'fenced');
-      expectText(await runbookPage.run('barnabas topics describe --under-replicated'), 'clicks');
-      expectText(await runbookPage.run('barnabas topics describe --unavailable'), 'single');
+    remedy: async (drillCluster, runbook) => {
+      expectText(await runbook.run('barnabas brokers list'), 'fenced');
+      expectText(await runbook.run('barnabas topics describe --under-replicated'), 'clicks');
+      expectText(await runbook.run('barnabas topics describe --unavailable'), 'single');
       await drillCluster.start('b2');
     },
   },
@@ -109,8 +109,8 @@ export const clusterDrills: readonly Drill[] = [
       await drillCluster.kill('b2', 'b3');
       drillCluster.write('clicks');
     },
-    remedy: async (drillCluster, runbookPage) => {
-      expectText(await runbookPage.run('barnabas topics describe --under-min-isr'), 'clicks');
+    remedy: async (drillCluster, runbook) => {
+      expectText(await runbook.run('barnabas topics describe --under-min-isr'), 'clicks');
       await restart(drillCluster, ['b2', 'b3']);
     },
   },
@@ -128,8 +128,8 @@ export const clusterDrills: readonly Drill[] = [
       await drillCluster.start('b3');
       await drillCluster.run('barnabas leader-election --type unclean --topic unclean --partition 0');
     },
-    remedy: async (drillCluster, runbookPage) => {
-      await runbookPage.run('barnabas configs describe --topic TOPIC', { TOPIC: 'unclean' });
+    remedy: async (drillCluster, runbook) => {
+      await runbook.run('barnabas configs describe --topic TOPIC', { TOPIC: 'unclean' });
       await drillCluster.start('b2');
     },
   },

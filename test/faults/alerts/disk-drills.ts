@@ -44,9 +44,9 @@ export const diskDrills: readonly Drill[] = [
         if (isFull()) await sleep(MERGE_MS);
       }
     },
-    remedy: async (drillCluster, runbookPage) => {
+    remedy: async (drillCluster, runbook) => {
       const names = { TOPIC: 'large', '=N': '=20000000' };
-      await runbookPage.run('barnabas configs alter --topic TOPIC --set retention.bytes=N', names);
+      await runbook.run('barnabas configs alter --topic TOPIC --set retention.bytes=N', names);
     },
   },
   {

@@ -19,7 +19,7 @@ export interface Drill {
   readonly problem?: (drillCluster: DrillCluster) => string | undefined;
   readonly inject: (drillCluster: DrillCluster) => Promise<void>;
   /** Follows the runbook. */
-  readonly remedy: (drillCluster: DrillCluster, runbookPage: Runbook) => Promise<void>;
+  readonly remedy: (drillCluster: DrillCluster, runbook: Runbook) => Promise<void>;
 }
 
 const readDoc = (name: string) => fs.readFileSync(path.join(repository, 'docs', name), 'utf8');
@@ -75,7 +75,7 @@ export async function play(
   timeoutMs: number,
 ): Promise<DrillTimes> {
   const { alerts } = drill;
-  const runbookPage = new Runbook(drillCluster, alerts);
+  const runbook = new Runbook(drillCluster, alerts);
   const waitFor = async (what: string, holds: (firing: ReadonlySet<string>) => boolean): Promise<number> => {
     const startMs = performance.now();
     for (;;) {
@@ -90,7 +90,7 @@ export async function play(
   await waitFor('an alert fires before the fault', (firing) => alerts.every((alert) => !firing.has(alert)));
   await drill.inject(drillCluster);
   const fireMs = await waitFor('an alert has not fired', (firing) => alerts.every((alert) => firing.has(alert)));
-  await drill.remedy(drillCluster, runbookPage);
+  await drill.remedy(drillCluster, runbook);
   const clearMs = await waitFor('an alert still fires', (firing) => alerts.every((alert) => !firing.has(alert)));
   drillCluster.rest();
   return { fireMs, clearMs };

@@ -51,9 +51,9 @@ export const edgeDrills: readonly Drill[] = [
       });
       repeatUntilDone(drillCluster, () => logIn(drillCluster));
     },
-    remedy: async (drillCluster, runbookPage) => {
+    remedy: async (drillCluster, runbook) => {
       expectText(fs.readFileSync(path.join(drillCluster.directory, 'logs', 'gateway-2.log'), 'utf8'), '"user":"ann"');
-      await runbookPage.runWith('right\n', 'barnabas users set USER', { USER: 'ann' });
+      await runbook.runWith('right\n', 'barnabas users set USER', { USER: 'ann' });
       await logIn(drillCluster);
     },
   },
@@ -94,8 +94,8 @@ export const edgeDrills: readonly Drill[] = [
       fs.writeFileSync(remoteDirectory(drillCluster), 'no folder');
       drillCluster.write('visits');
     },
-    remedy: async (drillCluster, runbookPage) => {
-      expectText(await runbookPage.run('barnabas cluster health', {}, true), 'tiering is stalled');
+    remedy: async (drillCluster, runbook) => {
+      expectText(await runbook.run('barnabas cluster health', {}, true), 'tiering is stalled');
       expectText(
         fs.readFileSync(path.join(drillCluster.directory, 'logs', 'broker-1.log'), 'utf8'),
         'Failed to move segments',
@@ -123,13 +123,12 @@ export const edgeDrills: readonly Drill[] = [
       const set = Object.entries(keys).map(([key, value]) => `--set ${key}=${value}`);
       await drillCluster.run(`barnabas connect create archive ${set.join(' ')}`);
     },
-    remedy: async (drillCluster, runbookPage) => {
+    remedy: async (drillCluster, runbook) => {
       const names = { CONNECTOR: 'archive' };
       // The worker retries automatically, so the task may run briefly.
-      while (!(await runbookPage.run('barnabas connect status CONNECTOR', names)).includes('FAILED'))
-        await sleep(EVERY_MS);
+      while (!(await runbook.run('barnabas connect status CONNECTOR', names)).includes('FAILED')) await sleep(EVERY_MS);
       fs.rmSync(blockedDirectory(drillCluster));
-      await runbookPage.run('barnabas connect restart CONNECTOR', names);
+      await runbook.run('barnabas connect restart CONNECTOR', names);
     },
   },
 ];

@@ -114,9 +114,9 @@ export const processDrills: readonly Drill[] = [
         },
       });
     },
-    remedy: async (drillCluster, runbookPage) => {
+    remedy: async (drillCluster, runbook) => {
       const file = path.join(drillCluster.directory, 'certs', 'node.pem');
-      expectText(await runbookPage.shell('openssl x509 -enddate -noout -in FILE', { FILE: file }), 'notAfter');
+      expectText(await runbook.shell('openssl x509 -enddate -noout -in FILE', { FILE: file }), 'notAfter');
       await certificates(drillCluster, 90);
     },
   },

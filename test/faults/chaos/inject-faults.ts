@@ -40,7 +40,7 @@ export async function injectFaults<Kind extends string>(faultRun: FaultRun<Kind>
     // Non-overlapping faults therefore wait for recovery.
     if (!fault.overlaps) await waitForRecovery(faultRun, activeFaults);
     if (performance.now() - startedMs > totalMs) break;
-    const one = liveThrough(fault, faultRun, counts).catch((error: unknown) =>
+    const one = runFault(fault, faultRun, counts).catch((error: unknown) =>
       faultRun.onProblem(`${fault.kind} could not be brought about: ${String(error)}`),
     );
     for (const set of faultRun.isLongLived?.(fault.kind) === true ? [running] : [running, activeFaults]) {
@@ -63,22 +63,22 @@ async function waitForRecovery<Kind extends string>(
   while ((activeFaults.size > 0 || !hasResumed()) && performance.now() < deadlineMs) await sleep(POLL_MS);
 }
 
-async function liveThrough<Kind extends string>(
+async function runFault<Kind extends string>(
   fault: PlannedFault<Kind>,
   { begin, figures, startedMs }: FaultRun<Kind>,
   counts: Map<Kind, number>,
 ): Promise<void> {
   const { kind, durationMs } = fault;
   const startMs = performance.now();
-  const begun = await begin(fault);
-  if (begun === undefined) {
+  const activeFault = await begin(fault);
+  if (activeFault === undefined) {
     console.log(`${clock(startedMs)} ${kind}: skipped, because it has no target now`);
     return;
   }
   counts.set(kind, (counts.get(kind) ?? 0) + 1);
-  console.log(`${clock(startedMs)} ${kind}: ${begun.victim}`);
+  console.log(`${clock(startedMs)} ${kind}: ${activeFault.victim}`);
   await sleep(durationMs);
-  await begun.undo();
+  await activeFault.undo();
   const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
   console.log(`${clock(startedMs)}   ${kind} is over after ${seconds} s; ${figures()}`);
 }

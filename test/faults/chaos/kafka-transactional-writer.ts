@@ -100,7 +100,7 @@ export class KafkaTransactionalWriter implements Writer {
       this.counts.aborted += 1;
       return;
     }
-    recorder.ask(transaction);
+    recorder.requestCommit(transaction);
     if (hasOffset) this.requestedOffsets.add(transaction);
     await producer.end('commit');
     for (const send of sends) recorder.acknowledge(send, -1);

@@ -74,7 +74,7 @@ export class Recorder {
     return transaction;
   }
 
-  ask(transaction: number): void {
+  requestCommit(transaction: number): void {
     this.history.push({ kind: 'ask', transaction } satisfies CommitRequest);
   }
 

@@ -84,7 +84,7 @@ export class TransactionalWriter implements Writer {
         }
         await replace();
         if (random.float() < FAILING) throw new WorkFailed();
-        recorder.ask(transaction);
+        recorder.requestCommit(transaction);
         isCommitRequested = true;
       });
       for (const { send, offset } of sends) recorder.acknowledge(send, offset ?? -1);
@@ -124,7 +124,7 @@ export class ThinTransactionalWriter implements Writer {
       const process = `${name}.${turn}`;
       const transaction = recorder.begin(process);
       const sends = this.#sends(process, transaction);
-      recorder.ask(transaction);
+      recorder.requestCommit(transaction);
       const stub = connector.channel(bootstrap[turn % bootstrap.length] ?? '').client(v1.TransactionServiceDefinition);
       try {
         await stub.transact(this.#request(sends), { timeoutMs: THIN_TIMEOUT_MS });

@@ -5,7 +5,7 @@ import { freeze } from './processes.js';
 import type { S3Server, WorkerProcess } from './processes.js';
 
 /** A server of a scenario, which can crash. */
-export interface Crashing {
+export interface CrashableServer {
   /** Crashes the server immediately, without a clean shutdown. */
   crash(): Promise<void>;
   up(): Promise<void>;
@@ -18,7 +18,7 @@ export interface FaultTargets {
   readonly workers: WorkerProcess[];
   readonly startWorker: () => Promise<WorkerProcess>;
   readonly restartTask: () => Promise<void>;
-  readonly crashing: readonly Crashing[];
+  readonly crashing: readonly CrashableServer[];
   readonly store: S3Server | undefined;
 }
 

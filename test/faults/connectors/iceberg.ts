@@ -71,7 +71,7 @@ export class IcebergCatalog {
   }
 }
 
-export class Lake implements Scenario {
+export class IcebergScenario implements Scenario {
   readonly name = 'lake';
   readonly #written: string[] = [];
   readonly #logs: string;

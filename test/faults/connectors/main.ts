@@ -21,15 +21,15 @@ import { SeededRandom } from '@barnabas/common';
 import { Server } from '../../support/server.js';
 import { MosquittoServer, RabbitServer } from './brokers.js';
 import { Faults, FAULTS } from './faults.js';
-import { IcebergCatalog, Lake } from './iceberg.js';
-import { Devices, Jobs } from './message-brokers.js';
+import { IcebergCatalog, IcebergScenario } from './iceberg.js';
+import { MqttScenario, RabbitMqScenario } from './message-brokers.js';
 import { PoisonRecords, toleranceOf } from './poison-records.js';
-import { MysqlTables } from './mysql.js';
+import { MysqlScenario } from './mysql.js';
 import { MysqlServer } from './mysql-server.js';
 import { PostgresServer } from './postgres-server.js';
 import { S3Server, WorkerProcess } from './processes.js';
-import { Entries, RedisServer } from './redis.js';
-import { Bucket, Files, Tables, Web } from './scenarios.js';
+import { RedisScenario, RedisServer } from './redis.js';
+import { S3Scenario, FilesScenario, PostgresScenario, HttpScenario } from './scenarios.js';
 import type { Scenario } from './scenarios.js';
 
 /** A killed worker's tasks go to the other one when its session is over: 45 seconds by default. */
@@ -90,15 +90,15 @@ async function main(): Promise<number> {
   const store = needs('bucket') ? await S3Server.start() : undefined;
   const server = await Server.start({ dataDir: path.join(folder, 'node'), set: SETTINGS });
   const scenarios: Scenario[] = [
-    ...(needs('files') ? [new Files(folder)] : []),
-    ...(postgres !== undefined && needs('tables') ? [new Tables(postgres)] : []),
-    ...(mosquitto !== undefined ? [new Devices(folder, mosquitto)] : []),
-    ...(rabbit !== undefined ? [new Jobs(folder, rabbit)] : []),
-    ...(redis !== undefined ? [new Entries(redis)] : []),
-    ...(mysql !== undefined ? [new MysqlTables(folder, mysql)] : []),
-    ...(postgres !== undefined && store !== undefined ? [new Bucket(postgres, store)] : []),
-    ...(needs('lake') ? [new Lake(folder, await IcebergCatalog.start(folder))] : []),
-    ...(needs('web') ? [new Web()] : []),
+    ...(needs('files') ? [new FilesScenario(folder)] : []),
+    ...(postgres !== undefined && needs('tables') ? [new PostgresScenario(postgres)] : []),
+    ...(mosquitto !== undefined ? [new MqttScenario(folder, mosquitto)] : []),
+    ...(rabbit !== undefined ? [new RabbitMqScenario(folder, rabbit)] : []),
+    ...(redis !== undefined ? [new RedisScenario(redis)] : []),
+    ...(mysql !== undefined ? [new MysqlScenario(folder, mysql)] : []),
+    ...(postgres !== undefined && store !== undefined ? [new S3Scenario(postgres, store)] : []),
+    ...(needs('lake') ? [new IcebergScenario(folder, await IcebergCatalog.start(folder))] : []),
+    ...(needs('web') ? [new HttpScenario()] : []),
   ];
   if (scenarios.length === 0)
     throw new Error('--only takes files, tables, mysql, bucket, lake, devices, jobs, entries and web');

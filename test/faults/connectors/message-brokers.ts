@@ -14,7 +14,7 @@ import type { MosquittoServer, RabbitServer } from './brokers.js';
 import type { PoisonRecord } from './poison-records.js';
 import type { Scenario } from './scenarios.js';
 
-abstract class Messages implements Scenario {
+abstract class MessageBrokerScenario implements Scenario {
   abstract readonly name: string;
   abstract readonly poisonRecord: PoisonRecord;
   readonly #archive: Archive;
@@ -70,7 +70,7 @@ abstract class Messages implements Scenario {
 const SOURCE = 'plant/+/state';
 
 /** Metrics of devices, over MQTT. */
-export class Devices extends Messages {
+export class MqttScenario extends MessageBrokerScenario {
   readonly name = 'devices';
   // This character is illegal in an MQTT topic. The record has no value, so it appears in no file.
   readonly poisonRecord = { sink: 'devices-out', topic: 'devices', key: '"#"', value: null };
@@ -119,7 +119,7 @@ export class Devices extends Messages {
 }
 
 /** Jobs in a queue of RabbitMQ, each with an id. */
-export class Jobs extends Messages {
+export class RabbitMqScenario extends MessageBrokerScenario {
   readonly name = 'jobs';
   // Larger than an AMQP frame. The record has no value, so it appears in no file.
   readonly poisonRecord = {

@@ -13,7 +13,7 @@ import type { Scenario } from './scenarios.js';
 
 const LATER = 'orders_later';
 
-export class MysqlTables implements Scenario {
+export class MysqlScenario implements Scenario {
   readonly name = 'mysql';
   readonly #clients: { writer?: Connection; reader?: Connection } = {};
   #next = 1;

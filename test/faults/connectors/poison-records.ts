@@ -47,7 +47,9 @@ export class PoisonRecords {
       this.#all.map(async ({ sink }) => {
         const place = { topic: deadLettersOf(sink), partition: 0, spec: 'latest' as const };
         const [end] = await admin.listOffsets([place]).catch(() => []);
-        return (end?.offset ?? 0) > 0 ? [] : [`${sink}: a record that its target rejects is missing from the dead-letter topic`];
+        return (end?.offset ?? 0) > 0
+          ? []
+          : [`${sink}: a record that its target rejects is missing from the dead-letter topic`];
       }),
     );
     return found.flat();

@@ -71,7 +71,7 @@ const SOURCES = ['alone', 'grouped'] as const;
 
 type Entry = readonly [string, readonly string[]];
 
-export class Entries implements Scenario {
+export class RedisScenario implements Scenario {
   readonly name = 'entries';
   // An entry needs a field.
   readonly poisonRecord = { sink: 'entries-out', topic: 'alone', value: '{}' };

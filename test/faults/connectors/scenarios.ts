@@ -30,7 +30,7 @@ export interface Scenario {
 }
 
 /** Log files with stack traces, rotated in both ways, to JSON lines in folders by time. */
-export class Files implements Scenario {
+export class FilesScenario implements Scenario {
   readonly name = 'files';
   readonly #written: string[] = [];
   readonly #logs: string;
@@ -112,7 +112,7 @@ export class Files implements Scenario {
  * Replicates tables through topics into copies, under every kind of change and with one table created later. The copy
  * rejects some rows, which must not block the others. One table has no key, and must remain writable.
  */
-export class Tables implements Scenario {
+export class PostgresScenario implements Scenario {
   readonly name = 'tables';
   readonly #clients: { writer?: Client; reader?: Client } = {};
   #next = 1;
@@ -242,7 +242,7 @@ const LATER = 'orders_later';
 export const REFUSED = 'refused';
 
 /** Rows of a growing table, written by transactions that overlap, to Parquet files in a bucket. */
-export class Bucket implements Scenario {
+export class S3Scenario implements Scenario {
   readonly name = 'bucket';
   readonly #clients: Client[] = [];
   #written = 0;
@@ -339,7 +339,7 @@ export class Bucket implements Scenario {
 const MAX_LAG = 200;
 
 /** Copies a growing list from one HTTP server to another, which often fails and deduplicates requests by key. */
-export class Web implements Scenario {
+export class HttpScenario implements Scenario {
   readonly name = 'web';
   readonly poisonRecord = { sink: 'web-out', topic: 'web', value: '"refused"' };
   readonly #items: { readonly id: number; readonly text: string }[] = [];

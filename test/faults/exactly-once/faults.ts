@@ -23,9 +23,9 @@ export const PIPELINE_FAULT_KINDS: readonly PipelineFaultKind[] = [
   ...FAULT_KINDS.filter((kind) => kind !== 'disk-full'),
 ];
 
-const AROUND_TIMEOUTS: Span = { min: 500, max: 16_000 };
+const PAUSE_NEAR_TIMEOUT: Span = { min: 500, max: 16_000 };
 export const durationOf = (kind: PipelineFaultKind): Span | undefined =>
-  kind === 'pause-worker' ? AROUND_TIMEOUTS : undefined;
+  kind === 'pause-worker' ? PAUSE_NEAR_TIMEOUT : undefined;
 
 export interface PipelineFaultContext extends FaultContext {
   readonly workers: Workers;

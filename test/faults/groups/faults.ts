@@ -46,8 +46,7 @@ export const GROUP_FAULTS: Readonly<Record<GroupFaultKind, string>> = {
   'kill-coordinator': 'kill -9 of the broker that coordinates the group',
   'stop-broker': 'a broker is restarted with a controlled shutdown',
   'pause-member': 'SIGSTOP and SIGCONT of a member; a gateway speaks for it meanwhile',
-  'long-pause-member':
-    'the same for a member behind a gateway, until the gateway drops it and its session expires',
+  'long-pause-member': 'the same for a member behind a gateway, until the gateway drops it and its session expires',
   'pause-member-and-gateway': 'a member and its gateway are paused together',
   'pause-gateway': 'SIGSTOP and SIGCONT of a gateway',
   'pause-broker': 'SIGSTOP and SIGCONT of the broker that leads a partition',
@@ -60,13 +59,13 @@ export const GROUP_FAULTS: Readonly<Record<GroupFaultKind, string>> = {
 };
 
 /** The session timeout is 6 s. Some pauses are shorter, and some longer. */
-const AROUND_SESSIONS: Span = { min: 500, max: 12_000 };
+const PAUSE_NEAR_SESSION_TIMEOUT: Span = { min: 500, max: 12_000 };
 /** Covers a gateway's ping interval (20 s), its ping timeout (10 s), and a session. */
-const BEYOND_PINGS: Span = { min: 37_000, max: 42_000 };
+const PAUSE_BEYOND_PING_TIMEOUT: Span = { min: 37_000, max: 42_000 };
 
 export function durationOf(kind: GroupFaultKind): Span | undefined {
-  if (kind === 'long-pause-member') return BEYOND_PINGS;
-  return kind.startsWith('pause-') || kind.startsWith('cut-') ? AROUND_SESSIONS : undefined;
+  if (kind === 'long-pause-member') return PAUSE_BEYOND_PING_TIMEOUT;
+  return kind.startsWith('pause-') || kind.startsWith('cut-') ? PAUSE_NEAR_SESSION_TIMEOUT : undefined;
 }
 
 export const isMemberFault = (kind: GroupFaultKind): boolean => MEMBER_FAULTS.some((one) => one === kind);
@@ -154,17 +153,17 @@ function block(
   how: (slot: Slot) => RunningFault | undefined,
 ): RunningFault | undefined {
   if (slot === undefined) return undefined;
-  const over = pool.block(slot);
-  const begun = how(slot);
-  if (begun === undefined) {
-    over();
+  const endFault = pool.block(slot);
+  const running = how(slot);
+  if (running === undefined) {
+    endFault();
     return undefined;
   }
   const undo = async () => {
-    await begun.undo();
-    over();
+    await running.undo();
+    endFault();
   };
-  return { victim: begun.victim, undo };
+  return { victim: running.victim, undo };
 }
 
 /** `withClients` also isolates the node from members, writers and the observer. */

@@ -184,18 +184,18 @@ class Run {
     }
     // The victim is known only once the fault has started, so any node counts as affected until it ends.
     const node = `${kind}@${fault.atMs}`;
-    const over = () => fixture.observe({ kind: 'fault-over', atMs: performance.now(), node });
+    const endFault = () => fixture.observe({ kind: 'fault-over', atMs: performance.now(), node });
     fixture.observe({ kind: 'fault', atMs: performance.now(), node });
     this.#countInFlight(
       kind,
       fixture.pool.slots.map(({ memberName }) => memberName),
     );
-    const begun = await startGroupFault(fault, context).catch((error: unknown) => {
-      over();
+    const running = await startGroupFault(fault, context).catch((error: unknown) => {
+      endFault();
       throw error;
     });
-    if (begun === undefined) over();
-    return begun && { victim: begun.victim, undo: () => begun.undo().finally(over) };
+    if (running === undefined) endFault();
+    return running && { victim: running.victim, undo: () => running.undo().finally(endFault) };
   }
 
   #countInFlight(kind: GroupFaultKind, members: readonly string[]): void {

@@ -1,5 +1,12 @@
 /** Injects each kind of damage that the drill must detect into a correct history. */
-import { differences, hiddenLag, wrongCuts, wrongJobs, wrongPositions, wrongReads } from './checker';
+import {
+  differences,
+  hiddenLag,
+  checkTruncations,
+  checkJobDeliveries,
+  checkPositions,
+  checkResumedReads,
+} from './checker';
 import type { LoggedRecord } from './checker';
 
 const at = { topic: 'orders', partition: 0 };
@@ -30,7 +37,7 @@ test('checks that the reported lag does not understate the real lag', () => {
 test('checks that a group resumes at its last commit or at the end of the mirror', () => {
   const commits = [3, 6, 9].map((offset) => ({ ...at, offset, at: offset * 100 }));
   const check = (offset: number, end: number, asOf: number) =>
-    wrongPositions(commits, [{ ...at, offset }], new Map([['orders-0', end]]), asOf);
+    checkPositions(commits, [{ ...at, offset }], new Map([['orders-0', end]]), asOf);
   expect(check(6, 20, 700)).toEqual([]);
   expect(check(9, 20, 700)).toEqual([]);
   expect(check(5, 5, 700)).toEqual([]);
@@ -40,11 +47,11 @@ test('checks that a group resumes at its last commit or at the end of the mirror
 
 test('checks that a group resumes without duplicating or skipping records', () => {
   const positions = [{ ...at, offset: 4 }];
-  expect(wrongReads(log(0, 8), positions, log(4, 8))).toEqual([]);
-  expect(wrongReads(log(0, 8), positions, log(3, 8))).toHaveLength(1);
-  expect(wrongReads(log(0, 8), positions, log(5, 8))).toHaveLength(1);
-  expect(wrongReads(log(0, 8), positions, log(4, 7))).toHaveLength(1);
-  expect(wrongReads(log(0, 8), positions, [...log(4, 8), record(7)])).toHaveLength(1);
+  expect(checkResumedReads(log(0, 8), positions, log(4, 8))).toEqual([]);
+  expect(checkResumedReads(log(0, 8), positions, log(3, 8))).toHaveLength(1);
+  expect(checkResumedReads(log(0, 8), positions, log(5, 8))).toHaveLength(1);
+  expect(checkResumedReads(log(0, 8), positions, log(4, 7))).toHaveLength(1);
+  expect(checkResumedReads(log(0, 8), positions, [...log(4, 8), record(7)])).toHaveLength(1);
 });
 
 test('checks that jobs run once, in one cluster, on time and with the right delivery count', () => {
@@ -54,20 +61,20 @@ test('checks that jobs run once, in one cluster, on time and with the right deli
     [job('a'), job('b', 0, true), job('c', 40)],
     [given('a'), given('b', 1, false)],
   ];
-  expect(wrongJobs(jobs, first, [given('b', 2), given('c')])).toEqual([]);
-  expect(wrongJobs(jobs, first, [given('a'), given('b', 2), given('c')])).toHaveLength(1);
-  expect(wrongJobs(jobs, first, [given('b'), given('c')])).toHaveLength(1);
-  expect(wrongJobs(jobs, first, [given('b', 2)])).toHaveLength(1);
-  expect(wrongJobs([job('c', 60)], [], [given('c')])).toHaveLength(1);
-  expect(wrongJobs([job('c')], [], [given('c'), given('c')])).toHaveLength(1);
+  expect(checkJobDeliveries(jobs, first, [given('b', 2), given('c')])).toEqual([]);
+  expect(checkJobDeliveries(jobs, first, [given('a'), given('b', 2), given('c')])).toHaveLength(1);
+  expect(checkJobDeliveries(jobs, first, [given('b'), given('c')])).toHaveLength(1);
+  expect(checkJobDeliveries(jobs, first, [given('b', 2)])).toHaveLength(1);
+  expect(checkJobDeliveries([job('c', 60)], [], [given('c')])).toHaveLength(1);
+  expect(checkJobDeliveries([job('c')], [], [given('c'), given('c')])).toHaveLength(1);
 });
 
 test('checks that only unmirrored records of the old cluster are truncated', () => {
   const current = [...log(0, 6), record(6, 'new'), record(7, 'new')];
   const check = (fromOffset: number, toOffset: number) =>
-    wrongCuts(log(0, 8), current, [{ ...at, fromOffset, toOffset }]);
+    checkTruncations(log(0, 8), current, [{ ...at, fromOffset, toOffset }]);
   expect(check(6, 8)).toEqual([]);
   expect(check(5, 8)).toHaveLength(1);
   expect(check(7, 8)).toHaveLength(1);
-  expect(wrongCuts(log(0, 8), current, [])).toHaveLength(2);
+  expect(checkTruncations(log(0, 8), current, [])).toHaveLength(2);
 });

@@ -88,7 +88,7 @@ export function hiddenLag(sent: readonly Acknowledged[], stated: readonly Stated
 }
 
 /** Mirrored offsets are real commits, skip none that was acknowledged before `asOf`, and are not ahead of the group. */
-export function wrongPositions(
+export function checkPositions(
   commits: readonly Commit[],
   positions: readonly Position[],
   mirrorEnds: ReadonlyMap<string, number>,
@@ -113,7 +113,7 @@ export function wrongPositions(
 }
 
 /** M3: from its committed offsets on, a group reads each record of the log once and in order. */
-export function wrongReads(
+export function checkResumedReads(
   log: readonly LoggedRecord[],
   positions: readonly Position[],
   reads: readonly LoggedRecord[],
@@ -152,7 +152,11 @@ export interface Delivery {
 }
 
 /** M5: jobs completed in the first cluster are not redelivered. All others arrive on time, with their counts. */
-export function wrongJobs(jobs: readonly Job[], first: readonly Delivery[], second: readonly Delivery[]): string[] {
+export function checkJobDeliveries(
+  jobs: readonly Job[],
+  first: readonly Delivery[],
+  second: readonly Delivery[],
+): string[] {
   return jobs.flatMap(({ value, dueMs, isHard }) => {
     const wasDone = first.some((one) => one.value === value && one.isDone);
     const given = second.filter((one) => one.value === value);
@@ -168,16 +172,16 @@ export function wrongJobs(jobs: readonly Job[], first: readonly Delivery[], seco
 }
 
 /** The offsets that the failback reports as truncated, by partition. */
-export interface Cut extends Place {
+export interface Truncation extends Place {
   readonly fromOffset: number;
   readonly toOffset: number;
 }
 
 /** Exactly the records that the other cluster never received must be truncated. */
-export function wrongCuts(
+export function checkTruncations(
   old: readonly LoggedRecord[],
   current: readonly LoggedRecord[],
-  cuts: readonly Cut[],
+  cuts: readonly Truncation[],
 ): string[] {
   const kept = new Set(current.map((record) => `${placeOf(record)} ${textOf(record)}`));
   const cutAt = new Map(cuts.map((cut) => [nameOf(cut), cut]));

@@ -6,8 +6,15 @@ import type { Random } from '@barnabas/common';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { waitFor } from '../../support/until.js';
 import { QUEUE, Worker, sendJobs } from './jobs.js';
-import { differences, hiddenLag, wrongCuts, wrongJobs, wrongPositions, wrongReads } from './checker.js';
-import type { Cut, Delivery, Job, Position, StatedLag } from './checker.js';
+import {
+  differences,
+  hiddenLag,
+  checkTruncations,
+  checkJobDeliveries,
+  checkPositions,
+  checkResumedReads,
+} from './checker.js';
+import type { Truncation, Delivery, Job, Position, StatedLag } from './checker.js';
 import { Line } from './wan-link.js';
 import { Member, Producers } from './load.js';
 import { documentedCommand } from './documented-commands.js';
@@ -120,7 +127,7 @@ export class Drill {
         this.options.onProblem(`group ${member.groupId} failed before the loss: ${String(fault)}`);
       this.#recordCheck(
         `group ${member.groupId} goes on at its commits of ${((last.askedAt - last.commitsAsOf) / 1000).toFixed(1)} s before`,
-        wrongPositions(commits, found, mirrorEnds, last.commitsAsOf),
+        checkPositions(commits, found, mirrorEnds, last.commitsAsOf),
       );
     }
     const worker = new Worker(east, () => false);
@@ -151,7 +158,7 @@ export class Drill {
     const lost = producers.sent.filter(({ value }) => !mirrored.some((record) => record.value === value)).length;
     this.#recordCheck(
       `${lost} of ${producers.sent.length} acknowledged records were lost with the first cluster, in ${offsets} offsets that are reported as cut off`,
-      wrongCuts(old, mirrored, cuts),
+      checkTruncations(old, mirrored, cuts),
     );
     await this.#checkReads(east, positions, eastMembers);
     await this.#checkJobs(worker, jobs, done);
@@ -184,7 +191,7 @@ export class Drill {
     await worker.stop();
     this.#recordCheck(
       `${isDone.size} jobs were done in the first cluster, and ${left} others in the second, at their time`,
-      wrongJobs(jobs, done, worker.deliveries),
+      checkJobDeliveries(jobs, done, worker.deliveries),
     );
   }
 
@@ -326,7 +333,7 @@ export class Drill {
       await member.stop();
       this.#recordCheck(
         `group ${member.groupId} has read ${member.reads.length} records, none twice and none left out`,
-        wrongReads(due, positions.get(member.groupId) ?? [], member.reads),
+        checkResumedReads(due, positions.get(member.groupId) ?? [], member.reads),
       );
     }
   }
@@ -347,7 +354,7 @@ export class Drill {
     };
   }
 
-  async #cuts(site: Site, link: string): Promise<readonly Cut[]> {
+  async #cuts(site: Site, link: string): Promise<readonly Truncation[]> {
     const listed = (await site.json<ListedLink[]>(['mirrors', 'list'])).find(({ name }) => name === link);
     return (listed?.topics ?? []).flatMap(({ topic, partitions }) =>
       partitions.flatMap(({ cut }, partition) => (cut === undefined ? [] : [{ topic, partition, ...cut }])),

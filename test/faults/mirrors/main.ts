@@ -33,8 +33,8 @@ async function main(): Promise<number> {
     return 0;
   }
   const dataDir = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-mirrors-'));
-  const began = performance.now();
-  const step = (text: string) => console.log(`${((performance.now() - began) / 1000).toFixed(0)} s: ${text}`);
+  const startedAt = performance.now();
+  const step = (text: string) => console.log(`${((performance.now() - startedAt) / 1000).toFixed(0)} s: ${text}`);
   const problems: string[] = [];
   const onProblem = (problem: string) => {
     problems.push(problem);

@@ -47,7 +47,7 @@ const SMALL_LIMITS = [
 ];
 const CHECK_TIMEOUT_MS = 180_000;
 /** Log messages that report a loss or an offline partition, even if the workload does not use it. */
-const ALARM = /offline|damaged|corrupt|Repaired/i;
+const LOSS_MESSAGE = /offline|damaged|corrupt|Repaired/i;
 
 interface Round {
   readonly name: string;
@@ -160,7 +160,7 @@ async function anomaliesOf(round: Round, { image, history }: Cut): Promise<strin
   }).catch((error: unknown) => [`unavailable: ${String(error)}`]);
   fs.rmSync(copy);
   const lines = fs.readFileSync(`${copy}.log`, 'utf8').split('\n');
-  const alarms = lines.filter((line) => ALARM.test(line) && !line.includes('"level":"warn"'));
+  const alarms = lines.filter((line) => LOSS_MESSAGE.test(line) && !line.includes('"level":"warn"'));
   return [...anomalies, ...alarms.map((line) => `alarm: ${line.slice(0, 400)}`)];
 }
 

@@ -29,7 +29,7 @@ export interface Worked {
   readonly number: number;
 }
 
-export interface Letter {
+export interface DeadLetter {
   readonly number: number;
   readonly deliveries: number;
 }
@@ -56,7 +56,7 @@ export interface Interruption {
 export interface QueueHistory {
   readonly sent: readonly Sent[];
   readonly worked: readonly Worked[];
-  readonly letters: readonly Letter[];
+  readonly letters: readonly DeadLetter[];
   readonly faultPeriods: readonly FaultPeriod[];
   readonly interruptions: readonly Interruption[];
   /** The failed deliveries that the coordinator recorded, because a lock expired or a worker was gone. */

@@ -18,7 +18,7 @@ import type { Program } from '../../support/examples.js';
 import { WorkerPool } from './worker-pool.js';
 import { readFailures } from './failed-deliveries.js';
 import { checkResults } from './checker.js';
-import type { Anomaly, Interruption, Letter, QueueHistory, Sent, FaultPeriod, Worked } from './checker.js';
+import type { Anomaly, Interruption, DeadLetter, QueueHistory, Sent, FaultPeriod, Worked } from './checker.js';
 import { QUEUE_OPTIONS } from './options.js';
 import { readAll } from './read-all.js';
 import { Reminders } from './reminders.js';
@@ -98,7 +98,7 @@ class Run {
   /** Records that wait for a worker. */
   readonly #waiting = new Set<number>();
   readonly #worked: Worked[] = [];
-  readonly #letters: Letter[] = [];
+  readonly #letters: DeadLetter[] = [];
   readonly #faultPeriods: FaultPeriod[] = [];
   readonly #interruptions: Interruption[] = [];
   #failuresOf: QueueHistory['failuresOf'] = () => 0;
@@ -233,10 +233,10 @@ class Run {
     if (kind === 'kill-worker' || kind === 'pause-worker') return this.#block(kind, fault);
     const period: FaultPeriod = { fromMs: performance.now(), untilMs: Infinity };
     this.#faultPeriods.push(period);
-    const begun = await this.#startNodeFault(fault, kind, context);
-    const over = (): void => void (period.untilMs = performance.now() + RECOVERY_MS);
-    if (begun === undefined) over();
-    return begun && { victim: begun.victim, undo: () => begun.undo().finally(over) };
+    const running = await this.#startNodeFault(fault, kind, context);
+    const endFault = (): void => void (period.untilMs = performance.now() + RECOVERY_MS);
+    if (running === undefined) endFault();
+    return running && { victim: running.victim, undo: () => running.undo().finally(endFault) };
   }
 
   #startNodeFault(

@@ -16,7 +16,7 @@ const FIRST_VALUE = 1_000_000;
 /** Short, so that the client of a stalled leader soon tries the next controller. */
 const CALL_TIMEOUT_MS = 2_000;
 /** These errors guarantee that the request had no effect. */
-const SURELY_REFUSED = new Set(['NOT_CONTROLLER', 'THROTTLING_QUOTA_EXCEEDED']);
+const DEFINITE_FAILURES = new Set(['NOT_CONTROLLER', 'THROTTLING_QUOTA_EXCEEDED']);
 
 interface Recorded {
   readonly operation: { -readonly [K in keyof RegisterOperation]: RegisterOperation[K] };
@@ -189,7 +189,7 @@ export class Workload {
     try {
       await work();
     } catch (error) {
-      const isRefused = error instanceof BarnabasError && SURELY_REFUSED.has(error.errorName);
+      const isRefused = error instanceof BarnabasError && DEFINITE_FAILURES.has(error.errorName);
       if (isRefused) this.#recorded = this.#recorded.filter((one) => one !== recorded);
       throw error;
     }

@@ -108,7 +108,7 @@ async function run(directory: string): Promise<void> {
     await settled(instances);
     const pace = new Pace(Number(values.rate));
     const writing = write(client, pace, random);
-    await breakThings(instances, cluster, random);
+    await injectFaults(instances, cluster, random);
     await settled(instances);
     await restartOneByOne(instances, client);
     pace.stop();
@@ -121,7 +121,7 @@ async function run(directory: string): Promise<void> {
   }
 }
 
-async function breakThings(
+async function injectFaults(
   instances: readonly Instance[],
   cluster: ProcessCluster,
   random: SeededRandom,

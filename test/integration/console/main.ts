@@ -33,11 +33,11 @@ async function main(): Promise<number> {
   let failures = 0;
   try {
     for (const [name, step] of Object.entries(values.screenshots ? PICTURES : STEPS)) {
-      const began = performance.now();
+      const startedAt = performance.now();
       try {
         await step({ visitor, browser, cluster, settings });
         visitor.check();
-        console.log(`ok      ${name} (${Math.round(performance.now() - began)} ms)`);
+        console.log(`ok      ${name} (${Math.round(performance.now() - startedAt)} ms)`);
       } catch (error) {
         failures += 1;
         const picture = path.join(mkdtempSync(path.join(tmpdir(), 'barnabas-console-')), 'page.png');

@@ -393,9 +393,9 @@ export const STEPS: Readonly<Record<string, Step>> = {
     const times: number[] = [];
     for (const place of ['', 'topics', '', 'topics', '', 'topics']) {
       await page.goto('about:blank');
-      const began = performance.now();
+      const startedAt = performance.now();
       await visitor.go(place);
-      times.push(Math.round(performance.now() - began));
+      times.push(Math.round(performance.now() - startedAt));
     }
     const [, , , middle = 0] = [...times].sort((one, other) => one - other);
     console.log(`    first page with ${settings.topics} topics: ${times.join(', ')} ms`);

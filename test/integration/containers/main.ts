@@ -21,7 +21,7 @@ type Addresses = Pick<Visit, 'grpc' | 'kafka' | 'console'>;
 
 /** Only ends a step that hangs. */
 const TIMEOUT_MS = 300_000;
-const DETOUR = 'routing through the bootstrap address';
+const BOOTSTRAP_ROUTE_MESSAGE = 'routing through the bootstrap address';
 
 const at = (...hosts: readonly string[]): Required<Addresses> => ({
   grpc: hosts.map((host) => `${host}:7600`).join(),
@@ -71,7 +71,11 @@ class Deployment {
     const visit: Visit = { ...addresses, name, expected: this.#written, published };
     const clients = this.engine.exec(from, ['node', path.join(__dirname, 'clients.js'), JSON.stringify(visit)]);
     await finish(clients, name);
-    assert.equal(!clients.output().includes(DETOUR), isDirect, `${name}: unexpected route:\n${clients.output()}`);
+    assert.equal(
+      !clients.output().includes(BOOTSTRAP_ROUTE_MESSAGE),
+      isDirect,
+      `${name}: unexpected route:\n${clients.output()}`,
+    );
     console.log(`ok      ${name}`);
   }
 }

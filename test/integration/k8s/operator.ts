@@ -48,7 +48,7 @@ interface Resource {
   readonly rows?: readonly { readonly cells: readonly unknown[] }[];
 }
 
-class Proof {
+class OperatorSuite {
   readonly #operators: NodeProcess[] = [];
   failures = 0;
 
@@ -111,12 +111,12 @@ class Proof {
 
   /** Polls until the condition holds. */
   async becomes(what: string, holds: () => Promise<unknown>): Promise<void> {
-    const began = performance.now();
+    const startedAt = performance.now();
     for (;;) {
       const value = await holds().catch(() => undefined);
-      const seconds = ((performance.now() - began) / 1_000).toFixed(1);
+      const seconds = ((performance.now() - startedAt) / 1_000).toFixed(1);
       if (value !== undefined && value !== false) return console.log(`ok      ${what} (${seconds} s)`);
-      if (performance.now() - began > TIMEOUT_MS) {
+      if (performance.now() - startedAt > TIMEOUT_MS) {
         this.failures++;
         return console.error(`FAILED  ${what}`);
       }
@@ -169,59 +169,59 @@ async function install(server: ApiServer, directory: string): Promise<void> {
 }
 
 /** Resources with the fields of Strimzi's quick start, and a certificate like those that Strimzi issues. */
-async function quickStart(proof: Proof, server: ApiServer): Promise<void> {
+async function quickStart(suite: OperatorSuite, server: ApiServer): Promise<void> {
   const config = { 'retention.ms': 7_200_000, 'segment.bytes': 1_073_741_824 };
-  await proof.apply('topics', 'Topic', 'my-topic', { partitions: 1, replicas: 1, config });
-  await proof.becomes("a topic with Strimzi's fields is created", () => proof.isReady(`${API}/topics/my-topic`));
+  await suite.apply('topics', 'Topic', 'my-topic', { partitions: 1, replicas: 1, config });
+  await suite.becomes("a topic with Strimzi's fields is created", () => suite.isReady(`${API}/topics/my-topic`));
   const resource = { type: 'topic', name: 'my-topic', patternType: 'literal' };
   const acls = [{ resource, operations: ['Create', 'Describe', 'Write'], host: '*' }];
   const user = { authentication: { type: 'tls' }, authorization: { type: 'simple', acls } };
-  await proof.apply('users', 'User', 'my-user', user);
-  await proof.becomes('a user gets a certificate that logs in', async () => {
-    const { data = {} } = (await proof.get(`/api/v1/namespaces/${NAMESPACE}/secrets/my-user-barnabas`)) ?? {};
+  await suite.apply('users', 'User', 'my-user', user);
+  await suite.becomes('a user gets a certificate that logs in', async () => {
+    const { data = {} } = (await suite.get(`/api/v1/namespaces/${NAMESPACE}/secrets/my-user-barnabas`)) ?? {};
     const properties = Buffer.from(data['client.properties'] ?? '', 'base64').toString();
-    return proof.canAuthenticate(proof.file('my-user.properties', properties), 'my-topic');
+    return suite.canAuthenticate(suite.file('my-user.properties', properties), 'my-topic');
   });
-  proof.is('and may not see other topics', !(await proof.canAuthenticate(proof.file('my-user.properties'))), undefined);
+  suite.is('and may not see other topics', !(await suite.canAuthenticate(suite.file('my-user.properties'))), undefined);
   const connector = { tasksMax: 2, config: { file: '/opt/LICENSE', topic: 'my-topic' } };
-  const wrong = await proof.apply('connectors', 'Connector', 'my-source', connector);
-  proof.is('a connector without a class is rejected', wrong.status === 422, wrong.body.message);
-  const right = await proof.apply('connectors', 'Connector', 'my-source', { class: 'FileStreamSource', ...connector });
-  proof.is('and taken with one', right.status === 201, right.body.message);
+  const wrong = await suite.apply('connectors', 'Connector', 'my-source', connector);
+  suite.is('a connector without a class is rejected', wrong.status === 422, wrong.body.message);
+  const right = await suite.apply('connectors', 'Connector', 'my-source', { class: 'FileStreamSource', ...connector });
+  suite.is('and taken with one', right.status === 201, right.body.message);
   for (const one of ['connectors/my-source', 'users/my-user']) await server.request('DELETE', `${API}/${one}`);
-  await proof.becomes('a deleted user leaves', async () => (await proof.get(`${API}/users/my-user`)) === undefined);
+  await suite.becomes('a deleted user leaves', async () => (await suite.get(`${API}/users/my-user`)) === undefined);
   await server.request('PATCH', `${API}/connectors/my-source`, RELEASE, 'application/merge-patch+json');
 }
 
 /** Deletes a resource without its operator. */
 const RELEASE = JSON.stringify({ metadata: { finalizers: null } });
 
-async function prove(proof: Proof, server: ApiServer): Promise<void> {
+async function prove(suite: OperatorSuite, server: ApiServer): Promise<void> {
   const topic = (name: string) => `${API}/topics/${name}`;
-  let operator = await proof.startOperator('--http', proof.probes);
+  let operator = await suite.startOperator('--http', suite.probes);
 
-  await proof.apply('topics', 'Topic', 'orders', { partitions: 2, config: { 'retention.ms': 3_600_000 } });
-  await proof.becomes('a Topic is created in the cluster', () => proof.has('orders'));
-  await proof.becomes('its Ready condition is true', () => proof.isReady(topic('orders')));
+  await suite.apply('topics', 'Topic', 'orders', { partitions: 2, config: { 'retention.ms': 3_600_000 } });
+  await suite.becomes('a Topic is created in the cluster', () => suite.has('orders'));
+  await suite.becomes('its Ready condition is true', () => suite.isReady(topic('orders')));
   const table = await server.request<Resource>(
     ...(['GET', `${API}/topics`, undefined, undefined, 'application/json;as=Table;v=v1;g=meta.k8s.io'] as const),
   );
   const cells = table.body.rows?.[0]?.cells;
-  proof.is(
+  suite.is(
     'kubectl get shows partitions and whether it is ready',
     cells?.slice(0, 4).join() === 'orders,2,,True',
     cells,
   );
-  await proof.barnabas('configs', 'alter', '--topic', 'orders', '--set', 'retention.ms=5', '--set', 'flush.ms=5');
-  await proof.becomes('settings that were changed by hand go back', async () =>
-    /^KEY.*\nretention\.ms +3600000 .*\n$/.test((await proof.barnabas('configs', 'describe', '--topic', 'orders')).out),
+  await suite.barnabas('configs', 'alter', '--topic', 'orders', '--set', 'retention.ms=5', '--set', 'flush.ms=5');
+  await suite.becomes('settings that were changed by hand go back', async () =>
+    /^KEY.*\nretention\.ms +3600000 .*\n$/.test((await suite.barnabas('configs', 'describe', '--topic', 'orders')).out),
   );
-  await proof.apply('topics', 'Topic', 'orders', { partitions: 1 });
-  await proof.becomes('reducing the partition count is rejected in the condition', async () =>
-    /Partitions cannot be removed/.test((await proof.condition(topic('orders')))?.message ?? ''),
+  await suite.apply('topics', 'Topic', 'orders', { partitions: 1 });
+  await suite.becomes('reducing the partition count is rejected in the condition', async () =>
+    /Partitions cannot be removed/.test((await suite.condition(topic('orders')))?.message ?? ''),
   );
-  await proof.apply('topics', 'Topic', 'orders', { partitions: 3 });
-  await proof.becomes('increasing the partition count succeeds', () => proof.isReady(topic('orders')));
+  await suite.apply('topics', 'Topic', 'orders', { partitions: 3 });
+  await suite.becomes('increasing the partition count succeeds', () => suite.isReady(topic('orders')));
 
   const rejections = [
     { spec: { partition: 3 }, why: /\.spec\.partition: field not declared in schema/ },
@@ -229,50 +229,50 @@ async function prove(proof: Proof, server: ApiServer): Promise<void> {
     { spec: { partitions: 'three' }, why: /spec\.partitions/ },
   ];
   for (const { spec, why } of rejections) {
-    const { status, body } = await proof.apply('topics', 'Topic', 'wrong', spec);
+    const { status, body } = await suite.apply('topics', 'Topic', 'wrong', spec);
     const isRefused = status >= 400 && why.test(body.message ?? '');
-    proof.is(`the API server refuses ${JSON.stringify(spec)}`, isRefused, body.message);
+    suite.is(`the API server refuses ${JSON.stringify(spec)}`, isRefused, body.message);
   }
-  const { body } = await proof.apply('users', 'User', 'wrong', { acls: [{ operation: 'read' }] });
-  proof.is('and a rule about nothing', /must have at least one of topic, group/.test(body.message ?? ''), body.message);
+  const { body } = await suite.apply('users', 'User', 'wrong', { acls: [{ operation: 'read' }] });
+  suite.is('and a rule about nothing', /must have at least one of topic, group/.test(body.message ?? ''), body.message);
 
-  await proof.apply('users', 'User', 'shop', { acls: [{ topic: 'orders', operation: 'read,write' }] });
-  const properties = proof.file('shop.properties');
+  await suite.apply('users', 'User', 'shop', { acls: [{ topic: 'orders', operation: 'read,write' }] });
+  const properties = suite.file('shop.properties');
   const logIn = async () => {
-    const { data = {} } = (await proof.get(`/api/v1/namespaces/${NAMESPACE}/secrets/shop-barnabas`)) ?? {};
+    const { data = {} } = (await suite.get(`/api/v1/namespaces/${NAMESPACE}/secrets/shop-barnabas`)) ?? {};
     fs.writeFileSync(properties, Buffer.from(data['client.properties'] ?? '', 'base64'));
-    return proof.canAuthenticate(properties);
+    return suite.canAuthenticate(properties);
   };
-  await proof.becomes('a User gets a Secret whose client.properties authenticate', logIn);
-  await proof.barnabas('users', 'remove', 'shop');
-  await proof.becomes('and does so again after its password was removed by hand', logIn);
+  await suite.becomes('a User gets a Secret whose client.properties authenticate', logIn);
+  await suite.barnabas('users', 'remove', 'shop');
+  await suite.becomes('and does so again after its password was removed by hand', logIn);
   const secret = { apiVersion: 'v1', kind: 'Secret', metadata: { name: 'own' }, stringData: { password: 'chosen' } };
   await server.request('POST', `/api/v1/namespaces/${NAMESPACE}/secrets`, JSON.stringify(secret));
-  await proof.apply('users', 'User', 'ann', {
+  await suite.apply('users', 'User', 'ann', {
     password: { secretKeyRef: { name: 'own' } },
     acls: [{ topic: 'orders', operation: 'describe' }],
   });
-  await proof.becomes('a User has the password of the Secret that it names', async () => {
+  await suite.becomes('a User has the password of the Secret that it names', async () => {
     const login = 'sasl.username=ann\nsasl.password=chosen\n';
-    return proof.canAuthenticate(
-      proof.file('ann.properties', `${fs.readFileSync(proof.file('place.properties'), 'utf8')}${login}`),
+    return suite.canAuthenticate(
+      suite.file('ann.properties', `${fs.readFileSync(suite.file('place.properties'), 'utf8')}${login}`),
     );
   });
-  await quickStart(proof, server);
-  await proof.apply('schemas', 'Schema', 'orders-value', { schema: '"string"' });
-  await proof.becomes('a Schema is registered', () => proof.isReady(`${API}/schemas/orders-value`));
+  await quickStart(suite, server);
+  await suite.apply('schemas', 'Schema', 'orders-value', { schema: '"string"' });
+  await suite.becomes('a Schema is registered', () => suite.isReady(`${API}/schemas/orders-value`));
 
-  await proof.apply('clientquotas', 'ClientQuota', 'all', {
+  await suite.apply('clientquotas', 'ClientQuota', 'all', {
     clientId: '<default>',
     quotas: { producer_byte_rate: 7_000_000 },
   });
-  await proof.apply('groups', 'Group', 'parcels', { config: { 'share.delivery.count.limit': 3 } });
-  await proof.apply('mirrors', 'Mirror', 'west', { config: { 'bootstrap.servers': '127.0.0.1:1' } });
+  await suite.apply('groups', 'Group', 'parcels', { config: { 'share.delivery.count.limit': 3 } });
+  await suite.apply('mirrors', 'Mirror', 'west', { config: { 'bootstrap.servers': '127.0.0.1:1' } });
   for (const one of ['clientquotas/all', 'groups/parcels']) {
-    await proof.becomes(`${one} is as declared`, () => proof.isReady(`${API}/${one}`));
+    await suite.becomes(`${one} is as declared`, () => suite.isReady(`${API}/${one}`));
   }
-  await proof.becomes('a mirror that reaches no other cluster is not ready', async () =>
-    /^(Starting|SourceFailed)$/.test((await proof.condition(`${API}/mirrors/west`))?.reason ?? ''),
+  await suite.becomes('a mirror that reaches no other cluster is not ready', async () =>
+    /^(Starting|SourceFailed)$/.test((await suite.condition(`${API}/mirrors/west`))?.reason ?? ''),
   );
   const renames = [
     { plural: 'users', kind: 'User', name: 'shop', spec: { name: 'Shop' } },
@@ -284,68 +284,68 @@ async function prove(proof: Proof, server: ApiServer): Promise<void> {
     },
   ];
   for (const { plural, kind, name, spec } of renames) {
-    const { status, body: response } = await proof.apply(plural, kind, name, spec);
-    proof.is(
+    const { status, body: response } = await suite.apply(plural, kind, name, spec);
+    suite.is(
       `a ${kind} cannot be renamed`,
       status === 422 && /cannot be changed/.test(response.message ?? ''),
       response.message,
     );
   }
-  await proof.apply('topics', 'Topic', 'rival', { name: 'orders', partitions: 9, deletionPolicy: 'Delete' });
-  await proof.becomes('the older of two resources for one topic owns it', async () =>
-    /Topic orders already declares orders/.test((await proof.condition(topic('rival')))?.message ?? ''),
+  await suite.apply('topics', 'Topic', 'rival', { name: 'orders', partitions: 9, deletionPolicy: 'Delete' });
+  await suite.becomes('the older of two resources for one topic owns it', async () =>
+    /Topic orders already declares orders/.test((await suite.condition(topic('rival')))?.message ?? ''),
   );
   await server.request('DELETE', topic('rival'));
-  await proof.becomes('the other goes', async () => (await proof.get(topic('rival'))) === undefined);
-  await proof.becomes('and leaves the topic', () => proof.has('orders'));
+  await suite.becomes('the other goes', async () => (await suite.get(topic('rival'))) === undefined);
+  await suite.becomes('and leaves the topic', () => suite.has('orders'));
 
-  await proof.apply('topics', 'Topic', 'passing', { deletionPolicy: 'Delete' });
-  await proof.becomes('a Topic with deletionPolicy Delete is made', () => proof.isReady(topic('passing')));
+  await suite.apply('topics', 'Topic', 'passing', { deletionPolicy: 'Delete' });
+  await suite.becomes('a Topic with deletionPolicy Delete is made', () => suite.isReady(topic('passing')));
   for (const name of ['orders', 'passing']) await server.request('DELETE', topic(name));
-  await proof.becomes('its deletion deletes the topic', async () => !(await proof.has('passing')));
-  await proof.becomes('and ends', async () => (await proof.get(topic('passing'))) === undefined);
-  await proof.becomes('the other topic, with Retain, stays', () => proof.has('orders'));
+  await suite.becomes('its deletion deletes the topic', async () => !(await suite.has('passing')));
+  await suite.becomes('and ends', async () => (await suite.get(topic('passing'))) === undefined);
+  await suite.becomes('the other topic, with Retain, stays', () => suite.has('orders'));
   await server.request('DELETE', `${API}/users/ann`);
-  await proof.becomes(
+  await suite.becomes(
     'a deleted User cannot log in any more',
     async () =>
-      /^shop /m.test((await proof.barnabas('users', 'list')).out) &&
-      !/^ann /m.test((await proof.barnabas('users', 'list')).out),
+      /^shop /m.test((await suite.barnabas('users', 'list')).out) &&
+      !/^ann /m.test((await suite.barnabas('users', 'list')).out),
   );
 
-  const page = async (name: string) => (await fetch(`http://${proof.probes}/${name}`)).text();
-  proof.is('it is ready', /"ready"/.test(await page('readyz')), undefined);
+  const page = async (name: string) => (await fetch(`http://${suite.probes}/${name}`)).text();
+  suite.is('it is ready', /"ready"/.test(await page('readyz')), undefined);
   const metrics = await page('metrics');
-  proof.is('and counts resources', /operator_resources\{kind="User",ready="true"\} 1/.test(metrics), metrics);
+  suite.is('and counts resources', /operator_resources\{kind="User",ready="true"\} 1/.test(metrics), metrics);
 
-  await proof.stopNode();
-  await proof.apply('topics', 'Topic', 'without', {});
-  await proof.becomes('an unreachable cluster is reported in the condition', async () =>
-    /^(NETWORK_EXCEPTION|BROKER_NOT_AVAILABLE)$/.test((await proof.condition(topic('without')))?.reason ?? ''),
+  await suite.stopNode();
+  await suite.apply('topics', 'Topic', 'without', {});
+  await suite.becomes('an unreachable cluster is reported in the condition', async () =>
+    /^(NETWORK_EXCEPTION|BROKER_NOT_AVAILABLE)$/.test((await suite.condition(topic('without')))?.reason ?? ''),
   );
-  await proof.restartNode();
-  await proof.becomes('and gets its topic once it does', () => proof.has('without'));
+  await suite.restartNode();
+  await suite.becomes('and gets its topic once it does', () => suite.has('without'));
 
   await operator.kill();
-  await proof.apply('topics', 'Topic', 'meanwhile', {});
-  operator = await proof.startOperator();
-  await proof.becomes('a killed operator resumes once its lease has expired', () => proof.has('meanwhile'));
-  const second = await proof.startOperator();
+  await suite.apply('topics', 'Topic', 'meanwhile', {});
+  operator = await suite.startOperator();
+  await suite.becomes('a killed operator resumes once its lease has expired', () => suite.has('meanwhile'));
+  const second = await suite.startOperator();
   await operator.stop();
-  await proof.apply('topics', 'Topic', 'second', {});
-  await proof.becomes('another operator takes over from one that stops', () => proof.has('second'));
+  await suite.apply('topics', 'Topic', 'second', {});
+  await suite.becomes('another operator takes over from one that stops', () => suite.has('second'));
 
   await server.restart();
-  await proof.apply('topics', 'Topic', 'restarted', {});
-  await proof.becomes('an API server that restarts does no harm', () => proof.has('restarted'));
-  proof.is('nor ends the operator', !second.hasExited, undefined);
+  await suite.apply('topics', 'Topic', 'restarted', {});
+  await suite.becomes('an API server that restarts does no harm', () => suite.has('restarted'));
+  suite.is('nor ends the operator', !second.hasExited, undefined);
 
   await second.stop();
   const shop = `${API}/users/shop`;
   await server.request('DELETE', shop);
-  proof.is('a User stays while no operator runs', (await proof.get(shop)) !== undefined, undefined);
+  suite.is('a User stays while no operator runs', (await suite.get(shop)) !== undefined, undefined);
   await server.request('PATCH', shop, RELEASE, 'application/merge-patch+json');
-  proof.is('and goes without its finalizer', (await proof.get(shop)) === undefined, undefined);
+  suite.is('and goes without its finalizer', (await suite.get(shop)) === undefined, undefined);
 }
 
 async function main(): Promise<number> {
@@ -366,25 +366,25 @@ async function main(): Promise<number> {
   const config = { ...NODE, ...tls, ...listeners, ...trust };
   const start = () => startNode({ dataDir, logger: silentLogger, config });
   const node = await start();
-  const proof = new Proof(server, directory, start, node, `127.0.0.1:${probes}`);
-  const trusted = proof.file('ca.crt', authority.certificate);
+  const suite = new OperatorSuite(server, directory, start, node, `127.0.0.1:${probes}`);
+  const trusted = suite.file('ca.crt', authority.certificate);
   const place = `bootstrap.servers=${node.bootstrap}\nsecurity.protocol=SASL_SSL\nssl.truststore.location=${trusted}\n`;
-  proof.file('place.properties', place);
-  proof.file('admin.properties', `${place}sasl.username=admin\nsasl.password=a\n`);
+  suite.file('place.properties', place);
+  suite.file('admin.properties', `${place}sasl.username=admin\nsasl.password=a\n`);
   try {
     await install(server, directory);
     const data = { 'tls.crt': clients.certificate, 'tls.key': clients.key, 'ca.crt': clients.certificate };
     const secret = { apiVersion: 'v1', kind: 'Secret', metadata: { name: CLIENTS_CA }, stringData: data };
     await server.request('POST', `/api/v1/namespaces/${NAMESPACE}/secrets`, JSON.stringify(secret));
-    await prove(proof, server);
+    await prove(suite, server);
   } finally {
-    await proof.close();
-    await proof.stopNode();
+    await suite.close();
+    await suite.stopNode();
     await server.stop();
   }
-  if (proof.failures === 0) fs.rmSync(directory, { recursive: true, force: true });
+  if (suite.failures === 0) fs.rmSync(directory, { recursive: true, force: true });
   else console.error(`logs: ${directory}`);
-  return proof.failures === 0 ? 0 : 1;
+  return suite.failures === 0 ? 0 : 1;
 }
 
 void main().then(

@@ -3,8 +3,8 @@ import { AccessMetrics } from './access-metrics.js';
 
 test('counts connections and authentications per listener', async () => {
   const metrics = new PrometheusMetrics({ processMetrics: false });
-  const refusals = { login: jest.fn(), connection: jest.fn() };
-  const counts = new AccessMetrics(metrics, refusals);
+  const rejections = { login: jest.fn(), connection: jest.fn() };
+  const counts = new AccessMetrics(metrics, rejections);
   const inner = { opened: (address: string) => (address === 'full' ? undefined : 5), closed: jest.fn() };
   const gate = counts.gate('CLIENT', inner);
   expect(['a', 'b', 'full'].map((address) => gate.opened(address))).toEqual([5, 5, undefined]);
@@ -27,8 +27,8 @@ test('counts connections and authentications per listener', async () => {
   await exchange.evaluate(message);
   await exchange.evaluate(message);
   await expect(exchange.evaluate(message)).rejects.toThrow('refused');
-  expect(refusals.login.mock.calls).toEqual([['CLIENT', 'ann']]);
-  expect(refusals.connection.mock.calls).toEqual([['CLIENT', 'full']]);
+  expect(rejections.login.mock.calls).toEqual([['CLIENT', 'ann']]);
+  expect(rejections.connection.mock.calls).toEqual([['CLIENT', 'full']]);
 
   const lines = (await metrics.expose()).split('\n').filter((line) => line.startsWith('barnabas_'));
   expect(lines.sort()).toEqual([

@@ -11,7 +11,7 @@ export class AccessMetrics {
 
   constructor(
     metrics: Metrics,
-    private readonly refusals: Pick<RejectionLog, 'login' | 'connection'>,
+    private readonly rejections: Pick<RejectionLog, 'login' | 'connection'>,
     /** Called when credentials are rejected, but not when there are none. */
     private readonly onFailedLogin: (listener: string, user: string | undefined, address: string) => void = () => {},
   ) {
@@ -46,7 +46,7 @@ export class AccessMetrics {
         const waitMs = gate.opened(address);
         if (waitMs === undefined) {
           this.#refused.add(1, { listener });
-          this.refusals.connection(listener, address);
+          this.rejections.connection(listener, address);
         } else {
           count(1);
           this.#opened.add(1, { listener });
@@ -63,7 +63,7 @@ export class AccessMetrics {
   /** `user` is the name that the client claims. `address` is absent if it presented no credentials. */
   login(listener: string, isAccepted: boolean, user?: string, address?: string): void {
     this.#logins.add(1, { listener, outcome: isAccepted ? 'successful' : 'failed' });
-    if (!isAccepted) this.refusals.login(listener, user);
+    if (!isAccepted) this.rejections.login(listener, user);
     if (!isAccepted && address !== undefined) this.onFailedLogin(listener, user, address);
   }
 

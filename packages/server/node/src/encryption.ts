@@ -86,7 +86,7 @@ export class NodeEncryption {
   }
 
   /** Starts re-encryption. Call it after the roles have opened their databases. */
-  beginRenewal(parts: RenewalParts): void {
+  startRenewal(parts: RenewalParts): void {
     this.#isRenewed = this.#keys.current === undefined;
     if (this.#keys.current === undefined) return;
     const renewal = this.#renew(parts, this.#keys.current).then(() => {

@@ -1,15 +1,15 @@
 import type { ListenerTls } from '@barnabas/rpc';
 import { gatewaySetName } from './gateway-set-name.js';
-import type { SetFacts } from './gateway-set-name.js';
+import type { GatewaySetInputs } from './gateway-set-name.js';
 
 const OPEN = { isOpen: true, mechanisms: [] };
-const nameOf = (facts: Partial<SetFacts>) =>
+const nameOf = (facts: Partial<GatewaySetInputs>) =>
   gatewaySetName({ given: null, listenerName: undefined, host: 'gateway', machine: 'm', access: OPEN, ...facts });
 const logins = (...names: readonly string[]) => ({
   access: { isOpen: false, mechanisms: names.map((name) => ({ name })) },
 });
 
-test.each<[Partial<SetFacts>, Partial<SetFacts>]>([
+test.each<[Partial<GatewaySetInputs>, Partial<GatewaySetInputs>]>([
   [{ host: 'b-kafka-0.b-kafka.ns.svc.cluster.local' }, { host: 'b-kafka-11.b-kafka.ns.svc.cluster.local' }],
   [{ host: '10.0.1.5' }, { host: '10.0.1.60', machine: 'other' }],
   [{ host: 'fd00::a' }, { host: 'fd00::1b' }],
@@ -24,7 +24,7 @@ test.each<[Partial<SetFacts>, Partial<SetFacts>]>([
   expect(nameOf(one)).toBe(nameOf(other));
 });
 
-test.each<[Partial<SetFacts>, Partial<SetFacts>]>([
+test.each<[Partial<GatewaySetInputs>, Partial<GatewaySetInputs>]>([
   [{ host: 'inside-1.example.com' }, { host: 'outside-1.example.com' }],
   [{ host: 'gateway.dc1.example.com' }, { host: 'gateway.dc2.example.com' }],
   [{ host: '10.0.1.5' }, { host: '10.0.2.5' }],

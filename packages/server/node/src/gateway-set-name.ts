@@ -8,7 +8,7 @@ import { isIP } from 'node:net';
 import { isLoopback } from '@barnabas/common/config';
 import type { PortAccess } from '@barnabas/api';
 
-export interface SetFacts {
+export interface GatewaySetInputs {
   /** kafka.gateway.set */
   readonly given: string | null;
   /** The part before :// in kafka.listener. */
@@ -21,7 +21,7 @@ export interface SetFacts {
 }
 
 /** Undefined if the gateway joins no set. */
-export function gatewaySetName({ given, listenerName, host, machine, access }: SetFacts): string | undefined {
+export function gatewaySetName({ given, listenerName, host, machine, access }: GatewaySetInputs): string | undefined {
   if (given === 'none') return undefined;
   const logins = access.isOpen ? ['open'] : access.mechanisms.map(({ name }) => name).toSorted();
   const protection = [access.tls === undefined ? 'plaintext' : 'tls', ...logins].join('+');

@@ -58,8 +58,8 @@ interface HttpResult {
 
 function httpsGet(port: number, urlPath: string, options: RequestOptions = {}): Promise<HttpResult> {
   return new Promise((resolve, reject) => {
-    const asked = { host: '127.0.0.1', port, path: urlPath, ca: authority.certificate, agent: false, ...options };
-    request(asked, (response) => {
+    const requested = { host: '127.0.0.1', port, path: urlPath, ca: authority.certificate, agent: false, ...options };
+    request(requested, (response) => {
       const socket = response.socket as TLSSocket;
       text(response).then((body) => resolve({ status: response.statusCode, body, socket }), reject);
     })
@@ -113,8 +113,8 @@ test('authenticates HTTPS callers by password or certificate', async () => {
   const records = '/v1/topics/hooks/records';
   const login = { authorization: `Basic ${Buffer.from('admin:a').toString('base64')}` };
   const untrustedCertificate = certified('ann', makeAuthority({ commonName: 'Another', days: 2 }));
-  const statuses = async (...asked: readonly RequestOptions[]) =>
-    Promise.all(asked.map(async (options) => (await httpsGet(port, records, options)).status));
+  const statuses = async (...requested: readonly RequestOptions[]) =>
+    Promise.all(requested.map(async (options) => (await httpsGet(port, records, options)).status));
   expect(await statuses({}, { headers: login }, certified('ann'), certified('bob'), untrustedCertificate)).toEqual([
     ...[401, 200, 200, 403, 401],
   ]);

@@ -23,7 +23,7 @@ export interface NamedUser {
 
 const EXAMPLE = "'SCRAM-SHA-512=[name=admin]'";
 /** Quotes allow commas in a password. */
-const PART = /^([\w-]+)=(?:"([^"]*)"|([^,"]*))(?:,|$)/;
+const KEY_VALUE = /^([\w-]+)=(?:"([^"]*)"|([^,"]*))(?:,|$)/;
 
 /** Parses kafka-storage's syntax: `SCRAM-SHA-512=[name=ann,password=secret,iterations=8192]`. */
 export function parseFirstUser(text: string): NamedUser {
@@ -32,7 +32,7 @@ export function parseFirstUser(text: string): NamedUser {
     throw new UsageError(`--add-scram must have the form ${EXAMPLE}, with SCRAM-SHA-256 or SCRAM-SHA-512`);
   const parts = new Map<string, string>();
   for (let rest = list; rest !== ''; ) {
-    const match = PART.exec(rest);
+    const match = KEY_VALUE.exec(rest);
     const [whole = '', key = ''] = match ?? [];
     if (match === null || parts.has(key))
       throw new UsageError(`--add-scram must have the form ${EXAMPLE}, but contains ${JSON.stringify(rest)}`);

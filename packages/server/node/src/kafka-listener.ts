@@ -98,7 +98,10 @@ export class KafkaPort {
   get endpoints(): readonly Endpoint[] {
     const { 'kafka.listener': listener, 'kafka.advertised.listener': advertised } = this.#gateway;
     if (listener === null || this.#listener === undefined) return [];
-    const localAddress = { host: isEverywhere(listener.host) ? hostname() : listener.host, port: this.#listener.port };
+    const localAddress = {
+      host: isWildcardHost(listener.host) ? hostname() : listener.host,
+      port: this.#listener.port,
+    };
     return [{ name: KAFKA_ENDPOINT, ...(advertised ?? localAddress) }];
   }
 
@@ -150,7 +153,7 @@ export class KafkaPort {
     const [[endpoint], access] = [this.endpoints, this.#access];
     if (listener === null || endpoint === undefined || access === undefined) return undefined;
     const address = { host: endpoint.host, port: endpoint.port };
-    const host = advertised === null && isEverywhere(listener.host) ? undefined : address.host;
+    const host = advertised === null && isWildcardHost(listener.host) ? undefined : address.host;
     const given = this.#gateway['kafka.gateway.set'];
     const name = gatewaySetName({ given, listenerName: listener.name, host, machine: hostname(), access });
     if (name === undefined) return undefined;
@@ -167,6 +170,6 @@ export class KafkaPort {
   }
 }
 
-const isEverywhere = (host: string): boolean => host === '0.0.0.0' || host === '::';
+const isWildcardHost = (host: string): boolean => host === '0.0.0.0' || host === '::';
 
 const gatewayOf = ({ gateway, given }: NodeConfig): GatewayConfig => gateway ?? gatewayConfig.resolve(given);

@@ -283,8 +283,12 @@ export class NodeSecurity {
     const secure: CallerAccess['secure'] = (own) => [...own, ...services].map(guard);
     const principalOf = this.#certificateAuthenticator(withPasswords);
     const hasRules = this.options.config['authorizer.class.name'] !== null;
-    const require: CallerAccess['require'] = hasRules ? (...asked) => this.#access.require(...asked) : undefined;
-    const permits: CallerAccess['permits'] = hasRules ? (...asked) => this.#access.permits(...asked) : undefined;
+    const require: CallerAccess['require'] = hasRules
+      ? (...requested) => this.#access.require(...requested)
+      : undefined;
+    const permits: CallerAccess['permits'] = hasRules
+      ? (...requested) => this.#access.permits(...requested)
+      : undefined;
     if (withPasswords !== undefined) {
       const own = this.#configOf(withPasswords.name);
       return {

@@ -12,7 +12,7 @@ const MAX_RESERVED_BYTES = 8 * 1024 * 1024;
 /** The largest fraction of the disk to reserve, so that small disks reserve less. */
 const SHARE = 1 / 12;
 /** The file is created only if this multiple of its size is free. */
-const PLENTY = 4;
+const FREE_SPACE_FACTOR = 4;
 
 interface Reservation {
   readonly file: string;
@@ -34,7 +34,7 @@ export function releaseReservedSpace(directories: readonly string[]): readonly s
 export async function reserveSpace(directories: readonly string[]): Promise<void> {
   for (const directory of directories) {
     const reservation = reservationFor(directory);
-    if (reservation === undefined || reservation.usableBytes < PLENTY * reservation.bytes) continue;
+    if (reservation === undefined || reservation.usableBytes < FREE_SPACE_FACTOR * reservation.bytes) continue;
     const exists = await access(reservation.file).then(
       () => true,
       () => false,

@@ -12,7 +12,7 @@ import { createConnector, HealthDefinition } from '@barnabas/rpc';
 import type { MessageStream } from '@barnabas/rpc';
 import { startTestNode } from '../../../../test/support/test-node.js';
 import { GROUP, ID, RPCS, SERVICES, TENANT, TOPIC } from './test-kit/rpc-table.js';
-import type { Need, Row } from './test-kit/rpc-table.js';
+import type { Permission, Row } from './test-kit/rpc-table.js';
 import type { RunningNode } from './start-node.js';
 
 type RoleName = 'gateway' | 'broker' | 'controller';
@@ -87,7 +87,7 @@ const credentials = (user: string, password = 'x') => ({
 });
 
 async function addRules(): Promise<void> {
-  const rule = (user: string, need: Need, patternType: AccessRule['patternType'], resourceName: string) => {
+  const rule = (user: string, need: Permission, patternType: AccessRule['patternType'], resourceName: string) => {
     const [operation, resourceType] = need.split(' ') as [AccessRule['operation'], AccessRule['resourceType']];
     const isCluster = resourceType === 'CLUSTER';
     // Reports are authorized against the audit topic, whose name is fixed.

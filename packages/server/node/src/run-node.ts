@@ -1,7 +1,7 @@
 /** The lifetime of a process that runs a node: start, serve until a stop request or a fault, shut down. */
 import type { Logger } from '@barnabas/common';
 import { EXIT_OK } from '@barnabas/common/exit';
-import { endOnUnhandledErrors, serveUntil } from './shutdown.js';
+import { exitOnUnhandledErrors, serveUntil } from './shutdown.js';
 import { startNode } from './start-node.js';
 import type { NodeOptions, RunningNode } from './start-node.js';
 
@@ -19,7 +19,7 @@ export interface RunOptions {
 /** Resolves to the exit status. Rejects if the node cannot start. */
 export async function runNode({ node: options, onReady, ...stopping }: RunOptions): Promise<number> {
   const { logger } = options;
-  const stopWatching = endOnUnhandledErrors(logger);
+  const stopWatching = exitOnUnhandledErrors(logger);
   // A node waits indefinitely for unavailable controllers, so a stop request also cancels the start.
   const cancelled = new AbortController();
   void stopping.stopRequested.then(() => cancelled.abort());

@@ -46,7 +46,7 @@ export async function serveUntil(
  * Treats an uncaught error as a fault: logs it and exits before more harm is done. Returns a function that removes the
  * handlers.
  */
-export function endOnUnhandledErrors(logger: Logger): () => void {
+export function exitOnUnhandledErrors(logger: Logger): () => void {
   const onError = (error: unknown) => {
     logger.error('Exiting because of an unhandled error', {
       action: 'report this as a bug, and include this log line',

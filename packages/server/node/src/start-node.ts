@@ -273,7 +273,7 @@ async function startRoles(
     await close();
     throw error;
   }
-  encryption.beginRenewal({
+  encryption.startRenewal({
     metadataLog: config.controller?.['metadata.log.dir'],
     timers: environment.timers,
     logger,

@@ -61,7 +61,7 @@ async function runMain(argv: readonly string[], terminal: Terminal, connect: Con
       async (...parsed) => {
         const command = parsed.at(-1) as Command;
         const globals = command.optsWithGlobals<GlobalOptions>();
-        target = lazily(() =>
+        target = lazy(() =>
           targetOf({
             bootstrap: globals.bootstrap,
             profile: globals.profile,
@@ -123,7 +123,7 @@ async function flush(output: ByteOutput, exitCode: number, writeError: (text: st
 }
 
 /** Computes the value on first use. */
-function lazily<T>(make: () => T): () => T {
+function lazy<T>(make: () => T): () => T {
   let made: { readonly value: T } | undefined;
   return () => (made ??= { value: make() }).value;
 }

@@ -8,7 +8,7 @@ import { ManagedObjects } from './cluster/managed-objects.js';
 import type { ManagedObject } from './cluster/managed-objects.js';
 import { planFor, planRemoval } from './cluster/plan-objects.js';
 import type { Target } from './cluster/target.js';
-import { KINDS, areLinked, inOrder } from './core/index.js';
+import { KINDS, hasDependencies, inOrder } from './core/index.js';
 import type { KindName, Plan } from './core/index.js';
 import type { LocatedDeclaration } from './documents/read-documents.js';
 import { resolveSources } from './sources.js';
@@ -121,7 +121,7 @@ async function* severalAtATime<T>(
   objects: readonly T[],
   run: (one: T) => Promise<Outcome>,
 ): AsyncGenerator<Outcome, void, undefined> {
-  const max = areLinked(kind) ? 1 : CONCURRENCY;
+  const max = hasDependencies(kind) ? 1 : CONCURRENCY;
   const running: Promise<Outcome>[] = [];
   for (const one of objects) {
     running.push(run(one));
@@ -145,9 +145,9 @@ async function attempt(
 ): Promise<Outcome> {
   try {
     const { planned, result, remember } = await prepare();
-    const { steps, refusals, notes } = planned;
+    const { steps, blockers, notes } = planned;
     const changes = steps.map(({ change }) => change);
-    if (refusals.length > 0) return { ...of, result: 'failed', changes: [], notes, errors: refusals };
+    if (blockers.length > 0) return { ...of, result: 'failed', changes: [], notes, errors: blockers };
     if (dryRun) await validate(target, steps);
     else await executeSteps(target, steps);
     onSteps?.(of, steps);

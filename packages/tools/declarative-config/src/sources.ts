@@ -15,7 +15,7 @@ export interface Sources {
   generatedPassword(user: string): Promise<string | undefined>;
 }
 
-interface PasswordPlace {
+interface PasswordSource {
   readonly mechanism?: Mechanism;
   readonly secretKeyRef?: { readonly name: string; readonly key?: string };
   readonly file?: string;
@@ -26,7 +26,7 @@ interface PasswordPlace {
 export async function resolveSources<D extends Declaration>(declaration: D, sources: Sources): Promise<D> {
   const { kind, name, spec } = declaration;
   if (kind === 'User') {
-    const { password, ...rest } = spec as { readonly password?: PasswordPlace };
+    const { password, ...rest } = spec as { readonly password?: PasswordSource };
     // A user with a certificate has no password.
     const value = isCertified(spec) ? undefined : await passwordFrom(name, password, sources);
     const { mechanism = 'SCRAM-SHA-512' } = password ?? {};
@@ -49,7 +49,7 @@ export async function resolveSources<D extends Declaration>(declaration: D, sour
 
 async function passwordFrom(
   user: string,
-  place: PasswordPlace | undefined,
+  place: PasswordSource | undefined,
   sources: Sources,
 ): Promise<string | undefined> {
   if (place === undefined) return sources.generatedPassword(user);

@@ -21,7 +21,7 @@ export interface ClientsCaOptions {
   readonly now: () => number;
 }
 
-export interface Authority extends CertifiedKey {
+export interface CertificateAuthority extends CertifiedKey {
   /** The certificates between this CA and the trusted root; empty if this CA is the root. */
   readonly chain: string;
   /** `ca.crt`. */
@@ -29,14 +29,14 @@ export interface Authority extends CertifiedKey {
 }
 
 const DAYS = 3_650;
-const RENEWED_DAYS_BEFORE = 365;
+const RENEW_BEFORE_EXPIRY_DAYS = 365;
 const DAY_MS = 86_400_000;
 const COMMON_NAME = 'Barnabas clients';
 
 export class ClientsCa {
   constructor(private readonly options: ClientsCaOptions) {}
 
-  async current(): Promise<Authority> {
+  async current(): Promise<CertificateAuthority> {
     const { api, namespace, secret, now } = this.options;
     const folder = `/api/v1/namespaces/${namespace}/secrets`;
     const found = await findSecret(api, `${folder}/${secret}`);
@@ -58,7 +58,7 @@ export class ClientsCa {
     if (certificate === '' || key === '') throw new Error(`Secret ${secret} must have tls.crt and tls.key`);
     const own = new X509Certificate(certificate);
     const isOwn = found.metadata.labels?.['app.kubernetes.io/managed-by'] === 'barnabas';
-    if (isOwn && Date.parse(own.validTo) - now() < RENEWED_DAYS_BEFORE * DAY_MS) {
+    if (isOwn && Date.parse(own.validTo) - now() < RENEW_BEFORE_EXPIRY_DAYS * DAY_MS) {
       const notBefore = new Date(now() - DAY_MS);
       const renewed = makeAuthority({ commonName: COMMON_NAME, days: DAYS, notBefore }, { certificate, key });
       await api.send('PATCH', `${folder}/${secret}`, { body: { data: dataOf(renewed) } });

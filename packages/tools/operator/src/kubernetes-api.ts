@@ -28,7 +28,7 @@ export interface WatchEvent {
 const TIMEOUT_MS = 20_000;
 /** The server ends a watch after this long; a connection that is silent for longer is dead. */
 const WATCH_SECONDS = 240;
-const SILENCE_MS = (WATCH_SECONDS + 30) * 1_000;
+const IDLE_TIMEOUT_MS = (WATCH_SECONDS + 30) * 1_000;
 
 export class KubernetesApi {
   #agent = new Agent({ keepAlive: true });
@@ -69,7 +69,7 @@ export class KubernetesApi {
     });
     const url = `${path}${path.includes('?') ? '&' : '?'}${query}`;
     const response = await withRetries('GET', () => this.#open('GET', url, { signal }), signal);
-    response.setTimeout(SILENCE_MS, () => response.destroy(new Error('the watch timed out')));
+    response.setTimeout(IDLE_TIMEOUT_MS, () => response.destroy(new Error('the watch timed out')));
     for await (const line of createInterface({ input: response })) {
       if (line !== '') yield JSON.parse(line) as WatchEvent;
     }

@@ -1,8 +1,8 @@
 /** Elects one active operator per cluster through a Lease, with the same timings as client-go's leader election. */
 import { setMaxListeners } from 'node:events';
 import type { Clock, Logger } from '@barnabas/common';
-import { canAcquire, seeLease, acquiredLease } from './core/index.js';
-import type { LeaseSpec, SeenLease } from './core/index.js';
+import { canAcquire, observeLease, acquiredLease } from './core/index.js';
+import type { LeaseSpec, ObservedLease } from './core/index.js';
 import { isStatus } from './kubernetes-api.js';
 import type { KubernetesApi } from './kubernetes-api.js';
 import { pause } from './pause.js';
@@ -90,7 +90,7 @@ async function withinAttempt<T>(outer: AbortSignal | undefined, work: (signal: A
 }
 
 class LeaseHolder {
-  #seen: SeenLease | undefined;
+  #seen: ObservedLease | undefined;
   readonly #path: string;
 
   constructor(private readonly options: LeadershipOptions) {
@@ -109,7 +109,7 @@ class LeaseHolder {
       return await withinAttempt(signal, async (attempt) => {
         const lease = await this.#read(attempt);
         const spec = lease?.spec ?? {};
-        this.#seen = seeLease(this.#seen, spec, clock.monotonic());
+        this.#seen = observeLease(this.#seen, spec, clock.monotonic());
         if (lease !== undefined && !canAcquire(this.#seen, identity, clock.monotonic())) return false;
         const time = new Date(clock.now()).toISOString().replace('Z', '000Z');
         await this.#write(lease, acquiredLease(spec, { identity, seconds: LEASE_SECONDS, time }), attempt);

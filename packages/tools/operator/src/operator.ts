@@ -115,7 +115,7 @@ class Session {
           this.#resources.set(key, { kind, resource });
           if (needsReconcile(before, resource)) this.#queue.add(key, clock.monotonic());
         },
-        onGone: (name) => {
+        onDeleted: (name) => {
           this.#resources.delete(keyOf(name));
           this.#queue.remove(keyOf(name));
           this.#ready.delete(keyOf(name));
@@ -151,7 +151,7 @@ class Session {
         passwords: this.#passwords,
         authority: this.#authority,
         now: () => clock.now(),
-        rivalsOf: (of, one) => this.#rivalsOf(of, one),
+        duplicatesOf: (of, one) => this.#duplicatesOf(of, one),
       });
       if (changes.length > 0) logger.info('Changed the cluster', { object: key, changes });
       if (readiness !== undefined) this.#ready.set(key, readiness.isReady);
@@ -171,7 +171,7 @@ class Session {
   }
 
   /** Returns the other resources that declare the same cluster object and are not being deleted. */
-  #rivalsOf(kind: Kind, resource: Resource): readonly Resource[] {
+  #duplicatesOf(kind: Kind, resource: Resource): readonly Resource[] {
     const nameOf = (one: Resource) => managedObjectName(kind.name, one);
     const name = nameOf(resource);
     return [...this.#resources.values()]

@@ -22,7 +22,7 @@ export interface ReconcileOptions extends CertificateOptions {
   /** Aborted when this operator has lost the lease: it must not change the cluster any more. */
   readonly signal: AbortSignal;
   /** Returns the other resources that declare the same cluster object and are not being deleted. */
-  readonly rivalsOf: (kind: Kind, resource: Resource) => readonly Resource[];
+  readonly duplicatesOf: (kind: Kind, resource: Resource) => readonly Resource[];
   /** The passwords that this process has set, by user. Detects changes when the listener cannot verify a password. */
   readonly passwords: Map<string, string>;
 }
@@ -61,14 +61,14 @@ export async function reconcileResource(
     if (status !== undefined) await api.send('PATCH', `${path}/status`, { body: { status } });
     return reconciled;
   };
-  const rivals = options.rivalsOf(kind, resource);
-  const owner = oldestOf([resource, ...rivals]);
+  const duplicates = options.duplicatesOf(kind, resource);
+  const owner = oldestOf([resource, ...duplicates]);
   try {
     if (deletionTimestamp !== undefined) {
       if (!isHeld) return UNCHANGED;
       // Delete the object that was created, regardless of later changes to the spec.
       const isKnown = made !== undefined || problems.length === 0;
-      const isWanted = policy === 'Delete' && rivals.length === 0 && isKnown;
+      const isWanted = policy === 'Delete' && duplicates.length === 0 && isKnown;
       const removed = isWanted ? await remove({ ...declaration, name: made ?? declaration.name }, options) : UNCHANGED;
       if (removed.readiness !== undefined) return await writeStatus(removed);
       await hold(others);
@@ -115,8 +115,8 @@ async function applyDeclaration(
     const resolved = await resolveSources(declaration, sourcesOf(resource, options));
     const { value } = (resolved.spec['password'] ?? {}) as { readonly value?: string };
     const resetPasswords = value !== undefined && passwords.get(declaration.name) !== value;
-    const { steps, refusals } = await planFor(target, resolved, { resetPasswords });
-    if (refusals.length > 0) return refused('Refused', refusals.join('; '));
+    const { steps, blockers } = await planFor(target, resolved, { resetPasswords });
+    if (blockers.length > 0) return refused('Refused', blockers.join('; '));
     await executeWhileLeading(steps, options);
     if (value !== undefined) passwords.set(declaration.name, value);
     const { problem, note, statusFields } = await fetchHealth(target, declaration);
@@ -133,8 +133,8 @@ async function remove(declaration: Declaration, options: ReconcileOptions): Prom
   const { target, passwords } = options;
   try {
     // The Delete policy is the consent to delete the records.
-    const { steps, refusals } = await planRemoval(target, declaration, { mayDeleteRecords: true });
-    if (refusals.length > 0) return refused('Refused', refusals.join('; '));
+    const { steps, blockers } = await planRemoval(target, declaration, { mayDeleteRecords: true });
+    if (blockers.length > 0) return refused('Refused', blockers.join('; '));
     await executeWhileLeading(steps, options);
     if (declaration.kind === 'User') passwords.delete(declaration.name);
     return { readiness: undefined, changes: steps.map(({ change }) => change) };

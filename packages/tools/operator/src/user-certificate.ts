@@ -36,16 +36,16 @@ export async function ensureCertificate(user: string, resource: Resource, option
   await ensureSecret(resource, options, async (has) => {
     const text = (key: string) => has(key).toString('utf8');
     const known = { certificate: text('user.crt'), key: text('user.key') };
-    const isKept = isStillValid(known, { issuer, commonName, now: now() }) && has('user.p12').length > 0;
+    const isReusable = isStillValid(known, { issuer, commonName, now: now() }) && has('user.p12').length > 0;
     const request = { commonName, days, isForClients: true, notBefore: new Date(now() - HOUR_MS) };
-    const made = isKept ? known : withChain(makeCertificate(request, issuer), chain);
-    const password = isKept ? text('user.password') : makePassword();
+    const made = isReusable ? known : withChain(makeCertificate(request, issuer), chain);
+    const password = isReusable ? text('user.password') : makePassword();
     const { 'ssl.truststore.certificates': nodes } = settings;
     return {
       'ca.crt': trusted,
       'user.crt': made.certificate,
       'user.key': made.key,
-      'user.p12': isKept ? has('user.p12') : await makeKeystore(made, commonName, password),
+      'user.p12': isReusable ? has('user.p12') : await makeKeystore(made, commonName, password),
       'user.password': password,
       // The CA that clients trust. Strimzi stores it in a separate Secret of the cluster.
       ...(nodes === undefined ? {} : { 'cluster-ca.crt': nodes }),

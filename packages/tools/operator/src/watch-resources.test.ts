@@ -39,7 +39,7 @@ async function follow(
     onListed: () => undefined,
     onChange: ({ metadata }: { readonly metadata: { readonly name: string } }) =>
       void reported.push(`+${metadata.name}`),
-    onGone: (name: string) => void reported.push(`-${name}`),
+    onDeleted: (name: string) => void reported.push(`-${name}`),
   };
   await followResources(options, stop.signal, async (ms) => void pauses.push(ms));
   return reported;

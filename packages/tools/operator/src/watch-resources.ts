@@ -16,7 +16,7 @@ export interface FollowOptions {
   readonly logger: Logger;
   readonly clock: Pick<Clock, 'monotonic'>;
   readonly onChange: (resource: Resource) => void;
-  readonly onGone: (name: string) => void;
+  readonly onDeleted: (name: string) => void;
   /** Called when the initial list has arrived. */
   readonly onListed: () => void;
 }
@@ -67,7 +67,7 @@ export async function followResources(options: FollowOptions, signal: AbortSigna
 }
 
 async function list(
-  { api, path, onChange, onGone, onListed }: FollowOptions,
+  { api, path, onChange, onDeleted, onListed }: FollowOptions,
   known: Set<string>,
   signal: AbortSignal,
 ): Promise<string> {
@@ -76,7 +76,7 @@ async function list(
   for (const name of known) {
     if (names.has(name)) continue;
     known.delete(name);
-    onGone(name);
+    onDeleted(name);
   }
   for (const item of items) {
     known.add(item.metadata.name);
@@ -88,7 +88,7 @@ async function list(
 
 /** Returns the resource version from which the next watch resumes. */
 async function watch(
-  { api, path, onChange, onGone }: FollowOptions,
+  { api, path, onChange, onDeleted }: FollowOptions,
   known: Set<string>,
   from: string,
   signal: AbortSignal,
@@ -108,7 +108,7 @@ async function watch(
     const { name } = resource.metadata;
     if (type === 'DELETED') {
       known.delete(name);
-      onGone(name);
+      onDeleted(name);
     } else {
       known.add(name);
       onChange(resource);

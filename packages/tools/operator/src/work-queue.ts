@@ -3,7 +3,7 @@
  * item is never processed concurrently: if it is added while in progress, it runs again afterwards.
  */
 
-interface Due {
+interface ScheduledItem {
   at: number;
   failures: number;
   isBusy: boolean;
@@ -17,7 +17,7 @@ export interface WorkQueueOptions {
 const FIRST_RETRY_MS = 1_000;
 
 export class WorkQueue {
-  readonly #due = new Map<string, Due>();
+  readonly #due = new Map<string, ScheduledItem>();
   #waiting: (() => void)[] = [];
 
   constructor(private readonly options: WorkQueueOptions) {}
@@ -80,8 +80,8 @@ export class WorkQueue {
     for (const wake of waiting) wake();
   }
 
-  #next(): readonly [string, Due] | undefined {
-    let first: readonly [string, Due] | undefined;
+  #next(): readonly [string, ScheduledItem] | undefined {
+    let first: readonly [string, ScheduledItem] | undefined;
     for (const entry of this.#due) if (!entry[1].isBusy && entry[1].at < (first?.[1].at ?? Infinity)) first = entry;
     return first;
   }

@@ -11,8 +11,8 @@ export async function sendGroupRequests(kafkaClient: RawKafkaClient): Promise<vo
   await kafkaClient.topic(TOPIC, 2);
   for (const groupId of ['alone', 'members', 'none']) {
     await waitFor(`the coordinator of ${groupId}`, async () => {
-      await kafkaClient.ask('findCoordinator', { keyType: 0, coordinatorKeys: [groupId] });
-      const { groups } = await kafkaClient.ask('offsetFetch', { groups: [{ groupId, topics: null }] });
+      await kafkaClient.request('findCoordinator', { keyType: 0, coordinatorKeys: [groupId] });
+      const { groups } = await kafkaClient.request('offsetFetch', { groups: [{ groupId, topics: null }] });
       return groups[0]?.errorCode === 0;
     });
   }

@@ -43,13 +43,13 @@ async function read(kafkaClient: RawKafkaClient, topicId: string, version: numbe
   const fetch = (partitions: readonly Place[], terms: Request<'fetch'>) => {
     const topics = partitions.length === 0 ? [] : [{ topic: TOPIC, topicId, partitions }];
     const usual = { maxWaitMs: 200, minBytes: 1, maxBytes: 1e7, sessionEpoch: -1 };
-    return kafkaClient.ask('fetch', { ...usual, topics, ...terms }, version);
+    return kafkaClient.request('fetch', { ...usual, topics, ...terms }, version);
   };
   const keep = async (title: string, partitions: readonly Place[], terms: Request<'fetch'> = {}) => {
-    const began = performance.now();
+    const startedAt = performance.now();
     const response = await fetch(partitions, terms);
     const { maxWaitMs = 0 } = terms;
-    const hasWaited = maxWaitMs >= 1_000 && performance.now() - began >= maxWaitMs - 10;
+    const hasWaited = maxWaitMs >= 1_000 && performance.now() - startedAt >= maxWaitMs - 10;
     kafkaClient.kept.set(`fetch ${version} ${title}`, { ...response, sessionId: response.sessionId !== 0, hasWaited });
     return response;
   };

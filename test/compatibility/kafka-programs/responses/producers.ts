@@ -6,22 +6,22 @@ import type { RawKafkaClient, Request } from './raw-kafka-client.js';
 const TOPIC = 'written';
 /** The last versions in which a producer keeps its epoch, and those in which each transaction has its own. */
 const FIXED_EPOCH_VERSIONS = { produce: 11, initProducerId: 4, endTxn: 3 };
-const LEARNING = { produce: 12, initProducerId: 5, endTxn: 5 };
+const EPOCH_PER_TRANSACTION_VERSIONS = { produce: 12, initProducerId: 5, endTxn: 5 };
 
 export async function sendProducerRequests(kafkaClient: RawKafkaClient): Promise<void> {
   await kafkaClient.topic(TOPIC, 3);
   await count(kafkaClient);
   await transact(kafkaClient, 'keeping', 1, FIXED_EPOCH_VERSIONS);
-  await transact(kafkaClient, 'learning', 2, LEARNING);
+  await transact(kafkaClient, 'learning', 2, EPOCH_PER_TRANSACTION_VERSIONS);
 }
 
-async function begun(kafkaClient: RawKafkaClient, transactionalId: string | null, version: number) {
+async function initProducer(kafkaClient: RawKafkaClient, transactionalId: string | null, version: number) {
   const request = { transactionalId, transactionTimeoutMs: 60_000, producerId: -1, producerEpoch: -1 };
   let producer = { producerId: -1, producerEpoch: -1 };
   await waitFor('a producer id', async () => {
     if (transactionalId !== null)
-      await kafkaClient.ask('findCoordinator', { keyType: 1, coordinatorKeys: [transactionalId] });
-    const { producerId, producerEpoch, errorCode } = await kafkaClient.ask('initProducerId', request, version);
+      await kafkaClient.request('findCoordinator', { keyType: 1, coordinatorKeys: [transactionalId] });
+    const { producerId, producerEpoch, errorCode } = await kafkaClient.request('initProducerId', request, version);
     producer = { producerId, producerEpoch };
     return errorCode === 0;
   });
@@ -29,7 +29,7 @@ async function begun(kafkaClient: RawKafkaClient, transactionalId: string | null
 }
 
 async function count(kafkaClient: RawKafkaClient): Promise<void> {
-  const { producerId } = await begun(kafkaClient, null, FIXED_EPOCH_VERSIONS.initProducerId);
+  const { producerId } = await initProducer(kafkaClient, null, FIXED_EPOCH_VERSIONS.initProducerId);
   const write = (title: string, baseSequence: number, producerEpoch = 0, sizes = [1]) => {
     const batch = batchOf(sizes, { producerId, producerEpoch, baseSequence });
     return kafkaClient.keep(title, 'produce', toWrite(TOPIC, 0, batch), FIXED_EPOCH_VERSIONS.produce);
@@ -51,7 +51,7 @@ async function transact(
   versions: typeof FIXED_EPOCH_VERSIONS,
 ): Promise<void> {
   const titled = (title: string): string => `${transactionalId}: ${title}`;
-  const who = { transactionalId, ...(await begun(kafkaClient, transactionalId, versions.initProducerId)) };
+  const who = { transactionalId, ...(await initProducer(kafkaClient, transactionalId, versions.initProducerId)) };
   const init = (title: string, terms: Request<'initProducerId'>) => {
     const request = { transactionalId, transactionTimeoutMs: 60_000, producerId: -1, producerEpoch: -1, ...terms };
     return kafkaClient.keep(titled(title), 'initProducerId', request, versions.initProducerId);
@@ -87,7 +87,7 @@ async function transact(
   await end('another producer', true, 999_999);
   const next = await end('commit', true);
   await waitFor('the commit', async () => {
-    const { transactionStates } = await kafkaClient.ask('describeTransactions', {
+    const { transactionStates } = await kafkaClient.request('describeTransactions', {
       transactionalIds: [transactionalId],
     });
     return transactionStates[0]?.transactionState === 'CompleteCommit';
@@ -95,9 +95,9 @@ async function transact(
   await end('commit again', true);
   await end('abort after the commit', false);
   await kafkaClient.keep(titled('committed'), 'listOffsets', stable);
-  if (versions === LEARNING) who.producerEpoch = next.producerEpoch;
-  await begun(kafkaClient, transactionalId, versions.initProducerId);
-  await write('fenced', versions === LEARNING ? 0 : 1);
+  if (versions === EPOCH_PER_TRANSACTION_VERSIONS) who.producerEpoch = next.producerEpoch;
+  await initProducer(kafkaClient, transactionalId, versions.initProducerId);
+  await write('fenced', versions === EPOCH_PER_TRANSACTION_VERSIONS ? 0 : 1);
   await add('fenced');
   await end('fenced', true);
   await init('fenced', who);

@@ -28,7 +28,7 @@ export class RawKafkaClient {
   }
 
   /** Sends a request, by default in its newest version. */
-  async ask<N extends Name>(name: N, request: Request<N>, given?: number): Promise<Response<N>> {
+  async request<N extends Name>(name: N, request: Request<N>, given?: number): Promise<Response<N>> {
     const key = KEYS[name];
     const version = given ?? factsOf(key)?.versions[1] ?? 0;
     const tags = Buffer.alloc(isFlexible(key, version) ? 1 : 0);
@@ -47,7 +47,7 @@ export class RawKafkaClient {
 
   /** Sends a request, and records the response under the title. */
   async keep<N extends Name>(title: string, name: N, request: Request<N>, version?: number): Promise<Response<N>> {
-    const response = await this.ask(name, request, version);
+    const response = await this.request(name, request, version);
     this.kept.set(`${name} ${title}`, response);
     return response;
   }
@@ -56,13 +56,13 @@ export class RawKafkaClient {
   async topic(name: string, numPartitions: number, settings: Readonly<Record<string, string>> = {}): Promise<string> {
     const configs = Object.entries(settings).map(([key, value]) => ({ name: key, value }));
     const topics = [{ name, numPartitions, replicationFactor: 1, configs }];
-    const made = await this.ask('createTopics', { topics, timeoutMs: SILENT_MS });
+    const made = await this.request('createTopics', { topics, timeoutMs: SILENT_MS });
     const partitions = Array.from({ length: numPartitions }, (_, partitionIndex) => ({
       partitionIndex,
       timestamp: -1,
     }));
     await waitFor(`leaders of ${name}`, async () => {
-      const found = await this.ask('listOffsets', { replicaId: -1, topics: [{ name, partitions }] });
+      const found = await this.request('listOffsets', { replicaId: -1, topics: [{ name, partitions }] });
       return found.topics[0]?.partitions.every(({ errorCode }) => errorCode === 0) === true;
     });
     return made.topics[0]?.topicId ?? '';

@@ -22,8 +22,11 @@ export async function sendShareStateRequests(kafkaClient: RawKafkaClient): Promi
     [UNKNOWN_ID, 0],
   ] as const) {
     await waitFor('the share coordinator', async () => {
-      await kafkaClient.ask('findCoordinator', { keyType: SHARE_COORDINATOR, coordinatorKeys: [`${groupId}:${id}:0`] });
-      const { results } = await kafkaClient.ask('readShareGroupStateSummary', of({}, partition, topicId));
+      await kafkaClient.request('findCoordinator', {
+        keyType: SHARE_COORDINATOR,
+        coordinatorKeys: [`${groupId}:${id}:0`],
+      });
+      const { results } = await kafkaClient.request('readShareGroupStateSummary', of({}, partition, topicId));
       return !COORDINATOR_ERRORS.includes(results[0]?.partitions[0]?.errorCode ?? 0);
     });
   }

@@ -8,7 +8,7 @@ import { STOP_SIGNALS } from '@barnabas/common/stop-signals';
 import { NodeLogLevel } from '../log-level.js';
 import { lockWhenFree } from '../process-lock.js';
 import type { ProcessLock } from '../process-lock.js';
-import { endOnUnhandledErrors, serveUntil } from '../shutdown.js';
+import { exitOnUnhandledErrors, serveUntil } from '../shutdown.js';
 import { startNode } from '../start-node.js';
 import { fromPlainLayer } from './messages.js';
 import type { BrokerEvent, BrokerCommand } from './messages.js';
@@ -16,7 +16,7 @@ import type { BrokerEvent, BrokerCommand } from './messages.js';
 /** The grace period for a signal that did not come through the parent node. */
 const GRACE_MS = 30_000;
 /** The parent was killed, possibly with a controller that the broker would then wait for in vain. */
-const GRACE_OF_ORPHANS_MS = 2_000;
+const ORPHAN_GRACE_MS = 2_000;
 /** Everything is closed once the broker has stopped. The process exits even if a handle remains open. */
 const LINGER_MS = 2_000;
 
@@ -37,7 +37,7 @@ export function liveAsBroker(): void {
       void live(order, metrics, stopRequested.promise).then(end);
     }
   });
-  process.on('disconnect', () => stopRequested.resolve(GRACE_OF_ORPHANS_MS));
+  process.on('disconnect', () => stopRequested.resolve(ORPHAN_GRACE_MS));
   for (const signal of STOP_SIGNALS) process.on(signal, () => stopRequested.resolve(GRACE_MS));
 }
 
@@ -46,7 +46,7 @@ async function live(order: StartOrder, metrics: PrometheusMetrics, stopRequested
   process.title = `barnabas broker ${nodeId}`;
   const logLevel = new NodeLogLevel(order.logLevel);
   const logger = createPinoLogger({ level: () => logLevel.now });
-  endOnUnhandledErrors(logger);
+  exitOnUnhandledErrors(logger);
   const stopped = new AbortController();
   void stopRequested.then(() => stopped.abort());
   let lock: ProcessLock | undefined;
@@ -80,13 +80,13 @@ async function live(order: StartOrder, metrics: PrometheusMetrics, stopRequested
 function lockBroker(dataDir: string, nodeId: number): Promise<ProcessLock> {
   const directory = path.join(dataDir, 'meta', `broker-${nodeId}`);
   mkdirSync(directory, { recursive: true });
-  return lockWhenFree(directory, 2 * GRACE_OF_ORPHANS_MS);
+  return lockWhenFree(directory, 2 * ORPHAN_GRACE_MS);
 }
 
 /** Resolves when the message has been sent, or the channel is closed. */
-function send(news: BrokerEvent): Promise<void> {
+function send(event: BrokerEvent): Promise<void> {
   return new Promise((resolve) => {
-    if (process.connected) process.send?.(news, undefined, undefined, () => resolve());
+    if (process.connected) process.send?.(event, undefined, undefined, () => resolve());
     else resolve();
   });
 }

@@ -17,7 +17,7 @@ import type { Address } from '@barnabas/common/config';
 import { THREAD_POOL_SIZE } from '../runtime-tuning.js';
 import type { BrokerEvent, BrokerCommand } from './messages.js';
 
-export interface ProcessEnd {
+export interface ProcessExit {
   /** A human-readable reason. */
   readonly reason: string;
   readonly code: string | undefined;
@@ -29,7 +29,7 @@ export interface BrokerProcess {
   readonly serves: Promise<Address>;
   /** Resolves when it is safe to stop another broker. Stays pending if this one exits first. */
   readonly ready: Promise<void>;
-  readonly ended: Promise<ProcessEnd>;
+  readonly ended: Promise<ProcessExit>;
   /** The broker's metrics; undefined if it does not respond. */
   metrics(): Promise<string | undefined>;
   /** Whether the process is still responsive. */
@@ -88,13 +88,13 @@ function wholeLines(): Transform {
 }
 
 class SpawnedBroker implements BrokerProcess {
-  readonly ended: Promise<ProcessEnd>;
+  readonly ended: Promise<ProcessExit>;
   readonly #serves: Deferred<Address> = deferred<Address>();
   readonly #ready: Deferred<void> = deferred<void>();
-  readonly #asked = new Map<number, (page: string | undefined) => void>();
+  readonly #pendingRequests = new Map<number, (page: string | undefined) => void>();
   #requests = 0;
   #isDone = false;
-  #failure: ProcessEnd | undefined;
+  #failure: ProcessExit | undefined;
 
   constructor(private readonly child: ChildProcess) {
     child.on('message', (message) => this.#handleMessage(message as BrokerEvent));
@@ -112,7 +112,7 @@ class SpawnedBroker implements BrokerProcess {
     });
     this.ended = Promise.race([exited, notSpawned]).then((end) => {
       this.#isDone = true;
-      for (const response of this.#asked.values()) response(undefined);
+      for (const response of this.#pendingRequests.values()) response(undefined);
       return this.#failure ?? end;
     });
   }
@@ -146,11 +146,11 @@ class SpawnedBroker implements BrokerProcess {
     const request = this.#requests++;
     const response = deferred<string | undefined>();
     const timer = setTimeout(() => response.resolve(undefined), RESPONSE_TIMEOUT_MS);
-    this.#asked.set(request, (text) => response.resolve(text));
+    this.#pendingRequests.set(request, (text) => response.resolve(text));
     this.send({ order, request });
     const text = await response.promise;
     clearTimeout(timer);
-    this.#asked.delete(request);
+    this.#pendingRequests.delete(request);
     return text;
   }
 
@@ -173,9 +173,9 @@ class SpawnedBroker implements BrokerProcess {
       case 'ready':
         return this.#ready.resolve();
       case 'metrics':
-        return this.#asked.get(message.request)?.(message.page);
+        return this.#pendingRequests.get(message.request)?.(message.page);
       case 'answer':
-        return this.#asked.get(message.request)?.('');
+        return this.#pendingRequests.get(message.request)?.('');
       case 'failed':
         this.#failure = { reason: message.message, code: message.code };
     }

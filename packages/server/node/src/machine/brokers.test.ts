@@ -1,13 +1,13 @@
 import { SeededRandom, VirtualTime, deferred, silentLogger } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
 import type { Address } from '@barnabas/common/config';
-import type { BrokerProcess, ProcessEnd } from './broker-process.js';
+import type { BrokerProcess, ProcessExit } from './broker-process.js';
 import { MachineBrokers } from './brokers.js';
 
 class FakeProcess implements BrokerProcess {
   readonly #serves: Deferred<Address> = deferred<Address>();
   readonly #ready: Deferred<void> = deferred<void>();
-  readonly #ended: Deferred<ProcessEnd> = deferred<ProcessEnd>();
+  readonly #ended: Deferred<ProcessExit> = deferred<ProcessExit>();
   readonly serves = this.#serves.promise;
   readonly ready = this.#ready.promise;
   readonly ended = this.#ended.promise;

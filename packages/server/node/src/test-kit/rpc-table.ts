@@ -8,12 +8,12 @@
 import { internal, keda, otlp, v1 } from '@barnabas/protocol';
 import type { ServiceDefinition } from '@barnabas/rpc';
 
-export type Need = `${string} ${'TOPIC' | 'GROUP' | 'CLUSTER' | 'TRANSACTIONAL_ID'}`;
+export type Permission = `${string} ${'TOPIC' | 'GROUP' | 'CLUSTER' | 'TRANSACTIONAL_ID'}`;
 
 export interface Row {
   readonly request: object;
   /** Operation and type of resource, each of which must be allowed. Empty: any authenticated caller may do it. */
-  readonly needs: readonly Need[];
+  readonly needs: readonly Permission[];
   /** For calls that filter instead of rejecting: a name that the response omits if the permission is missing. */
   readonly lists?: string;
   /** Whether the call is served without credentials, because it is used to obtain them. */
@@ -25,7 +25,7 @@ interface Described {
   readonly methods: Readonly<Record<string, { readonly requestType: { create(base?: never): unknown } }>>;
 }
 type RowOf<M> = M extends { requestType: { create(base?: infer Request): unknown } }
-  ? readonly [request: Request, needs?: Need | readonly Need[], lists?: string]
+  ? readonly [request: Request, needs?: Permission | readonly Permission[], lists?: string]
   : never;
 
 type RowsOf<S extends Described> = { readonly [K in keyof S['methods']]: RowOf<S['methods'][K]> };
@@ -41,7 +41,7 @@ function special<S extends Described>(
   given: Partial<RowsOf<S>>,
 ): readonly (readonly [string, Row])[] {
   return Object.entries(given).map(([method, row]) => {
-    const [request, needs = [], lists] = row as readonly [unknown, (Need | readonly Need[])?, string?];
+    const [request, needs = [], lists] = row as readonly [unknown, (Permission | readonly Permission[])?, string?];
     const message = methods[method]?.requestType.create(request as never) as object;
     const isOpen = method === 'authenticate';
     const name = `${fullName}/${method}${what}`;

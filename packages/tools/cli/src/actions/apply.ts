@@ -81,7 +81,7 @@ async function run(context: CommandContext, flags: Flags, dryRun: boolean) {
 }
 
 const isChange = ({ result }: Outcome): boolean => result !== 'unchanged' && result !== 'failed';
-const SIGNS = { created: '+', changed: '~', deleted: '-', unchanged: '=', failed: '!' } as const;
+const CHANGE_SYMBOLS = { created: '+', changed: '~', deleted: '-', unchanged: '=', failed: '!' } as const;
 
 function show({ output, note }: CommandContext, outcome: Outcome, dryRun: boolean): void {
   const { kind, name, where, result, changes, notes, errors } = outcome;
@@ -91,7 +91,8 @@ function show({ output, note }: CommandContext, outcome: Outcome, dryRun: boolea
   for (const error of errors) note(`${label}: ${error.trim().replaceAll(/\s*\n\s*/g, '; ')}`);
   for (const one of notes) note(`${label}: ${one}`);
   const details = result === 'deleted' ? '' : changes.join('; ');
-  if (dryRun && isChange(outcome)) output.line(`${SIGNS[result]} ${title}${details === '' ? '' : `: ${details}`}`);
+  if (dryRun && isChange(outcome))
+    output.line(`${CHANGE_SYMBOLS[result]} ${title}${details === '' ? '' : `: ${details}`}`);
   else if (!dryRun && result !== 'failed') {
     output.line(`${title} ${result}${details === '' ? '' : `: ${details}`}`);
   }

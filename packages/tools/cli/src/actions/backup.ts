@@ -33,7 +33,7 @@ import { waitUntilDone } from './wait.js';
 const LINK = 'barnabas-backup';
 const POLL_INTERVAL_MS = 250;
 /** After this long without progress, the command fails with the link's first problem. */
-const STUCK_MS = 60_000;
+const STALL_TIMEOUT_MS = 60_000;
 
 interface CreateFlags extends KeysFlag {
   readonly users: boolean;
@@ -61,7 +61,7 @@ export const create: Action<CreateFlags> = async (context, [given = ''], flags) 
       link.forget();
       await node.close();
     }
-  }, LONG);
+  }, LONG_GRACE);
   await writeState(directory, keysFile, state);
   printSummary(context, state, `is backed up in ${directory}`);
   return undefined;
@@ -85,10 +85,10 @@ export const restore: Action<RestoreFlags> = async (context, [given = ''], flags
     const target = client.admin();
     // An interrupted restore can be resumed, because it leaves only mirror topics.
     const { topics: mirrors } = await target.describeMirrors();
-    const begun = new Set(
+    const startedTopics = new Set(
       mirrors.filter(({ link, state: now }) => link === LINK && now !== 'promoted').map(({ topic }) => topic),
     );
-    const existing = (await target.listTopics()).map(({ name }) => name).filter((name) => !begun.has(name));
+    const existing = (await target.listTopics()).map(({ name }) => name).filter((name) => !startedTopics.has(name));
     if (existing.length > 0) {
       throw new CliError(
         `A backup can only be restored into an empty cluster, but this cluster has topics: ${existing.join(', ')}`,
@@ -115,13 +115,13 @@ export const restore: Action<RestoreFlags> = async (context, [given = ''], flags
     } finally {
       await node.close();
     }
-  }, LONG);
+  }, LONG_GRACE);
   printSummary(context, state, 'is restored');
   return undefined;
 };
 
 /** After Ctrl-C, the command still shuts down its node gracefully. */
-const LONG = { graceMs: 60_000 };
+const LONG_GRACE = { graceMs: 60_000 };
 
 function assertBackupDirectory(directory: string): void {
   const isOther =
@@ -218,7 +218,8 @@ async function caughtUp(
     if (done > max) [max, movedAt] = [done, performance.now()];
     const state = { done: Math.min(done, total), total, text: 'records' };
     if (missing.length === 0 && topics.length === wanted.size) return { ...state, result: true };
-    if (performance.now() > movedAt + STUCK_MS) throw new CliError(`The copy has stalled: ${await problemOf(mirrors)}`);
+    if (performance.now() > movedAt + STALL_TIMEOUT_MS)
+      throw new CliError(`The copy has stalled: ${await problemOf(mirrors)}`);
     return state;
   };
   await waitUntilDone(context, poll, {

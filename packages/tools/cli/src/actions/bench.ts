@@ -76,7 +76,7 @@ interface ConsumeFlags extends TopicFlags {
 }
 
 /** A rebalance can delay a group's first record by this long. */
-const SILENCE_MS = 10_000;
+const IDLE_TIMEOUT_MS = 10_000;
 
 export const benchConsume: Action<ConsumeFlags> = async (context, _args, flags) => {
   const { topic, records, group, timeoutMs } = flags;
@@ -89,7 +89,7 @@ export const benchConsume: Action<ConsumeFlags> = async (context, _args, flags) 
     const { metrics, ...measured } = await withReports(flags.reportingIntervalMs, context.note, (progress) =>
       group === undefined
         ? measureConsume(consumer, { topic, partitions, records, stop, progress })
-        : measureGroupConsume(consumer, { topic, records, timeoutMs: timeoutMs ?? SILENCE_MS, stop, progress }),
+        : measureGroupConsume(consumer, { topic, records, timeoutMs: timeoutMs ?? IDLE_TIMEOUT_MS, stop, progress }),
     );
     return { ...measured, ...(flags.printMetrics === true && { metrics }) };
   });

@@ -50,9 +50,9 @@ test('brokers list prints the registered brokers', async () => {
 });
 
 test('decommission finishes when the broker is empty, and unregister requires it to be stopped', async () => {
-  let asked = 0;
+  let requested = 0;
   cli.cluster.intercept(({ method }) => {
-    if (method === 'DecommissionBroker' && ++asked === 3) empty(3);
+    if (method === 'DecommissionBroker' && ++requested === 3) empty(3);
     return undefined;
   });
   const { code, out, err } = await cli.run(['brokers', 'decommission', '3', '--interval-ms', '1'], {
@@ -60,7 +60,7 @@ test('decommission finishes when the broker is empty, and unregister requires it
   });
   expect([code, out]).toEqual([0, 'broker 3 is empty\n']);
   expect(err).toContain('barnabas brokers unregister 3');
-  expect(asked).toBe(3);
+  expect(requested).toBe(3);
   const running = await cli.run(['brokers', 'unregister', '3']);
   expect([running.code, running.err]).toEqual([1, 'barnabas: broker 3 runs: stop it first [INVALID_REQUEST]\n']);
   cli.cluster.stopBroker(3);
@@ -78,16 +78,16 @@ test('decommission prints one line for partitions of a topic that are stuck for 
 });
 
 test('decommission marks all given brokers before it waits for any of them', async () => {
-  const asked: unknown[] = [];
+  const requested: unknown[] = [];
   cli.cluster.intercept(({ method, message }) => {
-    if (method === 'DecommissionBroker') asked.push((message as { brokerId: number }).brokerId);
+    if (method === 'DecommissionBroker') requested.push((message as { brokerId: number }).brokerId);
     return undefined;
   });
   cli.place('t', 0, [1]);
   cli.place('t', 1, [1]);
   const { code, out } = await cli.run(['brokers', 'decommission', '2', '3']);
   expect([code, out]).toEqual([0, 'broker 2 is empty\nbroker 3 is empty\n']);
-  expect(asked.slice(0, 2)).toEqual([2, 3]);
+  expect(requested.slice(0, 2)).toEqual([2, 3]);
 });
 
 test('decommission supports --no-wait, --cancel and Ctrl-C', async () => {

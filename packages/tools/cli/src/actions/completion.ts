@@ -20,7 +20,7 @@ export const printScript: Action<object> = ({ output }, [shell = 'bash']) => {
 };
 
 /** Never fails: if the lookup does, no completions are offered. */
-export function wordsOf(program: Command): Action<object> {
+export function completionWords(program: Command): Action<object> {
   return async (context, words) => {
     const { candidates, wanted, bootstrap, profile } = complete(program, words);
     const lines = candidates.map(({ value, description }) => `${value}\t${description}`);
@@ -48,7 +48,7 @@ async function namesOf(
       ? context.bootstrap
       : targetOf({ bootstrap: [], bootstrapSource: 'default', profile, environment }).bootstrap;
   const place = bootstrap === undefined ? own : parseBootstrap(bootstrap);
-  return context.withClient((client) => asked(client, wanted), { bootstrap: place });
+  return context.withClient((client) => fetchNames(client, wanted), { bootstrap: place });
 }
 
 async function namesOfReference(): Promise<readonly string[]> {
@@ -57,7 +57,7 @@ async function namesOfReference(): Promise<readonly string[]> {
   return [...new Set(names)];
 }
 
-async function asked(client: BarnabasClient, wanted: 'topics' | 'groups' | 'brokers'): Promise<readonly string[]> {
+async function fetchNames(client: BarnabasClient, wanted: 'topics' | 'groups' | 'brokers'): Promise<readonly string[]> {
   const admin = client.admin();
   const options = { timeoutMs: LOOKUP_TIMEOUT_MS };
   if (wanted === 'topics') return (await listUserTopics(admin, options)).map(({ name }) => name);

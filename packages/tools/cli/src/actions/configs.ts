@@ -224,7 +224,7 @@ export const alterConfigs: Action<AlterFlags> = async (context, _args, flags) =>
       await client.admin().incrementalAlterConfigs(changes);
     })
     .catch(async (error: unknown) => {
-      throw resource.type === 'broker' ? await orReadOnly(error, own) : error;
+      throw resource.type === 'broker' ? await explainReadOnlyError(error, own) : error;
     });
   if (context.json) context.output.json({ resource, altered });
   else {
@@ -236,7 +236,7 @@ export const alterConfigs: Action<AlterFlags> = async (context, _args, flags) =>
 };
 
 /** Most broker keys are static. Report that, instead of suggesting a similar dynamic key. */
-async function orReadOnly(error: unknown, ops: readonly AlterConfigOp[]): Promise<unknown> {
+async function explainReadOnlyError(error: unknown, ops: readonly AlterConfigOp[]): Promise<unknown> {
   if (!hasCode(error, 'INVALID_CONFIG')) return error;
   const { brokerConfig } = await import('@barnabas/broker/config');
   const { message } = error as Error;

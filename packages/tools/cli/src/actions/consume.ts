@@ -12,7 +12,7 @@ import type {
 } from '@barnabas/client';
 import type { Action, CommandContext } from '../command-context.js';
 import type { DecodedRecords } from '../consume/decoded-records.js';
-import { Ending } from '../consume/stop-conditions.js';
+import { StopCondition } from '../consume/stop-conditions.js';
 import { filterOf } from '../consume/filter.js';
 import type { FilterFlags } from '../consume/filter.js';
 import { lastRecords } from '../consume/last-records.js';
@@ -75,7 +75,7 @@ export const consume: Action<ConsumeFlags> = async (context, args, flags) => {
       }
       const { isolationLevel, group: groupId = '', groupInstanceId = '' } = flags;
       const consumer = client.consumer({ isolationLevel, ...resetOf(flags), groupId, groupInstanceId, filter });
-      const ending = new Ending(context, () => consumer.wakeup(), flags.timeoutMs);
+      const ending = new StopCondition(context, () => consumer.wakeup(), flags.timeoutMs);
       try {
         const [only = ''] = args;
         // A pattern subscription also covers topics that are created later.
@@ -132,7 +132,7 @@ interface Reading {
   readonly subscribed: SubscribedTopics;
   readonly partitions: readonly PlacedPartition[];
   readonly flags: ConsumeFlags;
-  readonly ending: Ending;
+  readonly ending: StopCondition;
   /** Prints the records that the format has held back. */
   readonly flush: () => void;
 }

@@ -8,7 +8,7 @@ import { clusterFacts } from '../health/cluster-facts.js';
 import { isCritical, diagnose } from '../health/diagnose.js';
 import type { ClusterFacts, Finding } from '../health/diagnose.js';
 import { checkMachine, checkReachability, machineFacts, reach } from '../health/machine.js';
-import type { NodePlace } from '../health/machine.js';
+import type { NodeAddress } from '../health/machine.js';
 import { checkSecurity, securityFacts } from '../health/security.js';
 import { formatBytes } from '../text/quantities.js';
 
@@ -17,7 +17,7 @@ interface DoctorFlags {
 }
 
 /** The result of one check. */
-interface Examination {
+interface CheckResult {
   readonly name: string;
   /** Printed if there are no findings. */
   readonly okMessage: string;
@@ -27,27 +27,27 @@ interface Examination {
 export const doctor: Action<DoctorFlags> = async (context, _args, { dataDir }) => {
   const machine = await machineFacts(dataDir);
   const free = machine.disk === undefined ? '' : `${formatBytes(machine.disk.freeBytes)} free, `;
-  const examinations: Examination[] = [
+  const checkResults: CheckResult[] = [
     {
       name: 'machine',
       okMessage: `${free}${machine.openFiles ?? 'unknown'} open files`,
       findings: checkMachine(machine),
     },
   ];
-  const places = context.bootstrap.map((address): NodePlace => ({ name: 'the bootstrap address', address }));
-  examinations.push(await checkConnectivity(context, 'bootstrap', places));
+  const places = context.bootstrap.map((address): NodeAddress => ({ name: 'the bootstrap address', address }));
+  checkResults.push(await checkConnectivity(context, 'bootstrap', places));
   const facts = await factsOf(context);
   if (facts instanceof Error) {
     const advice = 'start a node with "barnabas start", or specify another address with --bootstrap host:port';
     const text = `cannot query the cluster: ${facts.message}`;
-    examinations.push({
+    checkResults.push({
       name: 'cluster',
       okMessage: '',
       findings: [{ check: 'cluster', severity: 'critical', text, advice, items: [] }],
     });
   } else {
     const brokers = facts.brokers.filter(({ fenced }) => !fenced);
-    examinations.push(
+    checkResults.push(
       await checkConnectivity(
         context,
         'brokers',
@@ -62,22 +62,22 @@ export const doctor: Action<DoctorFlags> = async (context, _args, { dataDir }) =
     );
     const security = await context.withClient(securityFacts);
     if (security?.requiresCredentials === true) {
-      examinations.push({
+      checkResults.push({
         name: 'security',
         okMessage: 'clients and metrics require credentials',
         findings: checkSecurity(security),
       });
     }
   }
-  report(context, examinations);
-  return examinations.every(({ findings }) => findings.length === 0) ? EXIT_OK : EXIT_FAILED;
+  report(context, checkResults);
+  return checkResults.every(({ findings }) => findings.length === 0) ? EXIT_OK : EXIT_FAILED;
 };
 
 async function checkConnectivity(
   { isTls }: CommandContext,
   name: string,
-  places: readonly NodePlace[],
-): Promise<Examination> {
+  places: readonly NodeAddress[],
+): Promise<CheckResult> {
   const nodes = await Promise.all(places.map((place) => reach(place, isTls)));
   const addresses = places.map(({ address }) => address).join(', ');
   return {
@@ -97,14 +97,14 @@ async function factsOf(context: CommandContext): Promise<ClusterFacts | Error> {
   }
 }
 
-function report({ json, output }: CommandContext, examinations: readonly Examination[]): void {
+function report({ json, output }: CommandContext, checkResults: readonly CheckResult[]): void {
   if (json) {
-    const findings = examinations.flatMap((one) => one.findings.map((finding) => ({ area: one.name, ...finding })));
+    const findings = checkResults.flatMap((one) => one.findings.map((finding) => ({ area: one.name, ...finding })));
     const verdict = findings.length === 0 ? 'healthy' : findings.some(isCritical) ? 'unhealthy' : 'degraded';
-    output.json({ verdict, examined: examinations.map(({ name }) => name), findings });
+    output.json({ verdict, examined: checkResults.map(({ name }) => name), findings });
     return;
   }
-  for (const { name, okMessage, findings } of examinations) {
+  for (const { name, okMessage, findings } of checkResults) {
     if (findings.length === 0) output.line(`ok: ${name}: ${okMessage}`);
     for (const { severity, text, advice } of findings) output.line(`${severity}: ${name}: ${text}\n  ${advice}`);
   }

@@ -17,7 +17,7 @@ export const explainGroups: Action<ExplainFlags> = async (context, args, flags) 
     const ids = await namedGroups(admin, args, flags);
     if (ids.length === 0) context.note('no groups found');
     const before = await admin.groupLag(ids);
-    const began = performance.now();
+    const startedAt = performance.now();
     // One sample is enough for a group that has no members or no lag.
     const behind = before
       .filter(({ members, partitions }) => members.length > 0 && totalsOf(partitions).lag > 0)
@@ -30,7 +30,7 @@ export const explainGroups: Action<ExplainFlags> = async (context, args, flags) 
     const now = new Map(
       (behind.length === 0 ? [] : await admin.groupLag(behind)).map((group) => [group.groupId, group]),
     );
-    const seconds = Math.max(1, performance.now() - began) / 1_000;
+    const seconds = Math.max(1, performance.now() - startedAt) / 1_000;
     before.forEach((first, index) => {
       const group = now.get(first.groupId) ?? first;
       const pace = paceOf(first, group, seconds);

@@ -91,13 +91,13 @@ export const resetOffsets: Action<ResetFlags> = async (context, args, flags) => 
     for (const warning of warnings) if (warning !== undefined) context.note(`warning: ${warning}`);
     const isSingleGroup = args.length === 1;
     if (flags.execute !== true) {
-      show(context, { plans, failures: [], isOfOne: isSingleGroup }, flags);
+      show(context, { plans, failures: [], isSingleGroup }, flags);
       for (const groupId of missing) context.note(`group ${groupId} does not exist; --execute would create it`);
       context.note('dry run: nothing was changed; add --execute to apply');
       return EXIT_OK;
     }
     const outcome = await execute(admin, plans);
-    show(context, { ...outcome, isOfOne: isSingleGroup }, flags);
+    show(context, { ...outcome, isSingleGroup }, flags);
     for (const { groupId, error } of outcome.failures) context.note(`group ${groupId} was not reset: ${error.message}`);
     const made = outcome.plans.filter(({ groupId }) => missing.includes(groupId));
     if (!context.json) {
@@ -223,9 +223,9 @@ export async function plan(
   const committedOf = (target: ResetTarget) => committed.get(nameOf(target))?.offset;
   /** Query only the leaders whose offsets are needed. A reset from a file needs none. */
   const listOffsets = async (spec: OffsetQuery['spec'], isSelected: (target: ResetTarget) => boolean) => {
-    const asked = targets.filter(isSelected);
-    const found = await admin.listOffsets(asked.map(({ topic, partition }) => ({ topic, partition, spec })));
-    return new Map(asked.map((target, index) => [target, found[index]?.offset ?? -1]));
+    const requested = targets.filter(isSelected);
+    const found = await admin.listOffsets(requested.map(({ topic, partition }) => ({ topic, partition, spec })));
+    return new Map(requested.map((target, index) => [target, found[index]?.offset ?? -1]));
   };
   const [starts, ends, found] = await Promise.all([
     listOffsets('earliest', ({ reset }) => needsStart(reset)),
@@ -253,7 +253,7 @@ export async function plan(
 
 function show(
   context: CommandContext,
-  { plans, failures, isOfOne: isSingleGroup }: Outcome & { readonly isOfOne: boolean },
+  { plans, failures, isSingleGroup }: Outcome & { readonly isSingleGroup: boolean },
   flags: ResetFlags,
 ): void {
   const all = plans.flatMap(({ groupId, offsets }) => offsets.map((one) => ({ groupId, ...one })));

@@ -35,7 +35,7 @@ export const watchGroups: Action<WatchFlags> = async (context, args, flags) => {
     const view = context.terminal.stdoutIsTerminal && !context.json ? screenView(context) : lineView(context);
     for (let looks = 1; ; looks++) {
       // Stopping the watch must not wait for a response, which can take a minute.
-      const groups = await unlessEnded(refresh(context, admin, args, flags, looks === 1), stop);
+      const groups = await unlessAborted(refresh(context, admin, args, flags, looks === 1), stop);
       if (groups !== undefined) view(groups);
       context.output.push();
       if (stop.aborted || looks === (flags.count ?? flags.looks)) return;
@@ -72,7 +72,7 @@ async function refresh(
 }
 
 /** Resolves to undefined once the signal is aborted. Leaks no listeners, since a watch may run for weeks. */
-async function unlessEnded<T>(work: Promise<T>, stop: AbortSignal): Promise<T | undefined> {
+async function unlessAborted<T>(work: Promise<T>, stop: AbortSignal): Promise<T | undefined> {
   let end = (): void => {};
   const ended = new Promise<undefined>((resolve) => {
     end = () => resolve(undefined);

@@ -47,8 +47,8 @@ interface DescribeFlags extends GroupsFlags {
 }
 
 export const describeGroups: Action<DescribeFlags> = async (context, args, flags) => {
-  const asked = [flags.members, flags.offsets, flags.state].filter((flag) => flag === true).length;
-  if (asked > 1) throw new UsageError('--offsets, --members and --state are mutually exclusive');
+  const requested = [flags.members, flags.offsets, flags.state].filter((flag) => flag === true).length;
+  if (requested > 1) throw new UsageError('--offsets, --members and --state are mutually exclusive');
   await context.withClient(async (client) => {
     const admin = client.admin();
     const ids = await namedGroups(admin, args, flags);

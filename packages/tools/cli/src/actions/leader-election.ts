@@ -58,15 +58,21 @@ async function outcomeOf(election: Promise<readonly ElectedLeader[]>) {
   }
 }
 
-const FORM = '{"partitions":[{"topic":"t","partition":0}]}';
+const FILE_EXAMPLE = '{"partitions":[{"topic":"t","partition":0}]}';
 const schema = z.object({
   partitions: z.array(z.object({ topic: z.string().min(1), partition: z.int().min(0) })).min(1),
 });
 
 async function selectionIn(context: CommandContext, file: string): Promise<readonly TopicSelection[]> {
-  const { text, where } = await readText(context, file, { what: 'the file', make: `The expected format is ${FORM}.` });
+  const { text, where } = await readText(context, file, {
+    what: 'the file',
+    make: `The expected format is ${FILE_EXAMPLE}.`,
+  });
   const invalidFile = (problem: string) =>
-    new CliError(`${where} is not a valid partition list: ${problem}. The expected format is ${FORM}.`, EXIT_USAGE);
+    new CliError(
+      `${where} is not a valid partition list: ${problem}. The expected format is ${FILE_EXAMPLE}.`,
+      EXIT_USAGE,
+    );
   const named = parseJson(text, schema, invalidFile).partitions;
   return [...new Set(named.map(({ topic }) => topic))].map((topic) => ({
     topic,

@@ -91,7 +91,7 @@ function createPoller(
   admin: Admin,
   { topic, partition, brokerId, logDir }: MoveTarget,
 ): () => Promise<PollResult<true>> {
-  let begun = false;
+  let hasStarted = false;
   return async () => {
     const [broker] = await admin.describeLogDirs({ brokers: [brokerId], topics: [topic] });
     if (broker?.error !== undefined) throw broker.error;
@@ -102,10 +102,10 @@ function createPoller(
     const done = copies.find(({ path }) => path === logDir)?.sizeBytes ?? 0;
     const hasArrived = copies.every(({ path, isFuture }) => path === logDir && !isFuture);
     const isCopied = copies.some(({ isFuture }) => isFuture);
-    if (begun && !hasArrived && !isCopied && done === 0) {
+    if (hasStarted && !hasArrived && !isCopied && done === 0) {
       throw new CliError(`The log was not moved. See the log output of broker ${brokerId} for the cause.`);
     }
-    begun ||= isCopied;
+    hasStarted ||= isCopied;
     const progress = { done: Math.min(done, total), total, text: `${formatBytes(done)} copied` };
     return hasArrived ? { ...progress, result: true } : progress;
   };

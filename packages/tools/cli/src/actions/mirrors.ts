@@ -157,10 +157,10 @@ export const reverse: Action<ConfirmFlags> = async (context, [link = '', ...name
   );
   const topics = await context.withClient(async (client) => {
     const admin = client.admin();
-    const before = cutsOf((await admin.describeMirrors()).topics);
+    const before = truncationsOf((await admin.describeMirrors()).topics);
     await admin.alterMirrors(link, 'follow', { topics: names });
     const followed = await waitUntilFollowed(context, admin, link, names);
-    return followed.map((topic) => withoutOldCuts(topic, before));
+    return followed.map((topic) => withoutOldTruncations(topic, before));
   });
   if (context.json) {
     context.output.json(topics);
@@ -177,12 +177,12 @@ export const reverse: Action<ConfirmFlags> = async (context, [link = '', ...name
 };
 
 /** The last truncation of each partition, by topic. */
-function cutsOf(topics: readonly MirrorTopicDescription[]): ReadonlyMap<string, readonly string[]> {
+function truncationsOf(topics: readonly MirrorTopicDescription[]): ReadonlyMap<string, readonly string[]> {
   return new Map(topics.map(({ topic, partitions }) => [topic, partitions.map(({ cut }) => JSON.stringify(cut))]));
 }
 
 /** Omits truncations from an earlier failback. */
-function withoutOldCuts(topic: DescribedTopic, before: ReturnType<typeof cutsOf>): DescribedTopic {
+function withoutOldTruncations(topic: DescribedTopic, before: ReturnType<typeof truncationsOf>): DescribedTopic {
   const old = before.get(topic.topic);
   const partitions = topic.partitions.map((partition, number) =>
     JSON.stringify(partition.cut) === old?.[number] ? { ...partition, cut: undefined } : partition,
@@ -220,9 +220,9 @@ interface DescribedTopic extends Omit<MirrorTopicDescription, 'partitions'> {
 
 async function described(admin: Admin, links: readonly string[]) {
   const mirrors = await admin.describeMirrors({ links });
-  const asked = mirrors.topics.filter(({ state }) => state !== 'promoted').map(({ topic }) => ({ topic }));
+  const requested = mirrors.topics.filter(({ state }) => state !== 'promoted').map(({ topic }) => ({ topic }));
   // An empty list would describe all topics.
-  const replicas = asked.length === 0 ? [] : await admin.describeReplicas({ topics: asked });
+  const replicas = requested.length === 0 ? [] : await admin.describeReplicas({ topics: requested });
   const progress = new Map(replicas.map((one) => [`${one.partition}/${one.topic}`, one.mirror]));
   const topics = mirrors.topics.map(
     (topic): DescribedTopic => ({

@@ -31,7 +31,7 @@ export const shell: Action<ShellFlags> = async (context, words, flags) => {
   }
   const isTyped = terminal.stdinIsTerminal === true;
   if (isTyped) context.note('type "help" to list the commands, or "ls" to start browsing');
-  return converse(context, tree, isTyped);
+  return runInteractive(context, tree, isTyped);
 };
 
 async function readMetadata({ directory, encryptionKeys }: ShellFlags): Promise<StoredMetadata> {
@@ -55,7 +55,7 @@ async function readMetadata({ directory, encryptionKeys }: ShellFlags): Promise<
 }
 
 /** Runs lines until end of input or "exit". For a script, the exit status reports whether every line succeeded. */
-async function converse(context: CommandContext, tree: MetadataShell, isTyped: boolean): Promise<number> {
+async function runInteractive(context: CommandContext, tree: MetadataShell, isTyped: boolean): Promise<number> {
   const { terminal, output } = context;
   const lines = createInterface({
     input: terminal.stdin,
@@ -74,7 +74,7 @@ async function converse(context: CommandContext, tree: MetadataShell, isTyped: b
       hasFailed = true;
       context.note(error.message);
     }
-    if (tree.isOver || terminal.interrupted.aborted || output.closed.aborted) break;
+    if (tree.isDone || terminal.interrupted.aborted || output.closed.aborted) break;
     if (isTyped) {
       await output.flush();
       lines.prompt();

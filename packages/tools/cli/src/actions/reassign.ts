@@ -10,8 +10,8 @@ import { writeFailure } from '@barnabas/common/text';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, EXIT_FAILED, EXIT_OK, UsageError } from '../errors.js';
 import { formatPlan, parsePlan } from '../reassign/plan-file.js';
-import { begin, isEqual, nameOf, placesOf, standings, unthrottle } from '../reassign/moves.js';
-import type { BeginOptions, PlanState, MoveStatus } from '../reassign/moves.js';
+import { begin, isEqual, nameOf, placesOf, moveStatuses, unthrottle } from '../reassign/moves.js';
+import type { StartMovesOptions, PlanState, MoveStatus } from '../reassign/moves.js';
 import { count } from '../text/quantities.js';
 import { readText } from '../text/read-file.js';
 import { waitUntilDone } from './wait.js';
@@ -62,7 +62,7 @@ export const generate: Action<GenerateFlags> = async (context, _args, flags) => 
   return undefined;
 };
 
-interface ExecuteFlags extends PlanFlags, WaitFlags, BeginOptions {}
+interface ExecuteFlags extends PlanFlags, WaitFlags, StartMovesOptions {}
 
 interface PlanFlags {
   readonly plan: string;
@@ -97,7 +97,7 @@ export const verify: Action<VerifyFlags> = async (context, _args, flags) => {
   return context.withClient(async (client) => {
     const admin = client.admin();
     if (flags.wait === true) return finish(context, admin, plan, flags);
-    return report(context, admin, await standings(admin, plan), flags);
+    return report(context, admin, await moveStatuses(admin, plan), flags);
   });
 };
 
@@ -150,16 +150,16 @@ export const list: Action<object> = async (context) => {
 // ---- plan progress
 
 async function report(context: CommandContext, admin: Admin, state: PlanState, flags: WaitFlags): Promise<number> {
-  const withStatus = (wanted: MoveStatus) => state.standings.filter((one) => one.state === wanted);
+  const withStatus = (wanted: MoveStatus) => state.moveStatuses.filter((one) => one.state === wanted);
   const isDone = withStatus('under way').length === 0;
   if (isDone && flags.preserveThrottles !== true) await unthrottle(admin, state.plan);
   if (context.json) {
-    const partitions = state.standings.map(({ topic, partition, replicas, current, state: standing }) => {
+    const partitions = state.moveStatuses.map(({ topic, partition, replicas, current, state: standing }) => {
       return { topic, partition, replicas, current, state: standing };
     });
     context.output.json({ complete: withStatus('complete').length === partitions.length, partitions });
   } else {
-    const rows = state.standings
+    const rows = state.moveStatuses
       .filter((one) => one.state !== 'complete')
       .map((one) => [one.topic, String(one.partition), one.replicas.join(','), one.current.join(','), one.state]);
     if (rows.length > 0) context.output.table(['topic', 'partition', 'wanted', 'replicas', 'state'], rows);
@@ -171,7 +171,7 @@ async function report(context: CommandContext, admin: Admin, state: PlanState, f
       `${count(stopped, 'partition')} neither matching the plan nor being reassigned; execute the plan again, or generate a new one`,
     );
   }
-  return withStatus('complete').length === state.standings.length ? EXIT_OK : EXIT_FAILED;
+  return withStatus('complete').length === state.moveStatuses.length ? EXIT_OK : EXIT_FAILED;
 }
 
 async function finish(
@@ -181,8 +181,8 @@ async function finish(
   flags: WaitFlags,
 ): Promise<number> {
   const poll = async (): Promise<PollResult<PlanState>> => {
-    const state = await standings(admin, plan);
-    const busy = state.standings.filter((one) => one.state === 'under way').length;
+    const state = await moveStatuses(admin, plan);
+    const busy = state.moveStatuses.filter((one) => one.state === 'under way').length;
     const progress = { done: plan.length - busy, total: plan.length, text: `${count(busy, 'partition')} moving` };
     return busy === 0 ? { ...progress, result: state } : progress;
   };

@@ -12,7 +12,7 @@ import { writeFailure } from '@barnabas/common/text';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, EXIT_FAILED, EXIT_INTERRUPTED, EXIT_OK } from '../errors.js';
 import { formatPlan } from '../reassign/plan-file.js';
-import { begin, standings, unthrottle } from '../reassign/moves.js';
+import { begin, moveStatuses, unthrottle } from '../reassign/moves.js';
 import { balance } from '../rebalance/balancer.js';
 import type { Balance, Load } from '../rebalance/balancer.js';
 import { measureLoads } from '../rebalance/partition-loads.js';
@@ -126,13 +126,13 @@ async function executeMoves(
     const portion = changes.slice(at, at + atOnce);
     await begin(admin, portion, { throttle, allowHealing: true });
     const poll = async (): Promise<PollResult<number>> => {
-      const states = (await standings(admin, portion)).standings.map(({ state }) => state);
+      const states = (await moveStatuses(admin, portion)).moveStatuses.map(({ state }) => state);
       const moving = states.filter((state) => state === 'under way').length;
       const progress = { done: at + portion.length - moving, total: changes.length, text: `${moving} moving` };
       return moving > 0 ? progress : { ...progress, result: states.filter((state) => state === 'complete').length };
     };
-    const begun = `The reassignment of ${count(portion.length, 'partition')} continues`;
-    const interrupted = `Interrupted. ${begun}, and no more will start. To revert it, run "barnabas reassign cancel --all".`;
+    const interruptedMessage = `The reassignment of ${count(portion.length, 'partition')} continues`;
+    const interrupted = `Interrupted. ${interruptedMessage}, and no more will start. To revert it, run "barnabas reassign cancel --all".`;
     done += await waitUntilDone(context, poll, { intervalMs, interrupted });
     if (throttle !== undefined) await unthrottle(admin, portion);
     await electPreferred(admin, portion);

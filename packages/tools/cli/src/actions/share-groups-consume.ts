@@ -6,7 +6,7 @@
 import { QueueConsumer } from '@barnabas/client';
 import type { AcknowledgeType, QueueRecord } from '@barnabas/client';
 import type { Action } from '../command-context.js';
-import { Ending } from '../consume/stop-conditions.js';
+import { StopCondition } from '../consume/stop-conditions.js';
 import { recordOutput } from '../consume/record-output.js';
 import type { OutputFlags } from '../consume/record-output.js';
 import { EXIT_INTERRUPTED, EXIT_OK, hasCode } from '../errors.js';
@@ -43,7 +43,7 @@ export const consumeShareGroup: Action<ConsumeFlags> = async (context, [groupId 
         allowAutoTopicCreation: false,
         onClosed: () => undefined,
       });
-      const ending = new Ending(context, () => void consumer.close(GRACE_MS / 2), flags.timeoutMs);
+      const ending = new StopCondition(context, () => void consumer.close(GRACE_MS / 2), flags.timeoutMs);
       const acknowledge = async (record: QueueRecord): Promise<void> => {
         try {
           await consumer.acknowledge(record, type, reject ? 'rejected with barnabas share-groups consume' : '');

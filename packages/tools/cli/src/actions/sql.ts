@@ -26,7 +26,7 @@ export const sql: Action<SqlFlags> = async (context, words, flags) => {
   if (file !== undefined && words.length > 0) throw new UsageError('Specify either a statement or a file, not both');
   return context.withClient(async (client) => {
     if (words.length === 0 && file === undefined && terminal.stdinIsTerminal === true) {
-      return converse(context, client, flags);
+      return runInteractive(context, client, flags);
     }
     const given = words.length > 0 ? words.join(' ') : await statementsOf(context, file ?? '-');
     await run(context, client, given, flags);
@@ -57,7 +57,7 @@ async function run(
   const rows = client.sql(text, {
     fromBeginning,
     onColumns: (columns) => view.begin(columns),
-    onMessage: (message) => view.say(message),
+    onMessage: (message) => view.printMessage(message),
     onDeleted: (key) => view.gone(key),
   });
   const stop = (): void => void rows.return();
@@ -83,7 +83,7 @@ async function run(
 }
 
 /** Runs the interactive prompt. A statement can span several lines, and ends with a semicolon. */
-async function converse(context: CommandContext, client: BarnabasClient, flags: SqlFlags): Promise<number> {
+async function runInteractive(context: CommandContext, client: BarnabasClient, flags: SqlFlags): Promise<number> {
   const { terminal, output } = context;
   const lines = createInterface({ input: terminal.stdin, output: terminal.stdout, prompt: PROMPT, historySize: 1_000 });
   context.note(
@@ -149,7 +149,7 @@ class CsvView {
     this.context.note(`deleted: ${plain(stringifyJson(key))}`);
   }
 
-  say(message: string): void {
+  printMessage(message: string): void {
     this.context.note(plain(message));
   }
 
@@ -193,7 +193,7 @@ class RowView {
   }
 
   /** Ends the preceding result and prints a message. */
-  say(message: string): void {
+  printMessage(message: string): void {
     this.end();
     if (this.context.json) this.context.output.json({ message });
     else this.context.output.line(plain(message));

@@ -23,7 +23,7 @@ interface StartFlags extends NodeFlags {
 }
 
 /** If `barnabas up` was killed, its controllers stop at the same time, so a broker must not wait for them. */
-const GRACE_OF_ORPHANS_MS = 2_000;
+const ORPHAN_GRACE_MS = 2_000;
 
 export const start: Action<StartFlags> = async (context, _args, flags) => {
   noteNodeRetention(context, flags.set);
@@ -31,7 +31,7 @@ export const start: Action<StartFlags> = async (context, _args, flags) => {
   const logLevel = new NodeLogLevel(flags.logLevel ?? (terminal.stderrIsTerminal ? 'warn' : 'info'));
   const logger = commandLogger(terminal, () => logLevel.now);
   const { graceMs, drainMs } = flags;
-  const graceFor = (reason: StopReason) => (reason === 'orphaned' ? Math.min(graceMs, GRACE_OF_ORPHANS_MS) : graceMs);
+  const graceFor = (reason: StopReason) => (reason === 'orphaned' ? Math.min(graceMs, ORPHAN_GRACE_MS) : graceMs);
   const roles = chooseRoles(flags.role ?? []);
   return await runNode({
     node: { roles, dataDir: flags.dataDir, layers: layersOf(flags, terminal.environment), logger, logLevel },

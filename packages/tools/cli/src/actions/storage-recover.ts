@@ -73,14 +73,21 @@ async function recover(context: CommandContext, directory: DataDirectory, flags:
     );
   }
   const endpoint = voters.find(({ id }) => id === nodeId)?.endpoint ?? endpointOf(controller);
-  const keepAs = existsSync(log)
+  const backupPath = existsSync(log)
     ? log + BACKUP_SUFFIX + new Date(nowMs).toISOString().replaceAll(/[-:.]/g, '')
     : undefined;
   const withoutCopy = [...image.brokers.values()]
     .map(({ id }) => id)
     .filter((id) => !found.brokers.has(id))
     .sort((a, b) => a - b);
-  const plan = { clusterId: image.clusterId, nodeId, endpoint, source: recovered.newest.name, keepAs, withoutCopy };
+  const plan = {
+    clusterId: image.clusterId,
+    nodeId,
+    endpoint,
+    source: recovered.newest.name,
+    keepAs: backupPath,
+    withoutCopy,
+  };
   if (!context.json) show(context, found, recovered, plan, flags);
   if (flags.dryRun !== true) {
     if (flags.yes !== true && !needsConfirmation(context, flags))
@@ -90,7 +97,7 @@ async function recover(context: CommandContext, directory: DataDirectory, flags:
     await writeNewQuorum({
       store: storesWith(keysFile),
       directory: log,
-      keepAs,
+      keepAs: backupPath,
       nodeId,
       endpoint,
       image,

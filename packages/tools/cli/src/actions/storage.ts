@@ -101,9 +101,11 @@ async function firstUsersOf(
   }
   const twice = named.find((one, at) => named.findIndex((two) => isSame(one, two)) !== at);
   if (twice !== undefined) throw new UsageError(`User ${twice.name} has two passwords for ${twice.mechanism}`);
-  const asked = [...new Set(named.filter(({ password }) => password === undefined).map(({ name }) => name))];
-  const typed = asked.length === 0 ? [] : await passwordsFrom(context, asked);
-  return Promise.all(named.map((user) => toFirstUser(user, user.password ?? typed[asked.indexOf(user.name)] ?? '')));
+  const requested = [...new Set(named.filter(({ password }) => password === undefined).map(({ name }) => name))];
+  const typed = requested.length === 0 ? [] : await passwordsFrom(context, requested);
+  return Promise.all(
+    named.map((user) => toFirstUser(user, user.password ?? typed[requested.indexOf(user.name)] ?? '')),
+  );
 }
 
 const isSame = (one: NamedUser, two: NamedUser): boolean => one.name === two.name && one.mechanism === two.mechanism;
@@ -188,12 +190,12 @@ export const acceptLoss: Action<DirectoryFlags> = async (context, _args, flags) 
   if (!existsSync(log)) throw new CliError(`${path.resolve(dataDir)} does not contain a controller's metadata log`);
   const directory = openDataDirectory(dataDir);
   try {
-    const keptAs = `${log}.damaged-${Date.now()}`;
-    const { lastIndex, dropped } = await acceptControllerLoss(storesWith(flags.encryptionKeys), log, keptAs);
-    if (context.json) context.output.json({ directory: log, lastIndex, dropped, keptAs });
+    const backupPath = `${log}.damaged-${Date.now()}`;
+    const { lastIndex, dropped } = await acceptControllerLoss(storesWith(flags.encryptionKeys), log, backupPath);
+    if (context.json) context.output.json({ directory: log, lastIndex, dropped, keptAs: backupPath });
     else {
       context.output.line(
-        `the metadata log now ends at entry ${lastIndex}; later entries discarded: ${dropped}. The damaged log is kept in ${keptAs}. Restart the brokers too: they set aside the logs of topics that are no longer in the metadata.`,
+        `the metadata log now ends at entry ${lastIndex}; later entries discarded: ${dropped}. The damaged log is kept in ${backupPath}. Restart the brokers too: they set aside the logs of topics that are no longer in the metadata.`,
       );
     }
     return undefined;

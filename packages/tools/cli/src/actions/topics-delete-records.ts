@@ -22,7 +22,7 @@ interface DeleteRecordsFlags extends ConfirmFlags {
   readonly dryRun?: boolean;
 }
 
-interface Cut extends TopicPartition {
+interface Deletion extends TopicPartition {
   readonly from: number;
   readonly to: number;
 }
@@ -84,7 +84,7 @@ async function fromArguments(
 }
 
 /** Checks the offsets against the logs, so that one out of range is reported before anything is deleted. */
-async function checked(admin: Admin, wanted: readonly RecordsToDelete[]): Promise<readonly Cut[]> {
+async function checked(admin: Admin, wanted: readonly RecordsToDelete[]): Promise<readonly Deletion[]> {
   const listOffsets = (spec: 'earliest' | 'latest') =>
     admin.listOffsets(wanted.map(({ topic, partition }) => ({ topic, partition, spec })));
   const [startOffsets, ends] = await Promise.all([listOffsets('earliest'), listOffsets('latest')]);
@@ -102,7 +102,7 @@ async function checked(admin: Admin, wanted: readonly RecordsToDelete[]): Promis
   });
 }
 
-function report({ json, output, note }: CommandContext, cuts: readonly Cut[], isDone: boolean): void {
+function report({ json, output, note }: CommandContext, cuts: readonly Deletion[], isDone: boolean): void {
   if (json) {
     const partitions = cuts.map(({ topic, partition, from, to }) => ({
       topic,

@@ -60,11 +60,11 @@ export const verifyReplicas: Action<VerifyFlags> = async (context, names, flags)
 
 async function verifyAll(
   admin: Admin,
-  asked: readonly RequestedPartition[],
+  requested: readonly RequestedPartition[],
   flags: VerifyFlags,
 ): Promise<readonly Verified[]> {
   const verified: Verified[] = [];
-  const waiting = asked.entries();
+  const waiting = requested.entries();
   const work = async () => {
     for (const [index, one] of waiting) verified[index] = await verify(admin, one, flags);
   };
@@ -72,8 +72,12 @@ async function verifyAll(
   return verified;
 }
 
-async function verify(admin: Admin, asked: RequestedPartition, { since, timeoutMs }: VerifyFlags): Promise<Verified> {
-  const { topic, topicId, partition, leader } = asked;
+async function verify(
+  admin: Admin,
+  requested: RequestedPartition,
+  { since, timeoutMs }: VerifyFlags,
+): Promise<Verified> {
+  const { topic, topicId, partition, leader } = requested;
   const place = { topic, partition };
   for (let attempt = 1; ; attempt++) {
     let range = { fromOffset: -1, endOffset: -1 };
@@ -87,7 +91,7 @@ async function verify(admin: Admin, asked: RequestedPartition, { since, timeoutM
       const latestOffset = async (): Promise<number> =>
         (await admin.listOffsets(questions.slice(1), { timeoutMs }))[0]?.offset ?? 0;
       const replicas = await verifyPartition(
-        { ...asked, ...range, latestOffset, isLastAttempt: attempt === ATTEMPTS },
+        { ...requested, ...range, latestOffset, isLastAttempt: attempt === ATTEMPTS },
         (brokerId, offset) => admin.readReplica({ ...place, topicId, brokerId, offset }, { idleMs: timeoutMs }),
       );
       return { ...place, leader, ...range, replicas };

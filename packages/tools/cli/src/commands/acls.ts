@@ -14,7 +14,7 @@ function principal(text: string): string {
 const gatherPrincipals = (text: string, before: readonly string[] | undefined) => gather(principal(text), before);
 
 /** Adds the options that specify an ACL's resource. */
-function aboutResource(command: Command): Command {
+function addResourceOptions(command: Command): Command {
   return command
     .option('--topic <name>', 'a topic, or * for all')
     .option('--group <id>', 'a group, or * for all')
@@ -23,7 +23,7 @@ function aboutResource(command: Command): Command {
 }
 
 /** Adds repeatable resource options, as in kafka-acls. */
-function aboutResources(command: Command): Command {
+function addResourcesOptions(command: Command): Command {
   return command
     .option('--topic <name>', 'a topic, or * for all', gather)
     .option('--group <id>', 'a group, or * for all', gather)
@@ -31,8 +31,8 @@ function aboutResources(command: Command): Command {
     .option('--cluster', 'the cluster itself');
 }
 
-function aboutRules(command: Command): Command {
-  return aboutResources(command)
+function addAclOptions(command: Command): Command {
+  return addResourcesOptions(command)
     .requiredOption(
       '--principal <principal>',
       'the principal: User:name, User:* for everyone, Group:name, or Tenant:name',
@@ -56,14 +56,14 @@ function aboutRules(command: Command): Command {
 
 export function addAclsCommands(program: Command, run: Run): void {
   const acls = program.command('acls').description('manage access control lists (ACLs)');
-  aboutResources(acls.command('list'))
+  addResourcesOptions(acls.command('list'))
     .description('list all ACLs, or those that match a topic, group or transactional id by name or prefix')
     .option('--principal <principal>', 'only ACLs of this principal, such as User:name', gatherPrincipals)
     .action(run(async () => (await actions()).list));
-  aboutRules(acls.command('add'))
+  addAclOptions(acls.command('add'))
     .description('add ACLs; deny takes precedence over allow')
     .action(run(async () => (await actions()).add));
-  aboutRules(acls.command('remove'))
+  addAclOptions(acls.command('remove'))
     .description('remove ACLs that were added with the same options')
     .addOption(
       new Option(
@@ -74,7 +74,7 @@ export function addAclsCommands(program: Command, run: Run): void {
         .conflicts(['operation', 'producer', 'consumer']),
     )
     .action(run(async () => (await actions()).remove));
-  aboutResource(acls.command('explain'))
+  addResourceOptions(acls.command('explain'))
     .description('show whether a principal may perform an operation, and which ACL decides')
     .requiredOption('--principal <principal>', 'the principal: User:name', principal)
     .requiredOption('--operation <name>', 'the operation: read, write, …')

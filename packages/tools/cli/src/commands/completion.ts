@@ -22,5 +22,5 @@ fish:  barnabas completion fish > ~/.config/fish/completions/barnabas.fish`,
   program
     .command('completion-words', { hidden: true })
     .argument('[word...]')
-    .action(run(async () => (await actions()).wordsOf(program)));
+    .action(run(async () => (await actions()).completionWords(program)));
 }

@@ -13,12 +13,12 @@ const variablesOf = (command: Command): string[] => [
 
 test('--set and --config accept values with units, and --config also accepts a file', async () => {
   let flags: object = {};
-  const asked =
+  const requested =
     () =>
     async (...parsed: unknown[]) => {
       flags = (parsed.at(-1) as Command).opts();
     };
-  const parser = createProgram({ version: '0', run: asked, writeOut() {}, writeError() {}, json: false });
+  const parser = createProgram({ version: '0', run: requested, writeOut() {}, writeError() {}, json: false });
   const argv = ['--config', 'node.yaml', '--set', 'log.retention.ms=7d', '--config', 'log.segment.bytes=64MiB'];
   await parser.parseAsync(['start', ...argv], { from: 'user' });
   expect(flags).toMatchObject({ config: 'node.yaml', set: ['log.retention.ms=7d', 'log.segment.bytes=64MiB'] });

@@ -14,7 +14,7 @@ export function unknownKeys(given: readonly string[], known: readonly string[]):
  * Prefixes of keys that configure clients, converters, providers, certificates and topics rather than the worker
  * itself.
  */
-const OPEN_TO_WORKERS =
+const UNCHECKED_WORKER_KEYS =
   /^((producer|consumer|admin|(key|value|header)\.converter|config\.providers|listeners\.https|(config|offset|status)\.storage|ssl|sasl)\.|security\.protocol$)/;
 
 /** Kafka Connect worker keys for things that Barnabas workers handle automatically. */
@@ -30,10 +30,12 @@ const MISSING =
  */
 export function unknownWorkerKeys(given: readonly string[]): readonly string[] {
   const known = WORKER_KEYS.map(({ name }) => name);
-  const needless = given.filter((key) => IGNORED_KEYS.test(key));
-  const others = given.filter((key) => !known.includes(key) && !OPEN_TO_WORKERS.test(key) && !IGNORED_KEYS.test(key));
+  const ignored = given.filter((key) => IGNORED_KEYS.test(key));
+  const others = given.filter(
+    (key) => !known.includes(key) && !UNCHECKED_WORKER_KEYS.test(key) && !IGNORED_KEYS.test(key),
+  );
   return [
-    ...(needless.length === 0 ? [] : [`these keys are not needed in Barnabas: ${needless.join(', ')}`]),
+    ...(ignored.length === 0 ? [] : [`these keys are not needed in Barnabas: ${ignored.join(', ')}`]),
     ...others.map((key) =>
       MISSING.test(key) ? `${key} is not supported and has no effect` : unknownKey(key, known).text,
     ),

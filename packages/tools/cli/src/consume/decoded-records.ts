@@ -5,7 +5,7 @@ import { BarnabasError, stringifyJson } from '@barnabas/protocol';
 import { headerOf, SchemaSerde } from '@barnabas/schemas';
 import type { SchemaReader } from '@barnabas/schemas';
 import { CliError } from '../errors.js';
-import type { Place, PrintedRecord, RecordWriter } from '../text/record-format.js';
+import type { RecordPosition, PrintedRecord, RecordWriter } from '../text/record-format.js';
 
 type Keyed = Pick<PrintedRecord, 'key' | 'value'>;
 
@@ -47,7 +47,7 @@ export class DecodedRecords {
 
   readonly write: RecordWriter = (record, sink, place) => this.inner(this.decode(record, place), sink, place);
 
-  decode(record: PrintedRecord, place: Place): PrintedRecord {
+  decode(record: PrintedRecord, place: RecordPosition): PrintedRecord {
     const decodeState = stateRecordDecoder(place.topic);
     if (decodeState !== undefined && record.key !== null) {
       const { offset, timestamp, headers } = record;

@@ -3,11 +3,11 @@ import type { BarnabasClient, Consumer, ConsumerBatch, TopicPartition } from '@b
 import type { CommandContext } from '../command-context.js';
 import { CliError } from '../errors.js';
 import { startProgressBar } from '../terminal/progress-bar.js';
-import { Ending } from './stop-conditions.js';
+import { StopCondition } from './stop-conditions.js';
 import { batchesToEnds } from './read-to-end.js';
 import type { PlacedPartition } from './start-position.js';
 
-export interface WholeRead {
+export interface PartitionScan {
   readonly isolationLevel: 'read_uncommitted' | 'read_committed';
   /** Epoch milliseconds, or undefined to read everything. */
   readonly since: number | undefined;
@@ -20,7 +20,7 @@ export async function readWhole(
   context: CommandContext,
   client: BarnabasClient,
   partitions: readonly PlacedPartition[],
-  { isolationLevel, since, progress }: WholeRead,
+  { isolationLevel, since, progress }: PartitionScan,
   take: (batch: ConsumerBatch) => Promise<boolean>,
 ): Promise<number> {
   const dead = partitions.find(({ hasLeader }) => !hasLeader);
@@ -29,7 +29,7 @@ export async function readWhole(
     throw new CliError(text, undefined, 'LEADER_NOT_AVAILABLE');
   }
   const consumer = client.consumer({ isolationLevel, autoOffsetReset: 'earliest' });
-  const ending = new Ending(context, () => consumer.wakeup(), undefined);
+  const ending = new StopCondition(context, () => consumer.wakeup(), undefined);
   const bar = await startProgressBar(context.terminal);
   let records = 0;
   try {

@@ -35,13 +35,13 @@ export async function partitionsOf(
   args: readonly string[],
   wanted: readonly number[] | undefined,
 ): Promise<readonly PlacedPartition[]> {
-  const asked = args.map(parseTopic);
-  const names = [...new Set(asked.map(({ topic }) => topic))];
+  const requested = args.map(parseTopic);
+  const names = [...new Set(requested.map(({ topic }) => topic))];
   const described = new Map(
     (await client.admin().describeTopics(names)).map((topic) => [topic.name, topic.partitions]),
   );
   const found = new Map<string, PlacedPartition>();
-  for (const { topic, numbers } of asked) {
+  for (const { topic, numbers } of requested) {
     const all = described.get(topic) ?? [];
     for (const partition of numbers ?? wanted ?? all.keys()) {
       const existing = all[partition];

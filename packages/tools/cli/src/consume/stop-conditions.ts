@@ -4,7 +4,7 @@
  */
 import type { CommandContext } from '../command-context.js';
 
-export class Ending {
+export class StopCondition {
   readonly #signals: readonly AbortSignal[];
   #timer: NodeJS.Timeout | undefined;
 

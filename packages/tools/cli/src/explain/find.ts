@@ -21,23 +21,23 @@ export interface Found {
 export const NO_MATCHES: Found = { isExact: false, matches: [], longer: [] };
 
 /** Matches whole names first, then falls back to partial names, and finally to words in the description. */
-export function find(sections: readonly Section[], asked: string): Found {
-  const jmxNames = namesInJmx(asked.trim());
+export function find(sections: readonly Section[], requested: string): Found {
+  const jmxNames = namesInJmx(requested.trim());
   if (jmxNames.length > 0) return findMetric(sections, jmxNames);
-  const wanted = spellingsOf(asked);
+  const wanted = spellingsOf(requested);
   const exact = sections.flatMap((section): Match[] => {
     const isWhole = namesOf(section).some((name) => wanted.has(plain(name)) || wanted.has(`${plain(name)}s`));
     const entries = section.entries.filter((entry) => namesOf(entry).some((name) => wanted.has(plain(name))));
     if (isWhole) return [{ section, isWhole, entries: section.entries }];
     return entries.length > 0 ? [{ section, isWhole, entries }] : [];
   });
-  const part = plain(asked);
+  const part = plain(requested);
   if (exact.length > 0)
     return { isExact: true, matches: exact, longer: part.includes('.') ? longer(sections, part) : [] };
   if (part === '') return NO_MATCHES;
   const byName = some(sections, (entry) => namesOf(entry).some((name) => plain(name).includes(part)), part);
   if (byName.length > 0) return { ...NO_MATCHES, matches: byName };
-  const text = asked.toLowerCase();
+  const text = requested.toLowerCase();
   return { ...NO_MATCHES, matches: some(sections, ({ meaning }) => meaning.toLowerCase().includes(text)) };
 }
 
@@ -79,8 +79,8 @@ const plain = (name: string): string =>
     .replaceAll(/[._\s-]+/g, '.');
 
 /** Variants of a name without the prefixes and suffixes that it may have been copied with. */
-function spellingsOf(asked: string): ReadonlySet<string> {
-  const name = asked.trim();
+function spellingsOf(requested: string): ReadonlySet<string> {
+  const name = requested.trim();
   const [, variable = name] = /^BARNABAS_([A-Z0-9_]+)$/.exec(name) ?? [];
   const [, unprefixedName = name] = /^listener\.name\.\w+\.(.+)$/i.exec(name) ?? [];
   // Strip a series' labels and a histogram's suffix.

@@ -5,7 +5,7 @@
 import type { OptionEntry, Section } from './entries.js';
 import { OPTIONS } from './option-list.js';
 
-const ABOUT: Readonly<Record<string, string>> = {
+const DESCRIPTIONS: Readonly<Record<string, string>> = {
   'client-options': 'Options of the TypeScript client: new BarnabasClient({ … }).',
   'producer-options': 'Producer options: client.producer({ … }).',
   'consumer-options': 'Consumer options: client.consumer({ … }).',
@@ -18,7 +18,7 @@ export function optionSections(): readonly Section[] {
   const rows = OPTIONS.trim()
     .split('\n')
     .map((line) => line.split('|'));
-  return Object.entries(ABOUT).map(([section, about]) => ({
+  return Object.entries(DESCRIPTIONS).map(([section, about]) => ({
     name: section,
     chapter: 'Library options',
     about,

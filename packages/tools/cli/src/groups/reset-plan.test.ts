@@ -24,21 +24,25 @@ const nearest = (wanted: number, { logStartOffset, logEndOffset }: PartitionFact
 
 test('every reset except --to-current is clamped to the log, with a warning if it was out of range', () => {
   fc.assert(
-    fc.property(reset, facts, (asked, at) => {
-      const planned = planOffset(asked, at);
+    fc.property(reset, facts, (requested, at) => {
+      const planned = planOffset(requested, at);
       if (planned === undefined) {
-        expect([asked.to, at.committed]).toEqual(['shift', undefined]);
+        expect([requested.to, at.committed]).toEqual(['shift', undefined]);
         return;
       }
       expect(planned).toMatchObject({ topic: 't', partition: 3, committed: at.committed });
-      if (asked.to === 'current' && at.committed !== undefined) {
+      if (requested.to === 'current' && at.committed !== undefined) {
         expect(planned).toMatchObject({ offset: at.committed, warning: undefined });
         return;
       }
       expect(planned.offset).toBeGreaterThanOrEqual(at.logStartOffset);
       expect(planned.offset).toBeLessThanOrEqual(at.logEndOffset);
       const wanted =
-        asked.to === 'offset' ? asked.offset : asked.to === 'shift' ? (at.committed ?? 0) + asked.by : undefined;
+        requested.to === 'offset'
+          ? requested.offset
+          : requested.to === 'shift'
+            ? (at.committed ?? 0) + requested.by
+            : undefined;
       if (wanted === undefined) return;
       expect(planned.offset).toBe(nearest(wanted, at));
       expect(planned.warning === undefined).toBe(planned.offset === wanted);
@@ -73,8 +77,8 @@ test.each<[Reset, Partial<PartitionFacts>, number | undefined, string | undefine
   [{ to: 'shift', by: -1 }, { committed: 12 }, 11, undefined],
   [{ to: 'shift', by: -5 }, { committed: 12 }, 10, 'offset 7 is before the start of t-0; using 10'],
   [{ to: 'shift', by: 1 }, {}, undefined, undefined],
-])('plans the offset for the reset %j with partition state %j', (asked, given, expected, warning) => {
+])('plans the offset for the reset %j with partition state %j', (requested, given, expected, warning) => {
   const at = { topic: 't', partition: 0, committed: undefined, logStartOffset: 10, logEndOffset: 20, ...given };
-  const planned = planOffset(asked, at);
+  const planned = planOffset(requested, at);
   expect([planned?.offset, planned?.warning]).toEqual([expected, warning]);
 });

@@ -10,13 +10,13 @@ import { formatBytes } from '../text/quantities.js';
 import type { Finding } from './diagnose.js';
 
 /** A node to probe, with its display name. */
-export interface NodePlace {
+export interface NodeAddress {
   /** `broker 1`, for example. */
   readonly name: string;
   readonly address: string;
 }
 
-export interface ReachedNode extends NodePlace {
+export interface ReachedNode extends NodeAddress {
   /** Why the node is unreachable from this machine, or undefined if it is reachable. */
   readonly problem: 'name' | 'connection' | undefined;
   /** A system error code. */
@@ -28,7 +28,7 @@ export interface ReachedNode extends NodePlace {
 }
 
 /** With TLS, fetches the node's certificate instead of reading its clock. */
-export async function reach(place: NodePlace, isTls = false): Promise<ReachedNode> {
+export async function reach(place: NodeAddress, isTls = false): Promise<ReachedNode> {
   const host = place.address.slice(0, place.address.lastIndexOf(':')).replace(/^\[(.*)\]$/, '$1');
   const failed = (problem: 'name' | 'connection', error: unknown): ReachedNode => {
     const { code = 'failed' } = error as NodeJS.ErrnoException;

@@ -60,7 +60,7 @@ test.each([
   ['find -name', '-name must come last'],
 ])('rejects the command %s', (line, why) => {
   expect(() => run(line)).toThrow(why);
-  expect(shell.isOver).toBe(false);
+  expect(shell.isDone).toBe(false);
 });
 
 test('Tab completes commands and paths', () => {
@@ -75,5 +75,5 @@ test('ignores an empty line, lists every command on help, and quits on exit', ()
   expect(run('  ')).toEqual([]);
   expect(run('help').join('\n')).toMatch(/^ls .*\n(.*\n)*exit /);
   run('exit');
-  expect(shell.isOver).toBe(true);
+  expect(shell.isDone).toBe(true);
 });

@@ -37,7 +37,7 @@ export class MetadataShell {
   }
 
   /** The user has entered exit. */
-  get isOver(): boolean {
+  get isDone(): boolean {
     return this.#isDone;
   }
 

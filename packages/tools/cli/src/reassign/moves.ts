@@ -11,7 +11,7 @@ import type { PartitionReplicas } from '@barnabas/state/replicas';
 import { throttlesFor, withoutThrottles } from './throttles.js';
 import type { Move } from './throttles.js';
 
-export interface BeginOptions {
+export interface StartMovesOptions {
   /** The maximum bytes per second that each broker may copy. */
   readonly throttle?: number | undefined;
   /** Allows the plan to run alongside other reassignments. */
@@ -24,7 +24,7 @@ export interface BeginOptions {
 export async function begin(
   admin: Admin,
   plan: readonly PartitionReplicas[],
-  { throttle, additional = false, forbidReplicationFactorChange = false, allowHealing = false }: BeginOptions,
+  { throttle, additional = false, forbidReplicationFactorChange = false, allowHealing = false }: StartMovesOptions,
 ): Promise<void> {
   const before = await currentPlaces(admin, plan);
   const moves = plan.map((one) => ({ ...one, before: (before.get(nameOf(one)) ?? missing(one)).settled }));
@@ -86,26 +86,26 @@ export type MoveStatus = 'complete' | 'under way' | 'not begun' | 'no such parti
 
 export interface PlanState {
   readonly plan: readonly PartitionReplicas[];
-  readonly standings: readonly (PartitionReplicas & {
+  readonly moveStatuses: readonly (PartitionReplicas & {
     readonly state: MoveStatus;
     readonly current: readonly number[];
   })[];
 }
 
-export async function standings(admin: Admin, plan: readonly PartitionReplicas[]): Promise<PlanState> {
+export async function moveStatuses(admin: Admin, plan: readonly PartitionReplicas[]): Promise<PlanState> {
   // Query in this order, so that a move that finishes between the two responses is seen as complete.
   const ongoing = new Set((await admin.listPartitionReassignments()).map(nameOf));
   const places = await currentPlaces(admin, plan);
   return {
     plan,
-    standings: plan.map((one) => {
+    moveStatuses: plan.map((one) => {
       const place = places.get(nameOf(one));
       return { ...one, current: place?.replicas ?? [], state: moveStatusOf(one, place, ongoing.has(nameOf(one))) };
     }),
   };
 }
 
-function moveStatusOf(one: PartitionReplicas, place: Place | undefined, isOngoing: boolean): MoveStatus {
+function moveStatusOf(one: PartitionReplicas, place: Placement | undefined, isOngoing: boolean): MoveStatus {
   if (place === undefined) return 'no such partition';
   // The node that returned the assignment may not know yet that the move has finished.
   if (isOngoing || place.isMoving) return 'under way';
@@ -131,13 +131,16 @@ export async function unthrottle(admin: Admin, plan: readonly { readonly topic: 
 // ---- replica placement
 
 /** Indexed by partition name. Partitions that do not exist are omitted. */
-async function currentPlaces(admin: Admin, plan: readonly PartitionReplicas[]): Promise<ReadonlyMap<string, Place>> {
+async function currentPlaces(
+  admin: Admin,
+  plan: readonly PartitionReplicas[],
+): Promise<ReadonlyMap<string, Placement>> {
   const names = new Set(plan.map(({ topic }) => topic));
   const topics = (await admin.listTopics({ internal: true })).filter(({ name }) => names.has(name));
   return new Map(topics.flatMap(placesOf).map((one) => [nameOf(one), one]));
 }
 
-export interface Place extends PartitionReplicas {
+export interface Placement extends PartitionReplicas {
   readonly isMoving: boolean;
   /**
    * The replicas that are not being added by a move, which are the source of the data. Throttles are computed from
@@ -146,7 +149,7 @@ export interface Place extends PartitionReplicas {
   readonly settled: readonly number[];
 }
 
-export function placesOf({ name, partitions }: TopicDescription): readonly Place[] {
+export function placesOf({ name, partitions }: TopicDescription): readonly Placement[] {
   return partitions.map(({ partition, replicas, addingReplicas, removingReplicas }) => ({
     topic: name,
     partition,

@@ -56,12 +56,12 @@ export function parsePlan(text: string, where: string): readonly PartitionReplic
 }
 
 /** Kafka's tool prints the current and the proposed assignment, each under a heading. */
-const PROPOSED = /^Proposed partition reassignment configuration[ \t]*$/m;
+const PROPOSED_HEADING = /^Proposed partition reassignment configuration[ \t]*$/m;
 const CURRENT = /^Current partition replica assignment[ \t]*$/m;
 
 /** Extracts the plan from the output of Kafka's `--generate`. Any other text is returned unchanged. */
 function planText(text: string): string {
-  const title = PROPOSED.exec(text) ?? CURRENT.exec(text);
+  const title = PROPOSED_HEADING.exec(text) ?? CURRENT.exec(text);
   return title === null ? text : text.slice(title.index + title[0].length);
 }
 

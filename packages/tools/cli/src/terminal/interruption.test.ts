@@ -25,14 +25,14 @@ async function interruptedAt(method: string, argv: readonly string[]): Promise<r
   return [code, err];
 }
 
-const UNDONE = 'barnabas: Interrupted before completion\n';
+const INTERRUPTED_MESSAGE = 'barnabas: Interrupted before completion\n';
 
 test.each([
-  ['GetMetadata', ['topics', 'list'], UNDONE],
-  ['DescribeCluster', ['cluster', 'health'], UNDONE],
+  ['GetMetadata', ['topics', 'list'], INTERRUPTED_MESSAGE],
+  ['DescribeCluster', ['cluster', 'health'], INTERRUPTED_MESSAGE],
   // Following a topic never finishes, so an interrupt is a normal stop.
   ['ListOffsets', ['consume', 't', '--from-beginning'], ''],
-  ['CreateTopics', ['topics', 'create', 'new'], UNDONE],
+  ['CreateTopics', ['topics', 'create', 'new'], INTERRUPTED_MESSAGE],
 ])(
   'while %s has no response, Ctrl-C stops %j',
   async (method, argv, output) => {

@@ -11,7 +11,7 @@ type Line = Readonly<Record<string, unknown>> & { readonly level?: string; reado
 const COLOURS: Readonly<Record<string, Colour>> = { warn: 'yellow', error: 'red' };
 const NAMES: Readonly<Record<string, string>> = { warn: 'warning: ', error: 'error: ' };
 /** Fields that are printed elsewhere in the line, or are of no use on a terminal. */
-const LEFT_OUT = new Set(['level', 'time', 'msg', 'action', 'error', 'role', 'nodeId', 'clusterId']);
+const OMITTED_FIELDS = new Set(['level', 'time', 'msg', 'action', 'error', 'role', 'nodeId', 'clusterId']);
 
 export function commandLogger(terminal: Terminal, level: PinoLoggerOptions['level']): Logger {
   if (!terminal.stderrIsTerminal) return createPinoLogger({ level });
@@ -28,7 +28,7 @@ export function commandLogger(terminal: Terminal, level: PinoLoggerOptions['leve
 
 function textOf({ msg = '', action, error, ...facts }: Line): string {
   const reason = typeof error === 'object' && error !== null && 'message' in error ? error.message : error;
-  const others = Object.entries(facts).filter(([name]) => !LEFT_OUT.has(name));
+  const others = Object.entries(facts).filter(([name]) => !OMITTED_FIELDS.has(name));
   const known = others.map(([name, value]) => `${name} ${typeof value === 'string' ? value : JSON.stringify(value)}`);
   const brackets = [...(reason === undefined ? [] : [String(reason)]), ...known].join(', ');
   return `${msg}${brackets === '' ? '' : ` (${brackets})`}${action === undefined ? '' : `: ${String(action)}`}`;

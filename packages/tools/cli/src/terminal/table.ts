@@ -9,9 +9,9 @@ export type TableParts = readonly [head: Row, rows: readonly Row[], essential?: 
 const GAP = '  ';
 const NUMBER = /^-?[\d.,]+%?$/;
 /** Zero-width characters: combining marks and joiners. */
-const NO_PLACE = /[\p{M}\u200b-\u200d\ufeff]/gu;
+const ZERO_WIDTH = /[\p{M}\u200b-\u200d\ufeff]/gu;
 /** Double-width characters: East Asian scripts and emoji. */
-const TWO_PLACES =
+const DOUBLE_WIDTH =
   /[\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff01-\uff60\uffe0-\uffe6\u{20000}-\u{3fffd}]|\p{Emoji_Presentation}/gu;
 
 /** Formats a table with an uppercase header. Numeric columns are right-aligned. */
@@ -46,6 +46,6 @@ export function formatRow(cells: Row, widths: readonly number[], isRightAligned:
 
 function widthOf(text: string): number {
   if (/^[ -~]*$/.test(text)) return text.length;
-  const lines = stripVTControlCharacters(text).replace(NO_PLACE, '').split('\n');
-  return lines.reduce((max, line) => Math.max(max, [...line].length + (line.match(TWO_PLACES)?.length ?? 0)), 0);
+  const lines = stripVTControlCharacters(text).replace(ZERO_WIDTH, '').split('\n');
+  return lines.reduce((max, line) => Math.max(max, [...line].length + (line.match(DOUBLE_WIDTH)?.length ?? 0)), 0);
 }

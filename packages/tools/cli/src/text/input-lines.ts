@@ -37,7 +37,7 @@ export class InputLines {
   #kept = 0;
   #firstKept = 0;
   #isBinary = false;
-  #holdsReturns = false;
+  #containsCarriageReturns = false;
   /** The first line that is text but not valid UTF-8, or 0 if there is none. */
   #firstNonUtf8Line = 0;
 
@@ -70,7 +70,7 @@ export class InputLines {
     }
     const last = this.#splitter.end();
     if (last === undefined) return;
-    this.#holdsReturns = this.lines === 1 && !this.#isBinary && last.includes(CARRIAGE_RETURN);
+    this.#containsCarriageReturns = this.lines === 1 && !this.#isBinary && last.includes(CARRIAGE_RETURN);
     yield this.#inspect(last);
   }
 
@@ -86,7 +86,7 @@ export class InputLines {
       const text = `line ${this.#firstNonUtf8Line} is not valid UTF-8 and was sent as raw bytes`;
       remarks.push(`${text}; if it is text, specify its encoding, such as --encoding windows-1252`);
     }
-    if (this.#holdsReturns) {
+    if (this.#containsCarriageReturns) {
       remarks.push(
         "the input has carriage returns but no newline, so it was read as one line; split it with tr '\\r' '\\n'",
       );

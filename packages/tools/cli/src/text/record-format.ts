@@ -23,13 +23,13 @@ export interface PrintedRecord {
 }
 
 /** The topic and partition from which a record was read. */
-export interface Place {
+export interface RecordPosition {
   readonly topic: string;
   readonly partition: number;
 }
 
 /** Adds a record's bytes to a sink. */
-export type RecordWriter = (record: PrintedRecord, sink: ByteSink, place: Place) => void;
+export type RecordWriter = (record: PrintedRecord, sink: ByteSink, place: RecordPosition) => void;
 
 export interface ByteSink {
   bytes(value: Uint8Array): void;

@@ -53,9 +53,9 @@ export async function verifyPartition(
   const sources = [leader, ...followers.map(({ source }) => source)];
   try {
     for (;;) {
-      const needed = Math.max(...followers.map(({ source }) => (source.isOver ? source.nextOffset : endOffset)));
+      const needed = Math.max(...followers.map(({ source }) => (source.isDone ? source.nextOffset : endOffset)));
       const isEnough = leader.hasResponded && leader.nextOffset >= needed;
-      const reading = sources.filter((one) => !one.isOver && !(one === leader && isEnough));
+      const reading = sources.filter((one) => !one.isDone && !(one === leader && isEnough));
       const [slowest] = reading.sort((left, right) => left.nextOffset - right.nextOffset);
       if (slowest === undefined) break;
       const message = await slowest.next();
@@ -111,7 +111,7 @@ class Source {
   nextOffset: number;
   hasResponded = false;
   /** The replica has sent the requested range, or has stopped sending. */
-  isOver = false;
+  isDone = false;
   error: Error | undefined;
   readonly #messages: AsyncIterator<ReplicaBatches>;
 
@@ -128,16 +128,16 @@ class Source {
   async next(): Promise<ReplicaBatches | undefined> {
     try {
       const { done, value } = await this.#messages.next();
-      this.isOver = done === true;
+      this.isDone = done === true;
       if (done === true) return undefined;
       this.hasResponded = true;
       this.nextOffset = value.nextOffset;
       // An empty replica responds once to confirm that it exists.
-      this.isOver = value.nextOffset >= this.partition.endOffset;
+      this.isDone = value.nextOffset >= this.partition.endOffset;
       return value;
     } catch (error) {
       if (hasCode(error, 'OFFSET_OUT_OF_RANGE') && !this.partition.isLastAttempt) throw error;
-      this.isOver = true;
+      this.isDone = true;
       // OFFSET_NOT_AVAILABLE means that the follower has not yet reached the start of the comparison.
       if (!hasCode(error, 'OFFSET_NOT_AVAILABLE')) this.error = error as Error;
       return undefined;

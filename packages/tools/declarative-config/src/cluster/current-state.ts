@@ -16,7 +16,7 @@ import type {
 } from '../core/index.js';
 import { newSchemaOf, principalOf, quotaEntityOf, quoted } from '../core/index.js';
 
-interface TopicQuestions {
+interface TopicQueryOptions {
   readonly withRecords?: boolean;
   /** The desired replication factor. Brokers are listed only if it differs from the current one. */
   readonly replicationFactor?: number | undefined;
@@ -26,7 +26,7 @@ interface TopicQuestions {
 export async function topicState(
   client: BarnabasClient,
   name: string,
-  { withRecords = false, replicationFactor }: TopicQuestions = {},
+  { withRecords = false, replicationFactor }: TopicQueryOptions = {},
 ): Promise<TopicState | undefined> {
   const admin = client.admin();
   const topic = await unlessMissing(admin.describeTopics([name]), 'UNKNOWN_TOPIC_OR_PARTITION');
@@ -173,9 +173,12 @@ async function rowsOf(
   return rows;
 }
 
-export async function unlessMissing<T>(asked: Promise<T>, missing: BarnabasError['errorName']): Promise<T | undefined> {
+export async function unlessMissing<T>(
+  requested: Promise<T>,
+  missing: BarnabasError['errorName'],
+): Promise<T | undefined> {
   try {
-    return await asked;
+    return await requested;
   } catch (error) {
     if (error instanceof BarnabasError && error.errorName === missing) return undefined;
     throw error;

@@ -5,7 +5,7 @@ import type { SchemaSpec } from './schema.js';
 import { namesIn } from './sql-statement.js';
 
 /** For each kind, tests whether an object depends on another object of the same kind. */
-const USES: Partial<Record<KindName, (declared: Declaration) => (name: string) => boolean>> = {
+const DEPENDENCIES: Partial<Record<KindName, (declared: Declaration) => (name: string) => boolean>> = {
   Schema: ({ spec }) => {
     const { references = [] } = spec as Partial<SchemaSpec>;
     return (name) => references.some(({ subject }) => subject === name);
@@ -17,12 +17,12 @@ const USES: Partial<Record<KindName, (declared: Declaration) => (name: string) =
 };
 
 /** Whether objects of this kind may depend on each other, and so must be applied sequentially. */
-export const areLinked = (kind: KindName): boolean => USES[kind] !== undefined;
+export const hasDependencies = (kind: KindName): boolean => DEPENDENCIES[kind] !== undefined;
 
 export function inOrder<D extends Declaration>(declared: readonly D[]): readonly D[] {
   return KINDS.flatMap(({ name }) => {
     const sameKind = declared.filter(({ kind }) => kind === name);
-    const uses = USES[name];
+    const uses = DEPENDENCIES[name];
     return uses === undefined ? sameKind : afterDependencies(sameKind, uses);
   });
 }

@@ -84,8 +84,8 @@ export function planGroup(
   );
   const exists = Object.keys(consumerConfig).length + Object.keys(shares).length > 0;
   if (Object.keys(wanted.consumerConfig).length > 0 && Object.keys(wanted.shareConfig).length > 0) {
-    const refusals = ['spec.config mixes consumer group keys and share group keys, but a group has only one type'];
-    return plan(exists, { refusals });
+    const blockers = ['spec.config mixes consumer group keys and share group keys, but a group has only one type'];
+    return plan(exists, { blockers });
   }
   const resource = { type: 'group' as const, name };
   const steps = [

@@ -40,13 +40,13 @@ export interface Plan {
   readonly exists: boolean;
   readonly steps: readonly Step[];
   /** Reasons why the declared state cannot be reached. If there are any, no step is applied. */
-  readonly refusals: readonly string[];
+  readonly blockers: readonly string[];
   /** Additional information for the user. */
   readonly notes: readonly string[];
 }
 
 export function plan(exists: boolean, parts: Partial<Omit<Plan, 'exists'>> = {}): Plan {
-  return { exists, steps: [], refusals: [], notes: [], ...parts };
+  return { exists, steps: [], blockers: [], notes: [], ...parts };
 }
 
 export type Texts = Readonly<Record<string, string>>;

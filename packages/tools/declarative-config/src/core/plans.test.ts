@@ -22,7 +22,7 @@ describe('topic plan', () => {
 
   test('creates a missing topic with the declared settings', () => {
     const planned = planTopic('t', { partitions: 2, config: { 'cleanup.policy': ['compact', 'delete'] } }, undefined);
-    expect(planned).toMatchObject({ exists: false, refusals: [] });
+    expect(planned).toMatchObject({ exists: false, blockers: [] });
     expect(planned.steps).toMatchObject([
       { do: 'createTopic', topic: { name: 't', partitions: 2, configs: { 'cleanup.policy': 'compact,delete' } } },
     ]);
@@ -39,8 +39,8 @@ describe('topic plan', () => {
   });
 
   test('never reduces the partition count', () => {
-    const { refusals } = planTopic('t', { partitions: 2 }, state);
-    expect(refusals).toEqual([expect.stringContaining('Partitions cannot be removed, so declare 3 or more')]);
+    const { blockers } = planTopic('t', { partitions: 2 }, state);
+    expect(blockers).toEqual([expect.stringContaining('Partitions cannot be removed, so declare 3 or more')]);
   });
 
   test('changes the replication factor before adding partitions', () => {
@@ -56,7 +56,7 @@ describe('topic plan', () => {
         [2, [1, 2]],
       ],
     ]);
-    expect(planTopic('t', { replicationFactor: 3 }, { ...state, brokers }).refusals).toEqual([
+    expect(planTopic('t', { replicationFactor: 3 }, { ...state, brokers }).blockers).toEqual([
       'spec.replicationFactor is 3, which requires that many brokers, but there are 2',
     ]);
     expect(planTopic('t', { replicationFactor: 1 }, state).steps).toEqual([]);
@@ -69,7 +69,7 @@ describe('topic plan', () => {
       ...[0, 0, 1],
     ]);
     expect([removal({ hasRecords: false }, false), removal({ isInternal: true }, true)]).toEqual([1, 0]);
-    expect(planTopicRemoval('t', undefined, false)).toMatchObject({ exists: false, steps: [], refusals: [] });
+    expect(planTopicRemoval('t', undefined, false)).toMatchObject({ exists: false, steps: [], blockers: [] });
   });
 });
 
@@ -186,7 +186,7 @@ describe('SQL statement plan', () => {
     ['INSERT INTO totals (a) VALUES (1)', 'INSERT INTO … SELECT'],
     ['DROP TABLE totals', 'must be CREATE STREAM'],
   ])('rejects the statement %s', (statement, why) => {
-    expect(planSqlStatement('totals', { statement }, undefined).refusals).toEqual([expect.stringContaining(why)]);
+    expect(planSqlStatement('totals', { statement }, undefined).blockers).toEqual([expect.stringContaining(why)]);
   });
 
   test('orders a statement after the statements that it reads from', () => {

@@ -33,7 +33,7 @@ interface DesiredStatement {
 
 export function planSqlStatement(name: string, { statement }: SqlStatementSpec, state: SqlState | undefined): Plan {
   const wanted = read(name, statement);
-  if (typeof wanted === 'string') return plan(state !== undefined, { refusals: [wanted] });
+  if (typeof wanted === 'string') return plan(state !== undefined, { blockers: [wanted] });
   const { kind, text } = wanted;
   if (state === undefined) return plan(false, { steps: [{ do: 'runSql', sql: text, change: shortened(plain(text)) }] });
   const [before, after] = [plain(state.statement), plain(text)];

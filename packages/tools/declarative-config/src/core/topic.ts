@@ -60,26 +60,26 @@ export function planTopic(name: string, spec: TopicSpec, state: TopicState | und
           { type: 'topic', name },
           { wanted: config, actual: state.config, preserved: REASSIGNMENT_THROTTLE_KEYS },
         );
-  const refusals = refusalsOf(spec, state);
-  const moved = refusals.length > 0 || replicationFactor === undefined ? [] : moves(name, replicationFactor, state);
+  const blockers = blockersOf(spec, state);
+  const moved = blockers.length > 0 || replicationFactor === undefined ? [] : moves(name, replicationFactor, state);
   // Move replicas first, so that new partitions get the new replication factor.
-  return plan(true, { steps: [...moved, ...grown, ...altered], refusals });
+  return plan(true, { steps: [...moved, ...grown, ...altered], blockers });
 }
 
-function refusalsOf({ partitions, replicationFactor = 0 }: TopicSpec, state: TopicState): readonly string[] {
-  const refusals: string[] = [];
+function blockersOf({ partitions, replicationFactor = 0 }: TopicSpec, state: TopicState): readonly string[] {
+  const blockers: string[] = [];
   const count = state.replicas.length;
   if (partitions !== undefined && partitions < count) {
-    refusals.push(
+    blockers.push(
       `spec.partitions is ${partitions}, but the topic has ${count}. Partitions cannot be removed, so declare ${count} or more.`,
     );
   }
   const { brokers } = state;
   if (brokers !== undefined && brokers.length < replicationFactor) {
     const available = brokers.length === 1 ? 'there is 1' : `there are ${brokers.length}`;
-    refusals.push(`spec.replicationFactor is ${replicationFactor}, which requires that many brokers, but ${available}`);
+    blockers.push(`spec.replicationFactor is ${replicationFactor}, which requires that many brokers, but ${available}`);
   }
-  return refusals;
+  return blockers;
 }
 
 function moves(topic: string, replicationFactor: number, { replicas, brokers }: TopicState): readonly Step[] {
@@ -94,12 +94,12 @@ function moves(topic: string, replicationFactor: number, { replicas, brokers }: 
 /** Deleting a topic also deletes its records, which requires separate consent. */
 export function planTopicRemoval(name: string, state: TopicState | undefined, mayDeleteRecords: boolean): Plan {
   if (state === undefined) return plan(false);
-  if (state.isInternal) return plan(true, { refusals: ['this topic is internal to the cluster'] });
-  if (state.hasRecords !== false && !mayDeleteRecords) return plan(true, { refusals: [HAS_RECORDS] });
+  if (state.isInternal) return plan(true, { blockers: ['this topic is internal to the cluster'] });
+  if (state.hasRecords !== false && !mayDeleteRecords) return plan(true, { blockers: [HAS_RECORDS_MESSAGE] });
   return plan(true, { steps: [{ do: 'deleteTopic', topic: name, change: 'deleted' }] });
 }
 
-const HAS_RECORDS = 'the topic contains records; add --delete-records to delete it with its records';
+const HAS_RECORDS_MESSAGE = 'the topic contains records; add --delete-records to delete it with its records';
 
 export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`;

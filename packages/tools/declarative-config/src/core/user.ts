@@ -60,10 +60,10 @@ export function planUser(name: string, spec: UserSpec, state: UserState): Plan {
         )),
     ...(spec.acls === undefined ? [] : rulesStep(name, spec.acls, state.rules)),
   ];
-  return plan(exists, { steps, notes: isUnknown ? [NOT_TRIED] : [] });
+  return plan(exists, { steps, notes: isUnknown ? [PASSWORD_NOT_COMPARED] : [] });
 }
 
-const NOT_TRIED =
+const PASSWORD_NOT_COMPARED =
   'the password was not compared, because this listener does not support SCRAM; use --reset-passwords to set it again';
 
 function groupsStep(name: string, declared: readonly string[], actual: readonly string[]): readonly Step[] {

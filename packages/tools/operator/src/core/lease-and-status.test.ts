@@ -1,21 +1,29 @@
 /** The operator's pure logic: leases and resource status. */
-import { customResources, needsReconcile, canAcquire, nextStatus, oldestOf, seeLease, acquiredLease } from './index.js';
+import {
+  customResources,
+  needsReconcile,
+  canAcquire,
+  nextStatus,
+  oldestOf,
+  observeLease,
+  acquiredLease,
+} from './index.js';
 import type { Resource } from './index.js';
 
 describe('leader lease', () => {
   const held = { holderIdentity: 'a', leaseDurationSeconds: 15, renewTime: 't1', leaseTransitions: 4 };
 
   test('a lease can be acquired after it is unchanged for its duration on the local clock', () => {
-    const first = seeLease(undefined, held, 1_000);
+    const first = observeLease(undefined, held, 1_000);
     expect(canAcquire(first, 'b', 16_000)).toBe(false);
-    expect(canAcquire(seeLease(first, held, 16_001), 'b', 16_001)).toBe(true);
-    const renewed = seeLease(first, { ...held, renewTime: 't2' }, 16_001);
+    expect(canAcquire(observeLease(first, held, 16_001), 'b', 16_001)).toBe(true);
+    const renewed = observeLease(first, { ...held, renewTime: 't2' }, 16_001);
     expect(canAcquire(renewed, 'b', 31_000)).toBe(false);
   });
 
   test('a lease can be acquired immediately by its holder, or by anyone after it is released', () => {
-    expect(canAcquire(seeLease(undefined, held, 0), 'a', 0)).toBe(true);
-    expect(canAcquire(seeLease(undefined, { ...held, holderIdentity: '' }, 0), 'b', 0)).toBe(true);
+    expect(canAcquire(observeLease(undefined, held, 0), 'a', 0)).toBe(true);
+    expect(canAcquire(observeLease(undefined, { ...held, holderIdentity: '' }, 0), 'b', 0)).toBe(true);
   });
 
   test('a lease counts its transitions between holders', () => {

@@ -12,19 +12,19 @@ export interface LeaseSpec {
   readonly leaseTransitions?: number;
 }
 
-export interface SeenLease {
+export interface ObservedLease {
   readonly spec: LeaseSpec;
   /** When this process first observed this state, in milliseconds on a monotonic clock. */
   readonly since: number;
 }
 
 /** Updates the observed state after the lease has been read again. */
-export function seeLease(before: SeenLease | undefined, spec: LeaseSpec, now: number): SeenLease {
+export function observeLease(before: ObservedLease | undefined, spec: LeaseSpec, now: number): ObservedLease {
   const isSame = before?.spec.holderIdentity === spec.holderIdentity && before?.spec.renewTime === spec.renewTime;
   return before !== undefined && isSame ? before : { spec, since: now };
 }
 
-export function canAcquire({ spec, since }: SeenLease, identity: string, now: number): boolean {
+export function canAcquire({ spec, since }: ObservedLease, identity: string, now: number): boolean {
   const { holderIdentity = '', leaseDurationSeconds = 0 } = spec;
   return holderIdentity === '' || holderIdentity === identity || now - since > leaseDurationSeconds * 1_000;
 }
