@@ -7,10 +7,10 @@ import { csvLine } from '@barnabas/file-formats';
 import { parseJsonExactly, stringifyJson } from '@barnabas/protocol';
 import { UsageError } from '../errors.js';
 import type { ByteOutput } from '../terminal/byte-output.js';
-import type { Place, PrintedRecord, RecordWriter } from './record-format.js';
+import type { RecordPosition, PrintedRecord, RecordWriter } from './record-format.js';
 
 type Fields = Readonly<Record<string, unknown>>;
-type Cell = (record: PrintedRecord, place: Place) => string | number | null;
+type Cell = (record: PrintedRecord, place: RecordPosition) => string | number | null;
 
 const MAX_HELD_RECORDS = 1_000;
 const MAX_HELD_BYTES = 16 * 1024 * 1024;
