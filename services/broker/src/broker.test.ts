@@ -6,7 +6,7 @@ import { until } from '../../../test/support/until.js';
 import { brokerConfig } from './config.js';
 import { CLUSTER_ID } from './test-kit/scripted-controller.js';
 import { BROKER_ADDRESS, TestBroker } from './test-kit/test-broker.js';
-import { credit, errorCodeOf, produceRequest, Recorded, recordsEntry, subscribe } from './test-kit/requests.js';
+import { credit, errorCodeOf, produceRequest, RecordedStream, recordsEntry, subscribe } from './test-kit/requests.js';
 
 const BOUND = { host: '127.0.0.1', port: 2 };
 
@@ -158,13 +158,13 @@ describe('broker shutdown', () => {
   it('closes client streams on shutdown, after responding to their pending requests', async () => {
     broker = await TestBroker.start();
     await broker.topic('orders');
-    const produced = new Recorded(broker.log.produceStream());
-    const idle = new Recorded(broker.log.produceStream());
-    const fetched = new Recorded(broker.log.fetch());
+    const produced = new RecordedStream(broker.log.produceStream());
+    const idle = new RecordedStream(broker.log.produceStream());
+    const fetched = new RecordedStream(broker.log.fetch());
     fetched.stream.write(subscribe());
     fetched.stream.write(credit(1000));
-    const consumed = new Recorded(broker.log.consume(v1.ConsumeRequest.create({ topic: 'orders' })));
-    const watched = new Recorded(broker.metadata.watchMetadata({ topics: [] }));
+    const consumed = new RecordedStream(broker.log.consume(v1.ConsumeRequest.create({ topic: 'orders' })));
+    const watched = new RecordedStream(broker.metadata.watchMetadata({ topics: [] }));
     await watched.until((messages) => messages.length > 0);
     await fetched.until((messages) => messages.length > 0);
     for (let id = 0; id < 5; id++) {
@@ -191,7 +191,7 @@ describe('broker shutdown', () => {
     await broker.log.produce(produceRequest([recordsEntry('orders', ['a'])]));
     broker.controller.mayLeave = false;
     const release = broker.store(topicId).stallWrites();
-    const produced = new Recorded(broker.log.produceStream());
+    const produced = new RecordedStream(broker.log.produceStream());
     produced.stream.write({
       correlationId: 1,
       answerEarly: false,
@@ -275,7 +275,7 @@ describe('partition logs', () => {
     await until(() => (log?.sizeInBytes ?? Infinity) < 4_000, 'the log is compacted');
     const start = { position: { $case: 'earliest' as const, earliest: true } };
     const request = v1.ConsumeRequest.create({ topic: 'table', start, stopAtEnd: true });
-    const consumed = new Recorded(broker.log.consume(request));
+    const consumed = new RecordedStream(broker.log.consume(request));
     expect(await consumed.end()).toBeUndefined();
     const seen = consumed.messages
       .flatMap(({ records }) => records)

@@ -99,6 +99,6 @@ function matches(text: string, client: ClientAttributes): boolean {
 }
 
 function partsOf(text: string): { readonly attribute: ClientAttribute; readonly pattern: string } {
-  const at = text.indexOf('=');
-  return { attribute: text.slice(0, at).trim() as ClientAttribute, pattern: text.slice(at + 1).trim() };
+  const separator = text.indexOf('=');
+  return { attribute: text.slice(0, separator).trim() as ClientAttribute, pattern: text.slice(separator + 1).trim() };
 }

@@ -168,8 +168,8 @@ function* topicValues(
 }
 
 function* brokerValues(image: MetadataImage, key: string, broker: ConfiguredBroker): Generator<v1.ConfigSynonym> {
-  const own = broker.id === '' ? undefined : image.configs.of({ type: 'broker', name: broker.id }).get(key);
-  if (own !== undefined) yield { key, value: own, source: v1.ConfigSource.DYNAMIC_BROKER_CONFIG };
+  const override = broker.id === '' ? undefined : image.configs.of({ type: 'broker', name: broker.id }).get(key);
+  if (override !== undefined) yield { key, value: override, source: v1.ConfigSource.DYNAMIC_BROKER_CONFIG };
   const shared = image.configs.of({ type: 'broker', name: '' }).get(key);
   if (shared !== undefined) yield { key, value: shared, source: v1.ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG };
   const configured = broker.entries.get(key) ?? anyBroker.entries.get(key);

@@ -76,9 +76,9 @@ test('each topic key has a dynamic broker key with the same type and default', (
     const synonym = brokerSynonyms[key as keyof typeof brokerSynonyms];
     expect(brokerKeys.get(synonym)).toMatchObject({ type, defaultValue, allowed, dynamic: true });
   }
-  const own = Object.keys({ ...replicationThrottleKeys, ...loggingKeys, ...cordonKeys });
-  expect(brokerKeys.size).toBe(topicConfig.names.size + own.length);
-  for (const key of own) expect(brokerKeys.get(key)).toMatchObject({ dynamic: true });
+  const brokerOnlyKeys = Object.keys({ ...replicationThrottleKeys, ...loggingKeys, ...cordonKeys });
+  expect(brokerKeys.size).toBe(topicConfig.names.size + brokerOnlyKeys.length);
+  for (const key of brokerOnlyKeys) expect(brokerKeys.get(key)).toMatchObject({ dynamic: true });
 });
 
 test('the most specific configuration value wins, and its source is reported', () => {

@@ -24,7 +24,7 @@ export class CleanupLogs {
   /** The matching replicas whose logs are open or can be opened from disk. Records in idle logs expire too. */
   async select(isWanted: (partition: ReplicaPartition) => boolean): Promise<ReplicaPartition[]> {
     const wanted = [...this.partitions()].filter(isWanted);
-    const isClosed = (one: ReplicaPartition): boolean => one.log.kind === 'closed' && one.refusal() === undefined;
+    const isClosed = (one: ReplicaPartition): boolean => one.log.kind === 'closed' && one.leaderError() === undefined;
     const stored = wanted.some(isClosed) ? await this.options.logs.storedLogs() : [];
     const ids = new Set(stored.map(({ topicId, partition }) => `${topicId}-${partition}`));
     return wanted.filter((one) => one.log.kind === 'online' || ids.has(`${one.topicId}-${one.partition}`));
@@ -37,7 +37,7 @@ export class CleanupLogs {
   /** Undefined while the log is offline, or while a follower opens or truncates it. */
   async open(partition: ReplicaPartition): Promise<PartitionLog | undefined> {
     const log = this.opened(partition);
-    if (log !== undefined || partition.refusal() !== undefined) return log;
+    if (log !== undefined || partition.leaderError() !== undefined) return log;
     return this.options.driver.openLog(partition);
   }
 

@@ -106,7 +106,7 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
       return;
     }
     const outcome = this.decide((shard, _now, image) => shard.metadataChanged(image, changes));
-    if (outcome.kind !== 'answer') {
+    if (outcome.kind !== 'response') {
       this.#unrecordedDeletions = new Map(changes.removedTopics);
       this.#arm();
     }
@@ -144,7 +144,7 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
     const error = records.length === 0 ? undefined : this.#write(records, now);
     hooks.decided?.(decision);
     if (error !== undefined) return { kind: 'failed', error };
-    return { kind: 'answer', response, endOffset: log.logEndOffset, wrote: records.length > 0 };
+    return { kind: 'response', response, endOffset: log.logEndOffset, wrote: records.length > 0 };
   }
 
   /** Updates shard state without writing a record, and rearms the timer in case the shard needs to write one later. */
@@ -190,7 +190,7 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
     if (outcome.kind === 'failed') throw outcome.error;
     if (this.#stopped !== undefined) throw this.#stopped;
     const { endOffset } = outcome;
-    const wrote = outcome.kind === 'answer' && outcome.wrote;
+    const wrote = outcome.kind === 'response' && outcome.wrote;
     while (this.options.log.highWatermark < endOffset) {
       await this.#waits.reached(endOffset, wrote ? outcomeUnknown : notCommitted).catch((error: unknown) => {
         if (!canWait || this.#stopped !== undefined) throw error;
@@ -250,7 +250,7 @@ export class CoordinatorRuntime<C extends CoordinatorShard<R, Extra>, R, Extra =
         ? shard.metadataChanged(image)
         : shard.metadataChanged(image, { ...NO_CHANGES, base: image, removedTopics }),
     );
-    if (outcome.kind === 'answer') this.#unrecordedDeletions = undefined;
+    if (outcome.kind === 'response') this.#unrecordedDeletions = undefined;
     this.options.hooks.afterBackgroundDecision?.();
   }
 

@@ -45,13 +45,13 @@ export class ReplicaCoordinatorLog implements CoordinatorLog {
   append(batch: Buffer, timeoutMs: number): BarnabasError | undefined {
     const { driver, partition, log, clock } = this.options;
     // A log that is still opening would queue the entry, and the result would not be known synchronously.
-    if (partition.log.kind !== 'online') return partition.refusal() ?? notReady();
+    if (partition.log.kind !== 'online') return partition.leaderError() ?? notReady();
     if (log.isSaturated) return saturated();
     const token = new AppendToken();
     const deadline = clock.monotonic() + timeoutMs;
     driver.produce(partition, { batches: batch, ownsBuffer: false, acks: 'all', deadline, token });
     assert(token.isDecided, "a coordinator's append is decided synchronously", { partition: partition.partition });
-    return token.refusal;
+    return token.rejection;
   }
 
   confirmWithReplicas(): boolean | Promise<boolean> {
@@ -78,7 +78,7 @@ class AppendToken implements ProduceToken {
     return this.#isAppended || this.#rejection !== undefined;
   }
 
-  get refusal(): BarnabasError | undefined {
+  get rejection(): BarnabasError | undefined {
     return this.#isAppended ? undefined : this.#rejection;
   }
 

@@ -3,7 +3,7 @@ import { BarnabasError } from '@barnabas/protocol';
 
 export type Outcome<R> =
   /** The response may be sent once the high watermark reaches `endOffset`. */
-  | { readonly kind: 'answer'; readonly response: R; readonly endOffset: number; readonly wrote: boolean }
+  | { readonly kind: 'response'; readonly response: R; readonly endOffset: number; readonly wrote: boolean }
   /** The shard rejected the request, based on its state up to `endOffset`. */
   | { readonly kind: 'refused'; readonly error: BarnabasError; readonly endOffset: number }
   /** No decision was made, or its records were not written. */

@@ -82,7 +82,7 @@ export class AppendQueue<Token> {
   }
 
   /** Entries still waiting for a response. Used by checks. */
-  *unanswered(): Generator<PendingProduce<Token>> {
+  *awaitingResponse(): Generator<PendingProduce<Token>> {
     for (let at = this.#appends.headSequence; at < this.#appends.tailSequence; at++) {
       const produce = this.#appends.at(at);
       if (produce !== undefined && !produce.hasResponded) yield produce;

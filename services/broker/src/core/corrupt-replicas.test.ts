@@ -70,7 +70,7 @@ describe('a replica whose log is corrupt', () => {
     const partition = harness.assign(assignment);
     harness.send({ type: 'wanted', partition });
     expect(typesOf(harness)).not.toContain('openLog');
-    expect(partition.refusal()).toMatchObject({
+    expect(partition.leaderError()).toMatchObject({
       errorName: 'KAFKA_STORAGE_ERROR',
       message: expect.stringContaining('records from offset 0 onward are lost on the only replica'),
     });

@@ -116,10 +116,10 @@ export type ReplicaEvent<Token> =
   | { readonly type: 'isrCheck'; readonly now: number }
   /** The outcome of an ISR proposal. */
   | {
-      readonly type: 'isrAnswered';
+      readonly type: 'isrResponse';
       readonly partition: Partition<Token>;
       readonly proposal: IsrProposal;
-      readonly answer: IsrResponse;
+      readonly response: IsrResponse;
       readonly now: number;
     }
 
@@ -137,7 +137,7 @@ export type ReplicaEvent<Token> =
       readonly position: FollowPosition;
       readonly mark: LeaderMark;
       /** The local log's end offset for the epoch of a diverging position. */
-      readonly own: EpochEndOffset | undefined;
+      readonly localEnd: EpochEndOffset | undefined;
     }
   /** Batches have arrived from the leader. */
   | {

@@ -72,7 +72,7 @@ export class FollowerControl<Token> {
     this.#attach(partition, following);
   }
 
-  positioned({ partition, handle, position, mark, own }: EventOf<Token, 'positioned'>): void {
+  positioned({ partition, handle, position, mark, localEnd }: EventOf<Token, 'positioned'>): void {
     const { following } = partition;
     if (following?.expects('asking', handle) !== true) return;
     if (position.kind === 'agreed') {
@@ -82,7 +82,7 @@ export class FollowerControl<Token> {
       this.options.emit({ type: 'acknowledge', partition, handle });
       return;
     }
-    const adjustment = adjustmentFor(partition, position, own, mark.logStartOffset);
+    const adjustment = adjustmentFor(partition, position, localEnd, mark.logStartOffset);
     following.phase = 'idle';
     following.handle = NO_HANDLE;
     partition.opening();

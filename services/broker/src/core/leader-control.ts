@@ -90,20 +90,20 @@ export class LeaderControl<Token> {
     else this.#propose(partition, removal);
   }
 
-  onResponse({ partition, proposal, answer, now }: EventOf<Token, 'isrAnswered'>): void {
+  onResponse({ partition, proposal, response, now }: EventOf<Token, 'isrResponse'>): void {
     const { leading } = partition;
     // The proposal is from an earlier epoch, or the metadata log has superseded it.
     if (leading === undefined || leading.isr.pending !== proposal) return;
-    if (answer.kind !== 'committed') {
-      const again = leading.isr.onResponse(answer, leading.memberOf);
+    if (response.kind !== 'committed') {
+      const again = leading.isr.onResponse(response, leading.memberOf);
       if (again !== undefined) this.options.emit({ type: 'proposeIsr', partition, proposal: again, again: true });
       return;
     }
     // If the leader or epoch differs, wait for the metadata log. The change stays pending until then.
-    if (answer.leader !== partition.leader || answer.leaderEpoch !== partition.leaderEpoch) return;
-    if (answer.partitionEpoch <= partition.partitionEpoch) return;
+    if (response.leader !== partition.leader || response.leaderEpoch !== partition.leaderEpoch) return;
+    if (response.partitionEpoch <= partition.partitionEpoch) return;
     const from = partition.isr;
-    this.endAll(partition.isrCommitted(answer, now), () => superseded(partition));
+    this.endAll(partition.isrCommitted(response, now), () => superseded(partition));
     this.isrCommitted(partition, from);
   }
 

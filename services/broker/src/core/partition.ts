@@ -198,7 +198,7 @@ export class Partition<Token = unknown> {
   }
 
   /** Returns an error if this broker cannot serve the partition as its leader. */
-  refusal(leaderEpoch?: number): BarnabasError | undefined {
+  leaderError(leaderEpoch?: number): BarnabasError | undefined {
     if (this.#log.kind === 'removed') return replicaErrors.unknownPartition(this);
     if (this.leader === -1) return replicaErrors.noLeader(this);
     if (!this.isLeader) return replicaErrors.notLeader(this, this.leader, this.leaderEpoch);
@@ -210,7 +210,7 @@ export class Partition<Token = unknown> {
 
   /** Returns an error if this broker cannot serve reads, as either leader or follower. */
   readError(leaderEpoch?: number): BarnabasError | undefined {
-    if (this.isLeader || this.#following === undefined) return this.refusal(leaderEpoch);
+    if (this.isLeader || this.#following === undefined) return this.leaderError(leaderEpoch);
     if (this.#log.kind === 'removed') return replicaErrors.unknownPartition(this);
     const error = this.epochError(leaderEpoch);
     if (error !== undefined) return error;

@@ -30,7 +30,7 @@ export class ProduceControl<Token> {
   produce(event: EventOf<Token, 'produce'>): void {
     const { partition } = event;
     const produce = new PendingProduce<Token>(partition, event.input);
-    const error = partition.refusal() ?? wrongOrigin(partition, produce) ?? tooFewReplicas(partition, produce);
+    const error = partition.leaderError() ?? wrongOrigin(partition, produce) ?? tooFewReplicas(partition, produce);
     if (error !== undefined) {
       this.reject(produce, error);
       return;
@@ -157,10 +157,10 @@ export class ProduceControl<Token> {
   }
 
   #wake(): void {
-    const at = this.#purgatory.nextDeadline();
-    if (at === undefined || at >= this.#wakeAt) return;
-    this.#wakeAt = at;
-    this.emit({ type: 'wakeAt', at });
+    const deadline = this.#purgatory.nextDeadline();
+    if (deadline === undefined || deadline >= this.#wakeAt) return;
+    this.#wakeAt = deadline;
+    this.emit({ type: 'wakeAt', at: deadline });
   }
 }
 

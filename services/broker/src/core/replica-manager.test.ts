@@ -125,7 +125,10 @@ describe('a leader with followers', () => {
     const produceConflict = () => {
       harness.produce(partition, 'all');
       const disk = harness.disk(partition);
-      Object.assign(disk, { failsAppends: true, refusal: new BarnabasError('APPEND_CONFLICT', 'the log ends at 10') });
+      Object.assign(disk, {
+        failsAppends: true,
+        appendError: new BarnabasError('APPEND_CONFLICT', 'the log ends at 10'),
+      });
       const late = harness.produce(partition, 'all');
       disk.failsAppends = false;
       harness.stable(partition);
@@ -244,10 +247,10 @@ describe('partition assignment changes', () => {
   it('rejects a client’s leader epoch that is older or newer than the current one', () => {
     const harness = new Harness();
     const partition = harness.online({ leaderEpoch: 5 });
-    expect(partition.refusal(4)?.errorName).toBe('FENCED_LEADER_EPOCH');
-    expect(partition.refusal(6)?.errorName).toBe('UNKNOWN_LEADER_EPOCH');
-    expect(partition.refusal(5)).toBeUndefined();
-    expect(partition.refusal(-1)).toBeUndefined();
+    expect(partition.leaderError(4)?.errorName).toBe('FENCED_LEADER_EPOCH');
+    expect(partition.leaderError(6)?.errorName).toBe('UNKNOWN_LEADER_EPOCH');
+    expect(partition.leaderError(5)).toBeUndefined();
+    expect(partition.leaderError(-1)).toBeUndefined();
   });
 });
 
@@ -433,7 +436,7 @@ it('ignores late link events for a follower replica that has been removed', () =
   const handle = follower.following?.handle ?? 0;
   const mark = { highWatermark: 0, logStartOffset: 0, logEndOffset: 0 };
   const position = { kind: 'agreed' } as const;
-  harness.send({ type: 'positioned', partition: follower, handle, position, mark, own: undefined });
+  harness.send({ type: 'positioned', partition: follower, handle, position, mark, localEnd: undefined });
   expect(follower.following?.phase).toBe('fetching');
 
   const { topicId, partition } = follower;
@@ -454,7 +457,7 @@ it('responds to every produce entry exactly once, never before its acks are sati
       expect(run.harness.requests.filter((request) => request.outcome === undefined)).toEqual([]);
       expect(run.harness.manager.purgatorySize).toBe(0);
       for (const partition of run.harness.manager.partitions()) {
-        expect([...partition.appends.unanswered()]).toEqual([]);
+        expect([...partition.appends.awaitingResponse()]).toEqual([]);
       }
     }),
     { numRuns: 500 },

@@ -146,7 +146,7 @@ export class ReplicaManager<Token> {
       case 'isrCheck':
         for (const partition of this.partitions()) this.#leading.check(partition, event.now);
         return;
-      case 'isrAnswered':
+      case 'isrResponse':
         return this.#leading.onResponse(event);
       case 'linked':
         return this.#following.linked(event);
@@ -215,7 +215,7 @@ export class ReplicaManager<Token> {
     partition.checkInvariants();
   }
 
-  #remove(partition: Partition<Token>, isKept: boolean): void {
+  #remove(partition: Partition<Token>, keepFiles: boolean): void {
     const { following } = partition;
     // Stop following in this turn: the log is deleted immediately, so a later Follow would describe a missing log.
     this.#leading.endAll(partition.removed(), () => replicaErrors.unknownTopicId(partition));
@@ -224,7 +224,7 @@ export class ReplicaManager<Token> {
       replicaErrors.removedOutcomeUnknown(partition),
     );
     this.#offline.removed(partition);
-    this.#deleteLog(partition, isKept);
+    this.#deleteLog(partition, keepFiles);
     const siblings = this.#byTopicId.get(partition.topicId);
     siblings?.delete(partition.partition);
     if (siblings?.size === 0) {
@@ -241,15 +241,15 @@ export class ReplicaManager<Token> {
    *   2. F restarts from an image that predates the first move, replays that move, and deletes its log.
    *   3. F replays the rest, is elected, and leads with an empty log.
    */
-  #deleteLog(partition: Partition<Token>, isKept: boolean): void {
-    if (this.#started) this.#effects.push({ type: 'deleteLog', partition, isKept });
-    else this.#removedEarly.set(partition, isKept);
+  #deleteLog(partition: Partition<Token>, keepFiles: boolean): void {
+    if (this.#started) this.#effects.push({ type: 'deleteLog', partition, isKept: keepFiles });
+    else this.#removedEarly.set(partition, keepFiles);
   }
 
   #deleteEarlyRemovals(): void {
-    for (const [partition, isKept] of this.#removedEarly) {
+    for (const [partition, keepFiles] of this.#removedEarly) {
       if (this.findById(partition.topicId, partition.partition) !== undefined) continue;
-      this.#effects.push({ type: 'deleteLog', partition, isKept });
+      this.#effects.push({ type: 'deleteLog', partition, isKept: keepFiles });
     }
     this.#removedEarly.clear();
   }

@@ -1,6 +1,6 @@
 import { ERRORS, v1 } from '@barnabas/protocol';
 import { until } from '../../../../test/support/until.js';
-import { Recorded, batchEntry, batchOf, produceRequest, recordsEntry } from '../test-kit/requests.js';
+import { RecordedStream, batchEntry, batchOf, produceRequest, recordsEntry } from '../test-kit/requests.js';
 import { TestBroker } from '../test-kit/test-broker.js';
 
 const KiB = 1024;
@@ -13,13 +13,13 @@ beforeEach(async () => {
 });
 afterEach(() => broker.stop());
 
-type Consumed = Recorded<v1.ConsumeResponse, never>;
+type Consumed = RecordedStream<v1.ConsumeResponse, never>;
 
 const EARLIEST: v1.StartPosition = { position: { $case: 'earliest', earliest: true } };
 
 function consume(change: Partial<v1.ConsumeRequest> = {}): Consumed {
   const request = v1.ConsumeRequest.create({ topic: 'orders', ...change });
-  return new Recorded(broker.log.consume(request));
+  return new RecordedStream(broker.log.consume(request));
 }
 
 async function produce(values: readonly string[], partition = 0): Promise<void> {

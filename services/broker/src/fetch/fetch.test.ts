@@ -3,7 +3,7 @@ import type { ServiceClient } from '@barnabas/rpc';
 import { forEachBatch, v1 } from '@barnabas/protocol';
 import { until } from '../../../../test/support/until.js';
 import {
-  Recorded,
+  RecordedStream,
   batchEntry,
   batchOf,
   credit,
@@ -25,10 +25,10 @@ beforeEach(async () => {
 });
 afterEach(() => broker.stop());
 
-type Fetched = Recorded<v1.FetchResponse, v1.FetchRequest>;
+type Fetched = RecordedStream<v1.FetchResponse, v1.FetchRequest>;
 
 function open(log: ServiceClient<typeof v1.LogServiceDefinition> = broker.log): Fetched {
-  return new Recorded(log.fetch());
+  return new RecordedStream(log.fetch());
 }
 
 function send(fetched: Fetched, ...requests: v1.FetchRequest[]): Fetched {

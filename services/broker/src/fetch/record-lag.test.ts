@@ -17,7 +17,10 @@ function batchOf(kind: Kind, offset: number): Buffer {
 function logOf(kinds: readonly Kind[], logStartOffset = 0) {
   const read = jest.fn(async ({ offset, maxOffset, maxBytes }: ReadRequest) => {
     const nextOffset = Math.min(maxOffset, offset + maxBytes / 1_024);
-    return { batches: kinds.slice(offset, nextOffset).map((kind, at) => batchOf(kind, offset + at)), nextOffset };
+    return {
+      batches: kinds.slice(offset, nextOffset).map((kind, position) => batchOf(kind, offset + position)),
+      nextOffset,
+    };
   });
   const log = { read, logStartOffset, latestEpoch: 0 };
   return { read, lagFrom: (offset: number) => recordLag(log, offset, kinds.length, kinds.length) };

@@ -1,6 +1,14 @@
 import { BatchBuilder, forEachBatch, NO_PRODUCER, v1 } from '@barnabas/protocol';
 import fc from 'fast-check';
-import { Recorded, batchEntry, batchOf, credit, produceRequest, subscribe, unsubscribe } from '../test-kit/requests.js';
+import {
+  RecordedStream,
+  batchEntry,
+  batchOf,
+  credit,
+  produceRequest,
+  subscribe,
+  unsubscribe,
+} from '../test-kit/requests.js';
 import { TestBroker } from '../test-kit/test-broker.js';
 import { ReplicaReads } from './replica-reads.js';
 import type { ReplicaReadParts } from './replica-reads.js';
@@ -40,7 +48,7 @@ type Step = typeof step extends fc.Arbitrary<infer T> ? T : never;
 
 /** Runs random operations on one stream. Checks credit as messages arrive, and each reader's batches at the end. */
 class RandomizedStream {
-  readonly #fetched: Recorded<v1.FetchResponse, v1.FetchRequest>;
+  readonly #fetched: RecordedStream<v1.FetchResponse, v1.FetchRequest>;
   readonly #readers: Reader[] = [];
   readonly #ends = [0, 0];
   /** Unused credit. One message may exceed it. */
@@ -51,7 +59,7 @@ class RandomizedStream {
     private readonly broker: TestBroker,
     private readonly topic: string,
   ) {
-    this.#fetched = new Recorded(broker.log.fetch());
+    this.#fetched = new RecordedStream(broker.log.fetch());
   }
 
   async run(next: Step): Promise<void> {

@@ -12,7 +12,7 @@ import { InvariantError, SeededRandom } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { runs } from '../../../../test/support/runs.js';
 import type { HeartbeatRequest, HeartbeatResponse, TopicPartitionId } from './core/index.js';
-import { Coordinators } from './test-kit/coordinators.js';
+import { TestCoordinators } from './test-kit/coordinators.js';
 
 const SEEDS = runs(60);
 const STEPS = 120;
@@ -61,7 +61,7 @@ class Member {
 }
 
 class RandomizedRun {
-  readonly cluster = new Coordinators({ settings: { sessionTimeoutMs: 3_600_000, heartbeatIntervalMs: 5_000 } });
+  readonly cluster = new TestCoordinators({ settings: { sessionTimeoutMs: 3_600_000, heartbeatIntervalMs: 5_000 } });
   readonly random: SeededRandom;
   readonly members = Array.from({ length: MEMBERS }, (_, index) => new Member(`m${index}`));
   /** The acknowledged and the requested offsets, by partition. */

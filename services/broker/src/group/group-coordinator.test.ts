@@ -7,11 +7,11 @@ import { CountedMetrics } from '../test-kit/counted-metrics.js';
 import { DEFAULT_GROUP_SETTINGS, GroupShard } from './core/index.js';
 import type { ClassicJoin, HeartbeatRequest, HeartbeatResponse, TopicPartitionId } from './core/index.js';
 import { GROUP_RECORDS } from './group-records.js';
-import { Coordinators } from './test-kit/coordinators.js';
+import { TestCoordinators } from './test-kit/coordinators.js';
 
-let cluster: Coordinators;
+let cluster: TestCoordinators;
 beforeEach(async () => {
-  cluster = new Coordinators();
+  cluster = new TestCoordinators();
   await cluster.start();
 });
 afterEach(() => end());
@@ -292,7 +292,7 @@ describe('coordinator failover and loading', () => {
 
   test('loads the partition that a request needs before the others', async () => {
     end();
-    cluster = new Coordinators({ partitions: 12 });
+    cluster = new TestCoordinators({ partitions: 12 });
     let open!: () => void;
     cluster.openGate = new Promise((resolve) => (open = resolve));
     await cluster.start();
@@ -382,7 +382,9 @@ describe('timers', () => {
 
   test('expires offsets, and then deletes their empty group', async () => {
     end();
-    cluster = new Coordinators({ settings: { offsetsRetentionMs: 60_000, offsetsRetentionCheckIntervalMs: 10_000 } });
+    cluster = new TestCoordinators({
+      settings: { offsetsRetentionMs: 60_000, offsetsRetentionCheckIntervalMs: 10_000 },
+    });
     await cluster.start();
     await commit(5);
     await cluster.advance(59_000);
@@ -545,7 +547,7 @@ test('rebalances on request, even if nothing has changed', async () => {
 
 test('reports commit, rebalance and group counts as metrics', async () => {
   const metrics = new CountedMetrics();
-  cluster = new Coordinators({ metrics });
+  cluster = new TestCoordinators({ metrics });
   await cluster.start();
   await commit(5, 'other');
   await sendHeartbeat(joinRequest('one'));

@@ -43,9 +43,9 @@ export class GroupCoordinator extends Coordinator<GroupRunner> {
   }
 
   /** Whether the group was recently kept for the producer, so that it joins the transaction without verification. */
-  isKept({ shard }: GroupRunner, groupId: string, of: OffsetTransaction): boolean {
+  isKept({ shard }: GroupRunner, groupId: string, transaction: OffsetTransaction): boolean {
     const sinceMs = this.options.clock.now() - VERIFICATION_TTL_MS;
-    return shard.isKept(groupId, of, sinceMs);
+    return shard.isKept(groupId, transaction, sinceMs);
   }
 
   protected async load(log: CoordinatorLog, { isCancelled }: ShardLocation): Promise<GroupRunner | undefined> {

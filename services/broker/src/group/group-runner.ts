@@ -145,7 +145,7 @@ export class GroupRunner implements Runner {
     this.#notifyWaiting();
     let waitedMs = 0;
     try {
-      if (longPoll.waitMs <= 0 || outcome.kind !== 'answer' || hasUpdate(request, outcome.response)) {
+      if (longPoll.waitMs <= 0 || outcome.kind !== 'response' || hasUpdate(request, outcome.response)) {
         return await this.#runtime.committed(outcome, HEARTBEAT);
       }
       const heldAt = clock.monotonic();
@@ -162,17 +162,17 @@ export class GroupRunner implements Runner {
    * has two waiting requests, the later one gets the result.
    */
   async requestUntilReady<R>(
-    of: MemberKey,
+    member: MemberKey,
     decide: Decide<R | undefined>,
     { waitMs, signal }: LongPoll,
   ): Promise<R | undefined> {
-    const { groupId, memberId } = of;
+    const { groupId, memberId } = member;
     const outcome = this.#runtime.decide(decide);
     // Sessions and rebalance waits write no records, so rearm the timer here: the next tick may be due earlier.
     this.#runtime.updateInMemory(() => undefined);
     // A heartbeat does not wait, so it does not displace a waiting request.
     if (waitMs > 0) this.#pendingRequests.settle(groupId, memberId, { kind: 'failed', error: reevaluated() });
-    const shouldWait = waitMs > 0 && outcome.kind === 'answer' && outcome.response === undefined;
+    const shouldWait = waitMs > 0 && outcome.kind === 'response' && outcome.response === undefined;
     // Register the wait before notifying others, because their actions may produce the result.
     const pendingOutcome = shouldWait
       ? this.#pendingRequests.hold({ request: { groupId, memberId, decide }, outcome }, waitMs, signal?.())
@@ -222,7 +222,7 @@ export class GroupRunner implements Runner {
     const pending = this.#pendingRequests.find(groupId, memberId)?.request;
     if (pending === undefined) return;
     const outcome = this.#runtime.decide(pending.decide);
-    if (outcome.kind !== 'answer' || outcome.response !== undefined) {
+    if (outcome.kind !== 'response' || outcome.response !== undefined) {
       this.#pendingRequests.settle(groupId, memberId, outcome);
     }
   }
@@ -242,7 +242,7 @@ export class GroupRunner implements Runner {
         const request = this.#held.find(next.groupId, next.memberId)?.request;
         if (request === undefined) continue;
         const outcome = this.#handleHeartbeat(request);
-        if (outcome.kind !== 'answer' || hasUpdate(request, outcome.response)) this.#settle(request, outcome);
+        if (outcome.kind !== 'response' || hasUpdate(request, outcome.response)) this.#settle(request, outcome);
       }
     } finally {
       this.#isNotifying = false;

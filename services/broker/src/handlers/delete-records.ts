@@ -74,7 +74,7 @@ async function whenDeletedEverywhere(
     return (partition.leading?.lowWatermark(partition.logStartOffset, serves) ?? -1) >= offset;
   };
   if (isDone()) return;
-  const rejection = partition.refusal();
+  const rejection = partition.leaderError();
   if (rejection !== undefined) throw rejection;
   const done = deferred<void>();
   const timer = timers.after(REPLICAS_TIMEOUT_MS, () =>

@@ -24,7 +24,7 @@ export interface DescribeReplicasAccess {
 export function localReplicas({ brokerId, driver, clock, mirror }: DescribeReplicasAccess): LocalReplicas {
   const one = (topic: string, partition: number): v1.DescribeReplicasResult => {
     const replica = driver()?.find(topic, partition);
-    const error = replica === undefined ? replicaErrors.unknownPartition({ topic, partition }) : replica.refusal();
+    const error = replica === undefined ? replicaErrors.unknownPartition({ topic, partition }) : replica.leaderError();
     if (replica === undefined || error !== undefined) return rejected(topic, partition, replica, error);
     const progress = mirror?.(replica);
     const sizeBytes = driver()?.openedLog(replica)?.sizeInBytes;

@@ -25,7 +25,7 @@ async function find(spec: v1.ListOffsetsEntry['spec'], change: Partial<v1.ListOf
   const { results } = await broker.log.listOffsets(v1.ListOffsetsRequest.create({ entries }));
   expect(results).toHaveLength(1);
   const [result] = results;
-  if (result === undefined) throw new Error('one answer');
+  if (result === undefined) throw new Error('Expected one result');
   return result;
 }
 

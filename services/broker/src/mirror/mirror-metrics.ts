@@ -2,7 +2,7 @@
 import type { Counter, Metrics } from '@barnabas/common';
 import type { v1 } from '@barnabas/protocol';
 
-interface Followed {
+interface MirrorState {
   progress(): v1.MirrorProgress;
   readonly behindMs: number;
 }
@@ -10,12 +10,12 @@ interface Followed {
 export class MirrorMetrics {
   readonly #bytes: Counter;
 
-  constructor(metrics: Metrics, followed: () => Iterable<Followed>) {
+  constructor(metrics: Metrics, followed: () => Iterable<MirrorState>) {
     this.#bytes = metrics.counter({
       name: 'barnabas_mirror_fetched_bytes_total',
       help: 'Bytes of record batches that this broker has fetched from other clusters.',
     });
-    const maxOf = (read: (partition: Followed) => number) => () => {
+    const maxOf = (read: (partition: MirrorState) => number) => () => {
       let max = 0;
       for (const partition of followed()) max = Math.max(max, read(partition));
       return max;

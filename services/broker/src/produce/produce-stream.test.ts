@@ -1,7 +1,14 @@
 import { createConnector } from '@barnabas/rpc';
 import { v1 } from '@barnabas/protocol';
 import { until } from '../../../../test/support/until.js';
-import { Recorded, batchEntry, batchOf, errorCodeOf, produceRequest, recordsEntry } from '../test-kit/requests.js';
+import {
+  RecordedStream,
+  batchEntry,
+  batchOf,
+  errorCodeOf,
+  produceRequest,
+  recordsEntry,
+} from '../test-kit/requests.js';
 import { TestBroker } from '../test-kit/test-broker.js';
 
 const KiB = 1024;
@@ -10,10 +17,10 @@ let broker: TestBroker;
 
 afterEach(() => broker.stop());
 
-type Responses = Recorded<v1.ProduceStreamResponse, v1.ProduceStreamRequest>;
+type Responses = RecordedStream<v1.ProduceStreamResponse, v1.ProduceStreamRequest>;
 
 function open(log = broker.log): Responses {
-  return new Recorded(log.produceStream());
+  return new RecordedStream(log.produceStream());
 }
 
 function send(responses: Responses, correlationId: number, request: v1.ProduceRequest | undefined): boolean {

@@ -96,7 +96,7 @@ export class LeaderSession implements ServedPartitionEvents {
   }
 
   acknowledge({ partitions, probe }: internal.Acknowledge): void {
-    if (probe !== undefined) this.#probes.answered(probe);
+    if (probe !== undefined) this.#probes.onResponse(probe);
     const { driver } = this.options;
     const { brokerId } = this.follower;
     for (const { handle, stableEndOffset, logStartOffset, full: isFull } of partitions) {

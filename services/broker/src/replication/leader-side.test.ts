@@ -3,7 +3,7 @@ import { VirtualTime } from '@barnabas/common';
 import { BarnabasError, internal } from '@barnabas/protocol';
 import { until } from '../../../../test/support/until.js';
 import { CLUSTER_ID } from '../test-kit/scripted-controller.js';
-import { Recorded, batchEntry, batchOf, errorCodeOf, produceRequest } from '../test-kit/requests.js';
+import { RecordedStream, batchEntry, batchOf, errorCodeOf, produceRequest } from '../test-kit/requests.js';
 import { BROKER_ADDRESS, TestBroker } from '../test-kit/test-broker.js';
 import { coalescingLeaderStream, request } from './messages.js';
 
@@ -30,11 +30,11 @@ beforeEach(async () => {
 });
 afterEach(() => broker.stop());
 
-type Follower = Recorded<internal.LeaderPart, internal.FollowerPart>;
+type Follower = RecordedStream<internal.LeaderPart, internal.FollowerPart>;
 
 function connect(): Follower {
   const client = broker.connector.channel(BROKER_ADDRESS).client(internal.ReplicationServiceDefinition);
-  return new Recorded(coalescingLeaderStream(client.replicate(), new VirtualTime()));
+  return new RecordedStream(coalescingLeaderStream(client.replicate(), new VirtualTime()));
 }
 
 const hello = (change: Partial<internal.FollowerHello> = {}) =>

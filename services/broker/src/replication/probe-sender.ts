@@ -32,7 +32,7 @@ export class ProbeSender {
     return hasResponded.promise;
   }
 
-  answered(probe: number): void {
+  onResponse(probe: number): void {
     this.#pending.get(probe)?.resolve(true);
     this.#pending.delete(probe);
   }

@@ -46,27 +46,27 @@ test.each([
 test('rejects client writes before the disk is full, and accepts coordinator writes for longer', () => {
   setFreeMib(0, 21);
   setFreeMib(1, 90);
-  expect(monitor.refusal(partitionId(0), MIB)).toBeUndefined();
+  expect(monitor.writeError(partitionId(0), MIB)).toBeUndefined();
   // The next check finds only the reserve left.
   setFreeMib(0, 20);
-  const rejected = monitor.refusal(partitionId(0), 1);
+  const rejected = monitor.writeError(partitionId(0), 1);
   expect(rejected?.errorName).toBe('KAFKA_STORAGE_ERROR');
   expect(rejected?.message).toMatch(/Cannot write to t-0: the disk of \/disk0 on broker 7 is full.*delete records/);
   expect([monitor.isFull('/disk0'), monitor.isFull('/disk1')]).toEqual([true, false]);
-  expect(monitor.refusal(partitionId(1), MIB)).toBeUndefined();
-  expect(monitor.refusal(partitionId(0, '__consumer_offsets'), MIB)).toBeUndefined();
-  expect(monitor.refusal(partitionId(0), 100, 'coordinator')).toBeUndefined();
+  expect(monitor.writeError(partitionId(1), MIB)).toBeUndefined();
+  expect(monitor.writeError(partitionId(0, '__consumer_offsets'), MIB)).toBeUndefined();
+  expect(monitor.writeError(partitionId(0), 100, 'coordinator')).toBeUndefined();
   setFreeMib(0, 10);
-  expect(monitor.refusal(partitionId(0, '__consumer_offsets'), MIB)?.errorName).toBe('KAFKA_STORAGE_ERROR');
+  expect(monitor.writeError(partitionId(0, '__consumer_offsets'), MIB)?.errorName).toBe('KAFKA_STORAGE_ERROR');
 });
 
 test('accepts writes again once a full disk has free space well above the reserve', () => {
   setFreeMib(0, 20);
-  expect(monitor.refusal(partitionId(0), 1)).toBeDefined();
+  expect(monitor.writeError(partitionId(0), 1)).toBeDefined();
   setFreeMib(0, 22);
-  expect(monitor.refusal(partitionId(0), 1)).toBeDefined();
+  expect(monitor.writeError(partitionId(0), 1)).toBeDefined();
   setFreeMib(0, 40);
-  expect(monitor.refusal(partitionId(0), 1)).toBeUndefined();
+  expect(monitor.writeError(partitionId(0), 1)).toBeUndefined();
   expect(lines).toEqual([
     'Disk is full; its partitions reject writes until space is freed',
     'Partition is offline',
@@ -92,7 +92,7 @@ test('reports the replicas on full disks whose leadership should move', () => {
 });
 
 test('a log directory without disk statistics is never full', () => {
-  expect(monitor.refusal(partitionId(5), 1_000_000 * MIB)).toBeUndefined();
+  expect(monitor.writeError(partitionId(5), 1_000_000 * MIB)).toBeUndefined();
   expect(monitor.mayOpen(partitionId(5))).toBe(true);
 });
 

@@ -67,7 +67,7 @@ export class DiskSpaceMonitor {
   constructor(private readonly options: DiskSpaceMonitorOptions) {}
 
   /** Returns an error if there is no space to append `bytes`. Otherwise deducts them from the free space. */
-  refusal(partition: PartitionId, bytes: number, origin: ProduceOrigin = 'client'): BarnabasError | undefined {
+  writeError(partition: PartitionId, bytes: number, origin: ProduceOrigin = 'client'): BarnabasError | undefined {
     const directory = this.options.logs()?.directoryOf?.(partition.topicId, partition.partition);
     const space = directory === undefined ? undefined : this.#freeSpaceOf(directory, bytes);
     if (directory === undefined || space === undefined) return undefined;

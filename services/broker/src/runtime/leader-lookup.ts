@@ -28,7 +28,7 @@ export class LeaderLookup {
    */
   partition(requested: RequestedPartition, leaderEpoch?: number): ReplicaPartition {
     const replica = this.#find(requested);
-    const rejection = replica.refusal(leaderEpoch);
+    const rejection = replica.leaderError(leaderEpoch);
     if (rejection !== undefined) throw rejection;
     return replica;
   }

@@ -66,7 +66,7 @@ export class ReplicaAppends {
   asFollower(partition: ReplicaPartition, handle: number, data: InboundBatches): void {
     const { eventLoop, logger, metrics, diskSpace, onFailed, onFull } = this.options;
     const log = this.options.logs.onlineLog(partition);
-    if (diskSpace?.refusal(partition, data.bytes.length) !== undefined) {
+    if (diskSpace?.writeError(partition, data.bytes.length) !== undefined) {
       onFull(partition, handle);
       eventLoop.handleNow({ type: 'followEnded', partition, handle });
       return;

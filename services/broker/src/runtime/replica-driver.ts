@@ -162,9 +162,9 @@ export class ReplicaDriver {
     if (this.#eventLoop.isStopped || this.#rejecting)
       return input.token.answer({ kind: 'refused', error: notServing() });
     const full = partition.isLeader
-      ? this.options.diskSpace?.refusal(partition, input.batches.length, input.origin)
+      ? this.options.diskSpace?.writeError(partition, input.batches.length, input.origin)
       : undefined;
-    if (full !== undefined) return input.token.answer({ kind: 'refused', error: partition.refusal() ?? full });
+    if (full !== undefined) return input.token.answer({ kind: 'refused', error: partition.leaderError() ?? full });
     if (input.condition !== undefined) this.#lookups ??= this.#newLookups();
     if (this.#lookups === undefined) this.#eventLoop.take({ type: 'produce', partition, input });
     else this.#lookups.produce(partition, input);
@@ -172,7 +172,7 @@ export class ReplicaDriver {
 
   /** Returns an error if a partition cannot accept writes on this leader, as when its disk has failed or is full. */
   writeError(partition: ReplicaPartition): BarnabasError | undefined {
-    return partition.refusal() ?? this.options.diskSpace?.refusal(partition, 0);
+    return partition.leaderError() ?? this.options.diskSpace?.writeError(partition, 0);
   }
 
   #newLookups(): KeyLookups {
@@ -197,9 +197,9 @@ export class ReplicaDriver {
     if (replica !== undefined) this.#failed(replica, error);
   }
 
-  /** Returns the open log of a partition that this broker leads. Rejects with the error from `partition.refusal()`. */
+  /** Returns the open log of a partition that this broker leads. Rejects with the error from `partition.leaderError()`. */
   openLog(partition: ReplicaPartition): Promise<PartitionLog> {
-    return this.#whenOpen(partition, partition.refusal());
+    return this.#whenOpen(partition, partition.leaderError());
   }
 
   /** The open log of a partition that this broker leads or follows. */
@@ -287,10 +287,10 @@ export class ReplicaDriver {
   /** Reports the outcome of an ISR proposal. */
   onIsrResponse(partition: ReplicaPartition, proposal: IsrProposal, response: IsrResponse): void {
     this.#eventLoop.take({
-      type: 'isrAnswered',
+      type: 'isrResponse',
       partition,
       proposal,
-      answer: response,
+      response,
       now: this.options.clock.monotonic(),
     });
   }
@@ -308,7 +308,7 @@ export class ReplicaDriver {
   positioned(partition: ReplicaPartition, handle: number, position: FollowPosition, mark: LeaderMark): void {
     const log = this.openedLog(partition);
     const localEnd = position.kind === 'diverging' ? log?.endOffsetForEpoch(position.epoch) : undefined;
-    this.#eventLoop.take({ type: 'positioned', partition, handle, position, mark, own: localEnd });
+    this.#eventLoop.take({ type: 'positioned', partition, handle, position, mark, localEnd });
   }
 
   batches(partition: ReplicaPartition, handle: number, data: InboundBatches, mark: LeaderMark): void {

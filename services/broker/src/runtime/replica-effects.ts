@@ -214,7 +214,7 @@ export class ReplicaEffects {
   #pause(partition: ReplicaPartition, handle: number, attempt: number): void {
     const { timers, eventLoop, diskSpace } = this.options;
     const pauseMs =
-      diskSpace?.refusal(partition, 0) === undefined ? growingPauseMs(FOLLOW_BACKOFF, attempt) : FULL_PAUSE_MS;
+      diskSpace?.writeError(partition, 0) === undefined ? growingPauseMs(FOLLOW_BACKOFF, attempt) : FULL_PAUSE_MS;
     timers.afterPause(pauseMs, () => eventLoop.take({ type: 'paused', partition, handle }));
   }
 }

@@ -124,8 +124,8 @@ export class ReplicaLogs {
     });
   }
 
-  /** Empties the log, which then starts at the offset `at`. */
-  restart(partition: ReplicaPartition, at: number, source?: CopySource): void {
+  /** Empties the log, which then starts at `startOffset`. */
+  restart(partition: ReplicaPartition, startOffset: number, source?: CopySource): void {
     const { topic, partition: number, leader, leaderEpoch, logStartOffset, logEndOffset } = partition;
     if (logEndOffset > logStartOffset) {
       this.options.logger.warn("Resetting follower log because it cannot be continued from the leader's log", {
@@ -136,10 +136,10 @@ export class ReplicaLogs {
         leader,
         leaderEpoch,
         held: `${logStartOffset} to ${logEndOffset}`,
-        at,
+        at: startOffset,
       });
     }
-    this.#modifyLog(partition, (log) => log.truncateFullyAndStartAt(at, source));
+    this.#modifyLog(partition, (log) => log.truncateFullyAndStartAt(startOffset, source));
   }
 
   /** Advances the log start offset. The log allows this while in use, so it is not queued as a file operation. */
@@ -175,11 +175,11 @@ export class ReplicaLogs {
     this.#afterFileWork(partition, () => this.#forget(partition, (logs) => logs.closeLog));
   }
 
-  /** With `isKept`, the files are moved aside and reused if the partition reappears. */
-  delete(partition: ReplicaPartition, isKept: boolean): void {
+  /** With `keepFiles`, the files are moved aside and reused if the partition reappears. */
+  delete(partition: ReplicaPartition, keepFiles: boolean): void {
     const { strayKeepMs, logger } = this.options;
     const keepMs = strayKeepMs(partition.topicId);
-    if (isKept) {
+    if (keepFiles) {
       const { topic, topicId, partition: number } = partition;
       logger.warn('Moving a stray log aside because its topic is no longer in the cluster metadata', {
         action: strayAction(keepMs),
@@ -188,7 +188,7 @@ export class ReplicaLogs {
         partition: number,
       });
     }
-    const options = isKept ? { keepMs } : {};
+    const options = keepFiles ? { keepMs } : {};
     this.#afterFileWork(partition, () =>
       this.#forget(partition, (logs) => (topicId, number) => logs.deleteLog(topicId, number, options)),
     );

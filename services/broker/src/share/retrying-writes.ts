@@ -72,7 +72,7 @@ export class RetryingWrites {
       abandoned = decision.abandoned;
       return decision;
     });
-    if (outcome.kind === 'answer' && abandoned !== undefined) this.options.onAbandoned?.(abandoned);
+    if (outcome.kind === 'response' && abandoned !== undefined) this.options.onAbandoned?.(abandoned);
     // A partially written decision cannot be retried, because the same request would now have a different result.
     const isRejected =
       outcome.kind === 'failed' &&

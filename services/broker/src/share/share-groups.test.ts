@@ -2,7 +2,7 @@
 import { silentLogger } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { SHARE_GROUP_STATE_TOPIC, v1 } from '@barnabas/protocol';
-import { Recorded, errorCodeOf, produceRequest } from '../test-kit/requests.js';
+import { RecordedStream, errorCodeOf, produceRequest } from '../test-kit/requests.js';
 import { BROKER_ADDRESS, TestBroker } from '../test-kit/test-broker.js';
 
 const { ACCEPT, RELEASE, REJECT, RENEW } = v1.AcknowledgeType;
@@ -39,12 +39,12 @@ async function send(value: string, { key, headers = {}, partition = 0, timestamp
 
 /** A consumer that uses the RPCs directly, as a client in any language would. */
 class WireConsumer {
-  readonly recorded: Recorded<v1.ShareConsumeResponse, v1.ShareConsumeRequest>;
+  readonly recorded: RecordedStream<v1.ShareConsumeResponse, v1.ShareConsumeRequest>;
   #correlationId = 0;
 
   constructor(settings: Partial<v1.ShareGroupSettings> = {}, change: Partial<v1.ShareStart> = {}) {
     const shares = broker.connector.channel(BROKER_ADDRESS).client(v1.ShareServiceDefinition);
-    this.recorded = new Recorded(shares.shareConsume());
+    this.recorded = new RecordedStream(shares.shareConsume());
     const start = v1.ShareStart.create({
       groupId: 'workers',
       topics: ['orders'],
@@ -102,7 +102,7 @@ async function described(): Promise<v1.DescribedShareGroup> {
 async function dead(): Promise<v1.ConsumedRecord[]> {
   const start: v1.StartPosition = { position: { $case: 'earliest', earliest: true } };
   const request = v1.ConsumeRequest.create({ topic: 'dead', partitions: [0], start, maxRecords: 1 });
-  const consumed = new Recorded<v1.ConsumeResponse, never>(broker.log.consume(request));
+  const consumed = new RecordedStream<v1.ConsumeResponse, never>(broker.log.consume(request));
   await consumed.end();
   return consumed.messages.flatMap(({ records }) => records);
 }

@@ -344,7 +344,10 @@ export class ShareRunner implements Runner {
         [true, false].map(async (areNew) => {
           const partitions = unstarted.filter(({ isNew }) => isNew === areNew).map(({ partition }) => partition);
           const offsets = await this.#startsOf(partitions, areNew ? 'earliest' : knownTopicStart);
-          return partitions.map(({ sharePartition }, at) => ({ ...sharePartition, startOffset: offsets[at] ?? 0 }));
+          return partitions.map(({ sharePartition }, position) => ({
+            ...sharePartition,
+            startOffset: offsets[position] ?? 0,
+          }));
         }),
       );
       await this.request((shard) => shard.start(starts.flat()));
@@ -478,7 +481,7 @@ export class ShareRunner implements Runner {
       else records.set(offset, record);
     }
     await this.#runtime.committed(
-      { kind: 'answer', response: undefined, endOffset, wrote: false },
+      { kind: 'response', response: undefined, endOffset, wrote: false },
       { isPatient: true, acceptsLease: true },
     );
     if (missing.length > 0) {
@@ -592,20 +595,20 @@ export class ShareRunner implements Runner {
 
   #arm(): void {
     const now = nowOf(this.options.clock);
-    const at = this.#dueAt(now);
+    const position = this.#dueAt(now);
     this.#timer?.cancel();
     // A turn will follow when the paused writes are retried.
-    const isPaused = at <= now.monotonicMs && this.#writes.isPaused;
+    const isPaused = position <= now.monotonicMs && this.#writes.isPaused;
     this.#timer =
-      at === Infinity || isPaused
+      position === Infinity || isPaused
         ? undefined
-        : this.options.timers.after(Math.max(1, at - now.monotonicMs), () => this.#scheduleDispatch());
+        : this.options.timers.after(Math.max(1, position - now.monotonicMs), () => this.#scheduleDispatch());
   }
 
   #dueAt(now: Now): number {
-    let at = this.shard.dueAt(now, PREPARE_MS);
-    for (const { firstLockEndMs } of this.#abandoned) at = Math.min(at, firstLockEndMs);
-    return at;
+    let position = this.shard.dueAt(now, PREPARE_MS);
+    for (const { firstLockEndMs } of this.#abandoned) position = Math.min(position, firstLockEndMs);
+    return position;
   }
 
   #written(records: readonly ShareRecord[]): void {

@@ -44,7 +44,7 @@ export function errorCodeOf(error: v1.Error | undefined): string | undefined {
 }
 
 /** The client's end of a stream. It records all received messages, and can wait for more. */
-export class Recorded<In, Out> {
+export class RecordedStream<In, Out> {
   readonly messages: In[] = [];
   closed: { readonly error: BarnabasError | undefined } | undefined;
   #changed = deferred<void>();

@@ -101,7 +101,7 @@ export async function writeMarker(
   { producerId, producerEpoch, committed, coordinatorEpoch }: Marker,
   appended: () => void = () => undefined,
 ): Promise<void> {
-  const rejection = partition.refusal();
+  const rejection = partition.leaderError();
   if (rejection !== undefined) throw rejection;
   // A log that is still opening would delay the marker, and with it the other participants.
   if (partition.log.kind !== 'online') await driver.openLog(partition);
@@ -116,7 +116,7 @@ export async function writeMarker(
     token,
     origin: 'coordinator',
   });
-  const response = await token.answered;
+  const response = await token.outcome;
   if (response.kind === 'refused') throw response.error;
   if (partition.log.kind === 'removed') throw replicaErrors.unknownPartition(partition);
 }
@@ -126,7 +126,7 @@ class MarkerToken implements ProduceToken {
 
   constructor(readonly appended: () => void) {}
 
-  get answered(): Promise<ProduceOutcome> {
+  get outcome(): Promise<ProduceOutcome> {
     return this.#response.promise;
   }
 

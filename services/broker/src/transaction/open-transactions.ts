@@ -91,7 +91,7 @@ export class OpenTransactions {
     };
     for (const partition of driver.partitions()) {
       // A mirror's producers belong to another cluster.
-      if (partition.isMirror || partition.refusal() !== undefined) continue;
+      if (partition.isMirror || partition.leaderError() !== undefined) continue;
       const { topicId, partition: number } = partition;
       for (const one of driver.openedLog(partition)?.openTransactions() ?? []) {
         isOpen(`${topicId}/${number}/${one.producerId}/${one.firstOffset}`, one);

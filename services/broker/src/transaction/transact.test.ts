@@ -1,7 +1,7 @@
 /** The TransactStream RPC, in which each stream is one transaction, and the unary Transact RPC. */
 import { TRANSACTION_VERSION } from '@barnabas/metadata';
 import { v1 } from '@barnabas/protocol';
-import { Recorded } from '../test-kit/requests.js';
+import { RecordedStream } from '../test-kit/requests.js';
 import { BROKER_ADDRESS, TestBroker } from '../test-kit/test-broker.js';
 
 let broker: TestBroker;
@@ -33,7 +33,7 @@ function offsets(offset: number): Request {
 async function transact(...requests: Request[]): Promise<string | boolean | undefined> {
   const client = broker.connector.channel(BROKER_ADDRESS).client(v1.TransactionServiceDefinition);
   const stream = client.transactStream();
-  const recorded = new Recorded(stream);
+  const recorded = new RecordedStream(stream);
   for (const request of requests) stream.write(v1.TransactRequest.create(request));
   stream.end();
   const error = await recorded.end();
@@ -47,7 +47,7 @@ async function committed(): Promise<[string[], number | undefined]> {
     isolationLevel: v1.IsolationLevel.READ_COMMITTED,
     start: { position: { $case: 'earliest', earliest: true } },
   });
-  const consumed = new Recorded<v1.ConsumeResponse, never>(broker.log.consume(request));
+  const consumed = new RecordedStream<v1.ConsumeResponse, never>(broker.log.consume(request));
   await consumed.end();
   const partitions = [{ topic: 'orders', topicId: '', partition: 0 }];
   const found = await broker.groups.fetchOffsets(v1.FetchOffsetsRequest.create({ groupId: 'g', partitions }));

@@ -220,7 +220,7 @@ export class TransactionRunner implements Runner {
   async #whenCommitted(endOffset: number): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       try {
-        return await this.#runtime.committed({ kind: 'answer', response: undefined, endOffset, wrote: true });
+        return await this.#runtime.committed({ kind: 'response', response: undefined, endOffset, wrote: true });
       } catch (error) {
         // The record may still be committed after a timeout, so keep waiting.
         if (this.#runtime.stopped !== undefined || !(error instanceof BarnabasError)) throw error;

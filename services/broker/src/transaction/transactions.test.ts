@@ -3,7 +3,7 @@ import { TRANSACTION_VERSION } from '@barnabas/metadata';
 import { BatchBuilder, internal, markerRecord, v1 } from '@barnabas/protocol';
 import type { ServiceClient } from '@barnabas/rpc';
 import { until } from '../../../../test/support/until.js';
-import { Recorded, batchEntry, errorCodeOf, produceRequest } from '../test-kit/requests.js';
+import { RecordedStream, batchEntry, errorCodeOf, produceRequest } from '../test-kit/requests.js';
 import { BROKER_ADDRESS, TestBroker } from '../test-kit/test-broker.js';
 
 const { READ_COMMITTED, READ_UNCOMMITTED } = v1.IsolationLevel;
@@ -96,7 +96,7 @@ async function retried<T extends { error: v1.Error | undefined }>(call: () => Pr
 async function read(isolationLevel: v1.IsolationLevel, partition = 0): Promise<string[]> {
   const start: v1.StartPosition = { position: { $case: 'earliest', earliest: true } };
   const request = { topic: 'orders', partitions: [partition], start, stopAtEnd: true, isolationLevel };
-  const consumed = new Recorded<v1.ConsumeResponse, never>(
+  const consumed = new RecordedStream<v1.ConsumeResponse, never>(
     broker.log.consume(v1.ConsumeRequest.create({ ...request })),
   );
   expect(await consumed.end()).toBeUndefined();

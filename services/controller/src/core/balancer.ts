@@ -139,7 +139,7 @@ class Balancer {
 
   outcome(): Pick<Balance, 'changes' | 'copiedBytes'> {
     const changes = [...this.#changed]
-      .filter(({ current, replicas }) => current.some((id, at) => id !== replicas[at]))
+      .filter(({ current, replicas }) => current.some((id, position) => id !== replicas[position]))
       .map(({ topic, partition, current }) => ({ topic, partition, replicas: current }));
     return { changes, copiedBytes: this.#copiedBytes };
   }
@@ -278,10 +278,10 @@ class Balancer {
   }
 
   #count({ sizeBytes, bytesPerSecond }: Draft, replicas: readonly number[], sign: 1 | -1): void {
-    replicas.forEach((id, at) => {
+    replicas.forEach((id, position) => {
       const load = this.#loads.get(id);
       if (load === undefined) return;
-      const [isLeader, share] = [at === 0 ? 1 : 0, sizeBytes / (this.#capacities.get(id) ?? 1)];
+      const [isLeader, share] = [position === 0 ? 1 : 0, sizeBytes / (this.#capacities.get(id) ?? 1)];
       const replicaLoad: Load = [share, bytesPerSecond, isLeader * bytesPerSecond, 1, isLeader];
       for (const kind of KINDS) load[kind] = (load[kind] ?? 0) + sign * replicaLoad[kind];
     });

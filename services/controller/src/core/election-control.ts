@@ -50,7 +50,7 @@ export function electLeaders(
   return plan.decide(results);
 }
 
-type Election = (elections: PartitionElections, at: PartitionAt) => internal.MetadataRecord;
+type Election = (elections: PartitionElections, partitionRef: PartitionAt) => internal.MetadataRecord;
 
 function electionOf(type: v1.ElectionType): Election {
   switch (type) {
@@ -64,11 +64,13 @@ function electionOf(type: v1.ElectionType): Election {
   }
 }
 
-function electPreferred(elections: PartitionElections, at: PartitionAt): internal.MetadataRecord {
-  const { replicas, leader } = at.partition;
+function electPreferred(elections: PartitionElections, partitionRef: PartitionAt): internal.MetadataRecord {
+  const { replicas, leader } = partitionRef.partition;
   const [preferred = NO_LEADER] = replicas;
   if (leader === preferred) throw notNeeded(`the preferred leader, broker ${leader}, is already the leader`);
-  const record = elections.canTakeOver(at) ? elections.change(at, { election: 'preferred' }) : undefined;
+  const record = elections.canTakeOver(partitionRef)
+    ? elections.change(partitionRef, { election: 'preferred' })
+    : undefined;
   if (record !== undefined) return record;
   throw new BarnabasError(
     'PREFERRED_LEADER_NOT_AVAILABLE',
@@ -76,11 +78,11 @@ function electPreferred(elections: PartitionElections, at: PartitionAt): interna
   );
 }
 
-function electUnclean(elections: PartitionElections, at: PartitionAt): internal.MetadataRecord {
-  const { replicas, leader, offlineReplicas } = at.partition;
+function electUnclean(elections: PartitionElections, partitionRef: PartitionAt): internal.MetadataRecord {
+  const { replicas, leader, offlineReplicas } = partitionRef.partition;
   // An offline leader has lost records and is the leader in name only.
   if (leader !== NO_LEADER && !offlineReplicas.includes(leader)) throw notNeeded(`broker ${leader} is the leader`);
-  const record = elections.change(at, { election: 'unclean' });
+  const record = elections.change(partitionRef, { election: 'unclean' });
   if (record !== undefined) return record;
   throw new BarnabasError(
     'ELIGIBLE_LEADERS_NOT_AVAILABLE',

@@ -18,8 +18,8 @@ const MAX_REPAIR_USAGE = 0.95;
 const DISK_MARGIN = 0.1;
 
 export const keyOf = ({ topic, number }: PartitionAt): string => `${topic.id}/${number}`;
-export const departureKey = (at: PartitionAt, brokerId: number): string =>
-  `${HEALING_LEFT_PREFIX}${keyOf(at)}/${brokerId}`;
+export const departureKey = (partitionRef: PartitionAt, brokerId: number): string =>
+  `${HEALING_LEFT_PREFIX}${keyOf(partitionRef)}/${brokerId}`;
 export const usageOf = ({ totalBytes, usableBytes }: internal.DiskReport, moreBytes = 0): number =>
   totalBytes > 0 ? (totalBytes - usableBytes + moreBytes) / totalBytes : 0;
 
@@ -69,8 +69,8 @@ export class HealingLayout {
   }
 
   /** 0 for a log that is not among the largest of its disk. */
-  sizeOf(at: PartitionAt): number {
-    return this.#sizes.get(keyOf(at)) ?? 0;
+  sizeOf(partitionRef: PartitionAt): number {
+    return this.#sizes.get(keyOf(partitionRef)) ?? 0;
   }
 
   /** Accounts for a new target that is not in the image yet. */
@@ -85,10 +85,10 @@ export class HealingLayout {
   }
 
   /** The broker that should join these replicas in a repair: as well spread as the open brokers allow, then the emptiest. */
-  replacementFor(at: PartitionAt, others: readonly number[]): number | undefined {
+  replacementFor(partitionRef: PartitionAt, others: readonly number[]): number | undefined {
     const free = this.open
       .map(({ id }) => id)
-      .filter((id) => !others.includes(id) && !at.partition.offlineReplicas.includes(id));
+      .filter((id) => !others.includes(id) && !partitionRef.partition.offlineReplicas.includes(id));
     let best = free;
     for (const domainByBroker of this.#domains) {
       const shared = (id: number): number =>
@@ -96,7 +96,7 @@ export class HealingLayout {
       const minShared = Math.min(...best.map(shared));
       best = best.filter((id) => shared(id) === minShared);
     }
-    const usage = (id: number): number => this.#usageWith(id, at);
+    const usage = (id: number): number => this.#usageWith(id, partitionRef);
     const penalty = (id: number): number =>
       Number(this.#suspect.has(id) || usage(id) > this.rules.settings.maxDiskUsage);
     return best
@@ -105,20 +105,20 @@ export class HealingLayout {
   }
 
   /** Whether a move that is not a repair may take the replica from one broker to the other. */
-  mayMove(at: PartitionAt, from: number, to: number): boolean {
-    const { replicas } = at.partition;
+  mayMove(partitionRef: PartitionAt, from: number, to: number): boolean {
+    const { replicas } = partitionRef.partition;
     return (
       !replicas.includes(to) &&
       !this.#suspect.has(to) &&
       keepsSpread(this.#domains, replicas, from, to) &&
-      this.#usageWith(to, at) <= this.rules.settings.maxDiskUsage - DISK_MARGIN &&
-      !this.image.controllerState.has(departureKey(at, to))
+      this.#usageWith(to, partitionRef) <= this.rules.settings.maxDiskUsage - DISK_MARGIN &&
+      !this.image.controllerState.has(departureKey(partitionRef, to))
     );
   }
 
   /** The open brokers to which `mayMove` allows the replica to go, the emptiest first. */
-  destinations(at: PartitionAt, from: number): readonly number[] {
-    const ids = this.open.map(({ id }) => id).filter((to) => this.mayMove(at, from, to));
+  destinations(partitionRef: PartitionAt, from: number): readonly number[] {
+    const ids = this.open.map(({ id }) => id).filter((to) => this.mayMove(partitionRef, from, to));
     return ids.sort((one, other) => this.countOf(one) - this.countOf(other));
   }
 
@@ -133,8 +133,8 @@ export class HealingLayout {
   }
 
   /** Uses the broker's fullest disk, because the broker chooses the directory. */
-  #usageWith(brokerId: number, at: PartitionAt): number {
-    const bytes = (this.#incomingBytes.get(brokerId) ?? 0) + this.sizeOf(at);
+  #usageWith(brokerId: number, partitionRef: PartitionAt): number {
+    const bytes = (this.#incomingBytes.get(brokerId) ?? 0) + this.sizeOf(partitionRef);
     return Math.max(0, ...(this.history.disks.get(brokerId) ?? []).map((disk) => usageOf(disk, bytes)));
   }
 }

@@ -67,9 +67,9 @@ export class HealingRules {
   /** A reassignment removes a replica only once all the new ones are in sync, so the ISR never shrinks. */
   start(
     elections: PartitionElections,
-    at: PartitionAt,
+    partitionRef: PartitionAt,
     target: readonly number[],
   ): internal.MetadataRecord | undefined {
-    return beginReassignment(elections, at, target);
+    return beginReassignment(elections, partitionRef, target);
   }
 }

@@ -99,9 +99,12 @@ class Step {
     if (hold === undefined) {
       this.#repair();
       // The other moves are optional, so they give way to repairs and to an operator's reassignments.
-      const isVoluntary = (at: PartitionAt): boolean => (this.#moves.get(keyOf(at))?.reason ?? 'gone') !== 'gone';
-      const isBusy = (at: PartitionAt): boolean =>
-        isReassigning(at.partition) && at.partition.leader !== NO_LEADER && !isVoluntary(at);
+      const isVoluntary = (partitionRef: PartitionAt): boolean =>
+        (this.#moves.get(keyOf(partitionRef))?.reason ?? 'gone') !== 'gone';
+      const isBusy = (partitionRef: PartitionAt): boolean =>
+        isReassigning(partitionRef.partition) &&
+        partitionRef.partition.leader !== NO_LEADER &&
+        !isVoluntary(partitionRef);
       if (this.#started.length === 0 && !this.#layout.partitions.some(isBusy)) {
         this.#drainFullDisks();
         this.#spread();
@@ -123,8 +126,10 @@ class Step {
     const down = [...this.image.brokers.values()]
       .filter((broker) => !serves(broker))
       .sort((one, other) => one.id - other.id);
-    const holds = (id: number, counts: (at: PartitionAt) => boolean): boolean =>
-      this.#layout.partitions.some((at) => at.partition.replicas.includes(id) && counts(at));
+    const holds = (id: number, counts: (partitionRef: PartitionAt) => boolean): boolean =>
+      this.#layout.partitions.some(
+        (partitionRef) => partitionRef.partition.replicas.includes(id) && counts(partitionRef),
+      );
     for (const broker of down.filter(({ id }) => holds(id, () => true))) {
       const leftMs = rules.deadAfterMs() - history.unchangedMs(broker, nowMs);
       if (leftMs > 0)
@@ -133,7 +138,7 @@ class Step {
     }
     // A broker that has only replicas which can never move must not block all later repairs.
     const missed = [...this.#dead].filter((id) =>
-      holds(id, (at) => at.partition.replicas.length > 1 && this.#mayMove(at)),
+      holds(id, (partitionRef) => partitionRef.partition.replicas.length > 1 && this.#mayMove(partitionRef)),
     );
     const brokers = this.image.brokers.size - down.length + missed.length;
     if (rules.isMassFailure(missed.length, brokers)) {
@@ -146,26 +151,28 @@ class Step {
 
   #repair(): void {
     const { history, rules, nowMs } = this.input;
-    const damaged = this.#layout.partitions.filter((at) => {
-      const { offlineReplicas } = at.partition;
-      const move = this.#moves.size === 0 ? undefined : this.#moves.get(keyOf(at));
+    const damaged = this.#layout.partitions.filter((partitionRef) => {
+      const { offlineReplicas } = partitionRef.partition;
+      const move = this.#moves.size === 0 ? undefined : this.#moves.get(keyOf(partitionRef));
       // An offline replica keeps a move from completing.
       const isStuck = move !== undefined && history.ageOf(move, nowMs) > rules.deadAfterMs();
-      return targetOf(at.partition).some((id) => this.#dead.has(id) || (isStuck && offlineReplicas.includes(id)));
+      return targetOf(partitionRef.partition).some(
+        (id) => this.#dead.has(id) || (isStuck && offlineReplicas.includes(id)),
+      );
     });
-    for (const at of damaged.sort((one, other) => one.partition.isr.length - other.partition.isr.length)) {
-      const problem = this.#repairOne(at);
-      if (problem !== undefined) this.#report(`${at.topic.name}-${at.number} ${problem}`);
+    for (const partitionRef of damaged.sort((one, other) => one.partition.isr.length - other.partition.isr.length)) {
+      const problem = this.#repairOne(partitionRef);
+      if (problem !== undefined) this.#report(`${partitionRef.topic.name}-${partitionRef.number} ${problem}`);
     }
   }
 
   /** Returns the reason if the partition cannot be repaired. */
-  #repairOne(at: PartitionAt): string | undefined {
-    const { partition } = at;
+  #repairOne(partitionRef: PartitionAt): string | undefined {
+    const { partition } = partitionRef;
     const { leader, isr, offlineReplicas, addingReplicas } = partition;
-    const isVoluntary = this.#moves.has(keyOf(at));
-    if (!this.#mayMove(at))
-      return `was placed by hand. Reassign it, or run "barnabas healing release ${at.topic.name}".`;
+    const isVoluntary = this.#moves.has(keyOf(partitionRef));
+    if (!this.#mayMove(partitionRef))
+      return `was placed by hand. Reassign it, or run "barnabas healing release ${partitionRef.topic.name}".`;
     if (leader === NO_LEADER || offlineReplicas.includes(leader))
       return 'has no leader to copy from. Start one of its brokers.';
     if (isReassigning(partition) && !isVoluntary)
@@ -176,16 +183,16 @@ class Step {
     for (const [index, id] of target.entries()) {
       if (!isDead(id)) continue;
       const replacement = this.#layout.replacementFor(
-        at,
+        partitionRef,
         target.filter((other) => !isDead(other)),
       );
       if (replacement === undefined) {
-        if (isVoluntary && addingReplicas.every(isDead)) this.#cancel(at);
+        if (isVoluntary && addingReplicas.every(isDead)) this.#cancel(partitionRef);
         return 'needs another broker with free space, in a rack and on a machine that keep its replicas apart. Add a broker.';
       }
       target[index] = replacement;
     }
-    this.#start(at, target, 'gone');
+    this.#start(partitionRef, target, 'gone');
     return undefined;
   }
 
@@ -203,9 +210,12 @@ class Step {
           const topic = this.image.topics.withId(topicId);
           const partition = topic?.partitions[number];
           if (topic === undefined || partition?.replicas.includes(id) !== true || sizeBytes === 0) continue;
-          const at = { topic, number, partition };
-          const [to] = this.#hasSlot() && isFull() && this.#isIdle(at) ? this.#layout.destinations(at, id) : [];
-          if (to !== undefined) this.#start(at, moved(at, id, to), 'disk');
+          const partitionRef = { topic, number, partition };
+          const [to] =
+            this.#hasSlot() && isFull() && this.#isIdle(partitionRef)
+              ? this.#layout.destinations(partitionRef, id)
+              : [];
+          if (to !== undefined) this.#start(partitionRef, moved(partitionRef, id, to), 'disk');
         }
         if (!isFull() || !this.#hasSlot()) continue;
         this.#report(
@@ -218,15 +228,15 @@ class Step {
   /** Undoes the compromises of repairs once the missing rack or machine is back. */
   #spread(): void {
     const layout = this.#layout;
-    for (const at of layout.partitions) {
-      const unused = layout.unusedDomains(at.partition.replicas);
-      if (unused === 0 || !this.#isIdle(at)) continue;
+    for (const partitionRef of layout.partitions) {
+      const unused = layout.unusedDomains(partitionRef.partition.replicas);
+      if (unused === 0 || !this.#isIdle(partitionRef)) continue;
       if (!this.#hasSlot()) return;
-      const targets = at.partition.replicas
+      const targets = partitionRef.partition.replicas
         .toSorted((one, other) => layout.countOf(other) - layout.countOf(one))
-        .flatMap((from) => layout.destinations(at, from).map((to) => moved(at, from, to)));
+        .flatMap((from) => layout.destinations(partitionRef, from).map((to) => moved(partitionRef, from, to)));
       const target = targets.find((replicas) => layout.unusedDomains(replicas) < unused);
-      if (target !== undefined) this.#start(at, target, 'spread');
+      if (target !== undefined) this.#start(partitionRef, target, 'spread');
     }
   }
 
@@ -248,60 +258,73 @@ class Step {
   /** Balances by replica and leader counts alone. Sizes and traffic change all the time, and would never settle. */
   #fillOne(underfilled: readonly number[]): boolean {
     const layout = this.#layout;
-    const permits = (at: PartitionAt, from: number, to: number): boolean =>
-      underfilled.includes(to) && layout.countOf(from) >= layout.countOf(to) + 2 && layout.mayMove(at, from, to);
+    const permits = (partitionRef: PartitionAt, from: number, to: number): boolean =>
+      underfilled.includes(to) &&
+      layout.countOf(from) >= layout.countOf(to) + 2 &&
+      layout.mayMove(partitionRef, from, to);
     const movable = layout.partitions.filter(
-      (at) => this.#isIdle(at) && at.partition.replicas.some((from) => underfilled.some((to) => permits(at, from, to))),
+      (partitionRef) =>
+        this.#isIdle(partitionRef) &&
+        partitionRef.partition.replicas.some((from) => underfilled.some((to) => permits(partitionRef, from, to))),
     );
     if (movable.length === 0) return false;
     const stride = Math.ceil(movable.length / MAX_FILL_CANDIDATES);
-    const candidates = new Map(movable.filter((_, index) => index % stride === 0).map((at) => [keyOf(at), at]));
+    const candidates = new Map(
+      movable.filter((_, index) => index % stride === 0).map((partitionRef) => [keyOf(partitionRef), partitionRef]),
+    );
     const candidate = ({ topic, partition }: { readonly topic: string; readonly partition: number }) =>
       candidates.get(moveKey({ topicId: topic, partition }));
-    const loads = layout.partitions.map((at) => ({
-      topic: at.topic.id,
-      partition: at.number,
-      replicas: this.#targets.get(keyOf(at)) ?? targetOf(at.partition),
+    const loads = layout.partitions.map((partitionRef) => ({
+      topic: partitionRef.topic.id,
+      partition: partitionRef.number,
+      replicas: this.#targets.get(keyOf(partitionRef)) ?? targetOf(partitionRef.partition),
       sizeBytes: 0,
       bytesPerSecond: 0,
-      isBusy: !candidates.has(keyOf(at)),
+      isBusy: !candidates.has(keyOf(partitionRef)),
     }));
     const [change] = balance(loads, {
       brokers: layout.open.map((broker) => ({ ...broker, diskBytes: undefined })),
       tolerance: FILL_TOLERANCE,
       maxBytes: Infinity,
       oneMove: (load, from, to) => {
-        const at = candidate(load);
-        return at !== undefined && permits(at, from, to);
+        const partitionRef = candidate(load);
+        return partitionRef !== undefined && permits(partitionRef, from, to);
       },
     }).changes;
-    const at = change && candidate(change);
-    if (change === undefined || at === undefined) return false;
+    const target = change && candidate(change);
+    if (change === undefined || target === undefined) return false;
     for (const id of change.replicas) if (underfilled.includes(id)) this.#filling.add(id);
-    this.#start(at, change.replicas, 'fill');
+    this.#start(target, change.replicas, 'fill');
     return true;
   }
 
-  #start(at: PartitionAt, target: readonly number[], reason: HealingMoveImage['reason']): void {
-    const record = this.input.rules.start(this.#elections, at, target);
-    const original = originalOf(at.partition);
+  #start(partitionRef: PartitionAt, target: readonly number[], reason: HealingMoveImage['reason']): void {
+    const record = this.input.rules.start(this.#elections, partitionRef, target);
+    const original = originalOf(partitionRef.partition);
     const from = original.filter((id) => !target.includes(id));
     const to = target.filter((id) => !original.includes(id));
-    const move = { topicId: at.topic.id, partition: at.number, reason, from, to, bytes: this.#layout.sizeOf(at) };
-    this.#targets.set(keyOf(at), target);
+    const move = {
+      topicId: partitionRef.topic.id,
+      partition: partitionRef.number,
+      reason,
+      from,
+      to,
+      bytes: this.#layout.sizeOf(partitionRef),
+    };
+    this.#targets.set(keyOf(partitionRef), target);
     if (record === undefined) return;
-    this.#records.push(...from.map((id) => stateRecord(departureKey(at, id), '')), record);
-    this.#moves.set(keyOf(at), move);
+    this.#records.push(...from.map((id) => stateRecord(departureKey(partitionRef, id), '')), record);
+    this.#moves.set(keyOf(partitionRef), move);
     this.#started.push(move);
-    this.#layout.retarget(targetOf(at.partition), target);
+    this.#layout.retarget(targetOf(partitionRef.partition), target);
     this.#layout.reserve(move);
   }
 
-  #cancel(at: PartitionAt): void {
-    const record = cancellation(this.#elections, at);
+  #cancel(partitionRef: PartitionAt): void {
+    const record = cancellation(this.#elections, partitionRef);
     if (record !== undefined) this.#records.push(record);
-    this.#targets.set(keyOf(at), originalOf(at.partition));
-    this.#moves.delete(keyOf(at));
+    this.#targets.set(keyOf(partitionRef), originalOf(partitionRef.partition));
+    this.#moves.delete(keyOf(partitionRef));
   }
 
   #stateRecords(): readonly internal.MetadataRecord[] {
@@ -335,15 +358,20 @@ class Step {
     return [...this.#moves.values()].filter(isCopying).length < this.input.rules.maxMoves();
   }
 
-  #mayMove(at: PartitionAt): boolean {
-    return this.input.rules.mayMove(this.#manual.has(at.topic.id, at.number));
+  #mayMove(partitionRef: PartitionAt): boolean {
+    return this.input.rules.mayMove(this.#manual.has(partitionRef.topic.id, partitionRef.number));
   }
 
   /** Whether the partition is healthy and free for an optional move. */
-  #isIdle(at: PartitionAt): boolean {
-    const { replicas, isr, leader, offlineReplicas } = at.partition;
+  #isIdle(partitionRef: PartitionAt): boolean {
+    const { replicas, isr, leader, offlineReplicas } = partitionRef.partition;
     const isHealthy = leader !== NO_LEADER && isr.length === replicas.length && offlineReplicas.length === 0;
-    return isHealthy && !isReassigning(at.partition) && !this.#targets.has(keyOf(at)) && this.#mayMove(at);
+    return (
+      isHealthy &&
+      !isReassigning(partitionRef.partition) &&
+      !this.#targets.has(keyOf(partitionRef)) &&
+      this.#mayMove(partitionRef)
+    );
   }
 
   #report(problem: string): void {

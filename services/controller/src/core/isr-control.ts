@@ -48,10 +48,10 @@ export function alterPartitions(
       if ((named.get(keyOf(entry)) ?? 0) > 1) {
         throw new BarnabasError('INVALID_REQUEST', 'The request names this partition more than once');
       }
-      const at = existing(image, entry);
-      checkEntry(image, broker, entry, at.partition);
-      const record = elections.change(at, { isr: entry.isr.map(({ brokerId }) => brokerId) });
-      units.push([record ?? epochBumpRecord(at)]);
+      const partitionRef = existing(image, entry);
+      checkEntry(image, broker, entry, partitionRef.partition);
+      const record = elections.change(partitionRef, { isr: entry.isr.map(({ brokerId }) => brokerId) });
+      units.push([record ?? epochBumpRecord(partitionRef)]);
       return undefined;
     } catch (error) {
       return rejection(error);

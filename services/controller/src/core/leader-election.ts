@@ -88,16 +88,16 @@ export class PartitionElections {
 export function changePartitions(
   plan: Plan,
   defaults: ConfiguredBroker,
-  eventOf: (at: PartitionAt, elections: PartitionElections) => PartitionEvent | undefined,
+  eventOf: (partitionRef: PartitionAt, elections: PartitionElections) => PartitionEvent | undefined,
   full?: FullReplicas,
 ): void {
   const elections = new PartitionElections(plan.image, defaults, full);
   const units: Unit[] = [];
   for (const topic of plan.image.topics.values()) {
     for (const [number, partition] of topic.partitions.entries()) {
-      const at = { topic, number, partition };
-      const event = eventOf(at, elections);
-      const record = event === undefined ? undefined : elections.change(at, event);
+      const partitionRef = { topic, number, partition };
+      const event = eventOf(partitionRef, elections);
+      const record = event === undefined ? undefined : elections.change(partitionRef, event);
       if (record !== undefined) units.push([record]);
     }
   }
@@ -108,8 +108,13 @@ export function changePartitions(
 export function reelect(
   plan: Plan,
   defaults: ConfiguredBroker,
-  affects: (partition: PartitionImage, at: PartitionAt) => boolean,
+  affects: (partition: PartitionImage, partitionRef: PartitionAt) => boolean,
   full?: FullReplicas,
 ): void {
-  changePartitions(plan, defaults, (at) => (affects(at.partition, at) ? {} : undefined), full);
+  changePartitions(
+    plan,
+    defaults,
+    (partitionRef) => (affects(partitionRef.partition, partitionRef) ? {} : undefined),
+    full,
+  );
 }

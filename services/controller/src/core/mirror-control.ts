@@ -111,10 +111,10 @@ function promote(topic: TopicImage, link: string): internal.MetadataRecord[] {
   const mirror = mirrorOf(topic, link);
   return [
     stateRecord(topic, { ...mirror, state: 'promoted' }),
-    ...withNewEpochs(topic, ({ leaderEpoch, mirror: at }) => ({
-      sourceEpochs: at?.sourceEpochs ?? [],
+    ...withNewEpochs(topic, ({ leaderEpoch, mirror: partitionRef }) => ({
+      sourceEpochs: partitionRef?.sourceEpochs ?? [],
       promotedLeaderEpoch: leaderEpoch + 1,
-      cut: at?.cut,
+      cut: partitionRef?.cut,
     })),
   ];
 }
@@ -141,7 +141,11 @@ function follow(topic: TopicImage, link: string, image: MetadataImage): internal
   const source = { link, topic: topic.name.slice(prefix.length), topicId: '', clusters: [] };
   return [
     stateRecord(topic, { ...source, state: 'mirroring' }),
-    ...withNewEpochs(topic, ({ mirror: at }) => ({ sourceEpochs: [], promotedLeaderEpoch: -1, cut: at?.cut })),
+    ...withNewEpochs(topic, ({ mirror: partitionRef }) => ({
+      sourceEpochs: [],
+      promotedLeaderEpoch: -1,
+      cut: partitionRef?.cut,
+    })),
   ];
 }
 

@@ -60,9 +60,9 @@ describe('broker failures and restarts', () => {
   });
 
   test('if all replicas fail at once, they stay in the ISR and any of them can be elected', () => {
-    const gone = after(state({}), {}, { minIsr: 2, up: [] });
-    expect(show(gone)).toBe('-1* isr 1,2,3, last 1');
-    expect(show(after(gone.next, {}, { minIsr: 2, up: [3] }))).toBe('3* isr 3, elr 1,2');
+    const allDown = after(state({}), {}, { minIsr: 2, up: [] });
+    expect(show(allDown)).toBe('-1* isr 1,2,3, last 1');
+    expect(show(after(allDown.next, {}, { minIsr: 2, up: [3] }))).toBe('3* isr 3, elr 1,2');
   });
 
   test('clears the eligible leader replicas after min.insync.replicas is lowered', () => {
@@ -236,16 +236,16 @@ const anyCase = fc
     return { partition, event: eventOf(raw.kind, raw.who, proposedIsr), world: { ...raw, up } };
   });
 
-function eventOf(kind: string, who: number, isr: readonly number[] | undefined): PartitionEvent {
+function eventOf(kind: string, brokerId: number, isr: readonly number[] | undefined): PartitionEvent {
   switch (kind) {
     case 'isr':
       return isr === undefined ? {} : { isr };
     case 'miss':
-      return { mayMissRecords: who };
+      return { mayMissRecords: brokerId };
     case 'offline':
-      return { offline: who };
+      return { offline: brokerId };
     case 'restart':
-      return { restarted: who };
+      return { restarted: brokerId };
     case 'preferred':
     case 'unclean':
       return { election: kind };

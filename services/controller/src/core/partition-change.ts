@@ -287,7 +287,7 @@ class Transition {
 
 /** Returns the record that changes the partition to `next`, or undefined if nothing changes. */
 export function changeRecord(
-  at: { readonly topicId: string; readonly partition: number },
+  partitionRef: { readonly topicId: string; readonly partition: number },
   before: PartitionState,
   { next, newLeaderEpoch }: PartitionChange,
 ): internal.MetadataRecord | undefined {
@@ -297,7 +297,7 @@ export function changeRecord(
     ...lostDifference(before, next),
   };
   if (Object.keys(change).length === 0) return undefined;
-  return { record: { $case: 'partitionChange', partitionChange: { ...at, ...change } } };
+  return { record: { $case: 'partitionChange', partitionChange: { ...partitionRef, ...change } } };
 }
 
 const LISTS = [

@@ -3,17 +3,17 @@ import type { MetadataImage } from '@barnabas/metadata';
 import { recoverMetadata } from './quorum-recovery.js';
 import type { RecoverySource } from './quorum-recovery.js';
 
-const at = (term: number, offset: number): MetadataImage => ({ ...emptyImage, clusterId: 'a', term, offset });
+const imageAt = (term: number, offset: number): MetadataImage => ({ ...emptyImage, clusterId: 'a', term, offset });
 const log = (image: MetadataImage): RecoverySource => ({ name: 'log', image, isControllerLog: true });
 const copy = (image: MetadataImage): RecoverySource => ({ name: 'copy', image, isControllerLog: false });
 const recover = (sources: readonly RecoverySource[], acceptsLoss = false) =>
   recoverMetadata(sources, { nowMs: 0, acceptsLoss });
 
 test.each([
-  ['a log that is ahead', at(3, 100), at(3, 90), 'log'],
-  ['a log that lags', at(3, 80), at(3, 90), 'copy'],
-  ['the uncommitted entries of a deposed leader', at(2, 100), at(3, 90), 'copy'],
-  ['a controller that started with an empty disk', at(5, 10), at(3, 90), 'copy'],
+  ['a log that is ahead', imageAt(3, 100), imageAt(3, 90), 'log'],
+  ['a log that lags', imageAt(3, 80), imageAt(3, 90), 'copy'],
+  ['the uncommitted entries of a deposed leader', imageAt(2, 100), imageAt(3, 90), 'copy'],
+  ['a controller that started with an empty disk', imageAt(5, 10), imageAt(3, 90), 'copy'],
 ])('picks the newer metadata between a broker’s copy and %s', (_, logImage, copied, expected) => {
   const { newest, image } = recover([log(logImage), copy(copied)]);
   expect(newest.name).toBe(expected);
@@ -22,8 +22,8 @@ test.each([
 });
 
 test('a broker with newer metadata objects to a recovery until its copy is used or the loss is accepted', () => {
-  const ahead = at(3, 90);
-  const first = recover([log(at(3, 80))]).image;
+  const ahead = imageAt(3, 90);
+  const first = recover([log(imageAt(3, 80))]).image;
   expect(fateInRecovery(ahead, first)).toBe('missing');
 
   const repeated = recover([log(first), copy(ahead)]);
@@ -38,5 +38,7 @@ test('a broker with newer metadata objects to a recovery until its copy is used 
 });
 
 test('rejects recovery sources from different clusters', () => {
-  expect(() => recover([log(at(1, 1)), copy({ ...at(1, 2), clusterId: 'b' })])).toThrow('belongs to cluster b');
+  expect(() => recover([log(imageAt(1, 1)), copy({ ...imageAt(1, 2), clusterId: 'b' })])).toThrow(
+    'belongs to cluster b',
+  );
 });

@@ -43,11 +43,11 @@ export function alterReassignments(
       if ((times.get(keyOf(entry)) ?? 0) > 1) {
         throw new BarnabasError('INVALID_REQUEST', 'The request names this partition more than once');
       }
-      const at = partitionNamed(image, topic, partition);
+      const partitionRef = partitionNamed(image, topic, partition);
       const record =
         replicas.length === 0
-          ? cancellation(elections, at)
-          : reassignment(image, elections, at, replicas, request.forbidReplicationFactorChange);
+          ? cancellation(elections, partitionRef)
+          : reassignment(image, elections, partitionRef, replicas, request.forbidReplicationFactorChange);
       if (record !== undefined) units.push([record]);
       return { topic, partition, error: undefined };
     } catch (error) {
@@ -87,47 +87,54 @@ export function originalOf({ replicas, addingReplicas }: Assignment): readonly n
 }
 
 /** Cancels a reassignment. Throws INVALID_REPLICA_ASSIGNMENT if no remaining replica would have every record. */
-export function cancellation(elections: PartitionElections, at: PartitionAt): internal.MetadataRecord | undefined {
-  if (!isReassigning(at.partition)) {
+export function cancellation(
+  elections: PartitionElections,
+  partitionRef: PartitionAt,
+): internal.MetadataRecord | undefined {
+  if (!isReassigning(partitionRef.partition)) {
     throw new BarnabasError(
       'NO_REASSIGNMENT_IN_PROGRESS',
-      `Partition ${at.number} of topic ${at.topic.name} is not being reassigned`,
+      `Partition ${partitionRef.number} of topic ${partitionRef.topic.name} is not being reassigned`,
     );
   }
-  const replicas = originalOf(at.partition);
-  return change(elections, at, { replicas, addingReplicas: [], removingReplicas: [] });
+  const replicas = originalOf(partitionRef.partition);
+  return change(elections, partitionRef, { replicas, addingReplicas: [], removingReplicas: [] });
 }
 
 /** Starts a reassignment. The caller has validated the target brokers. */
 export function beginReassignment(
   elections: PartitionElections,
-  at: PartitionAt,
+  partitionRef: PartitionAt,
   target: readonly number[],
 ): internal.MetadataRecord | undefined {
-  const original = originalOf(at.partition);
+  const original = originalOf(partitionRef.partition);
   const addingReplicas = target.filter((id) => !original.includes(id));
   const removingReplicas = original.filter((id) => !target.includes(id));
   // The target comes first, so that its first replica becomes the preferred leader.
-  return change(elections, at, { replicas: [...target, ...removingReplicas], addingReplicas, removingReplicas });
+  return change(elections, partitionRef, {
+    replicas: [...target, ...removingReplicas],
+    addingReplicas,
+    removingReplicas,
+  });
 }
 
 function reassignment(
   image: MetadataImage,
   elections: PartitionElections,
-  at: PartitionAt,
+  partitionRef: PartitionAt,
   target: readonly number[],
   keepFactor: boolean,
 ): internal.MetadataRecord | undefined {
   checkDistinct(target);
-  checkTarget(image, at.partition, target);
-  const factor = originalOf(at.partition).length;
+  checkTarget(image, partitionRef.partition, target);
+  const factor = originalOf(partitionRef.partition).length;
   if (keepFactor && target.length !== factor) {
     throw new BarnabasError(
       'INVALID_REPLICATION_FACTOR',
       `This request may not change the replication factor from ${factor} to ${target.length}. Specify the same number of brokers as before.`,
     );
   }
-  return beginReassignment(elections, at, target);
+  return beginReassignment(elections, partitionRef, target);
 }
 
 /** Brokers that get a new replica must be serving. Brokers that already have one may be down. */
@@ -146,10 +153,10 @@ function checkTarget(image: MetadataImage, partition: PartitionImage, target: re
 
 function change(
   elections: PartitionElections,
-  at: PartitionAt,
+  partitionRef: PartitionAt,
   assignment: Assignment,
 ): internal.MetadataRecord | undefined {
-  return elections.change(at, { assignment, ...electionFor(elections, at, assignment) });
+  return elections.change(partitionRef, { assignment, ...electionFor(elections, partitionRef, assignment) });
 }
 
 /**

@@ -47,13 +47,13 @@ function spread(counts: readonly number[]): number {
 
 test('places replicas on distinct brokers, and on distinct racks if there are enough (RPL1)', () => {
   fc.assert(
-    fc.property(anyRacks, (given) => {
-      const rackOf = new Map(given.brokers.map(({ id, rack }) => [id, rack]));
+    fc.property(anyRacks, (input) => {
+      const rackOf = new Map(input.brokers.map(({ id, rack }) => [id, rack]));
       const racks = new Set(rackOf.values()).size;
-      for (const replicas of place(given)) {
-        expect(new Set(replicas).size).toBe(given.replicationFactor);
+      for (const replicas of place(input)) {
+        expect(new Set(replicas).size).toBe(input.replicationFactor);
         const used = new Set(replicas.map((id) => rackOf.get(id))).size;
-        expect(used).toBe(Math.min(racks, given.replicationFactor));
+        expect(used).toBe(Math.min(racks, input.replicationFactor));
       }
     }),
   );
@@ -61,21 +61,21 @@ test('places replicas on distinct brokers, and on distinct racks if there are en
 
 test('with racks of equal size, replica counts per broker differ by at most one (RPL2)', () => {
   fc.assert(
-    fc.property(equalRacks, (given) => {
-      const lists = place(given);
-      expect(lists).toHaveLength(given.partitions);
+    fc.property(equalRacks, (input) => {
+      const lists = place(input);
+      expect(lists).toHaveLength(input.partitions);
       const holds = (id: number) => lists.filter((replicas) => replicas.includes(id)).length;
-      expect(spread(given.brokers.map(({ id }) => holds(id)))).toBeLessThanOrEqual(1);
+      expect(spread(input.brokers.map(({ id }) => holds(id)))).toBeLessThanOrEqual(1);
     }),
   );
 });
 
 test('with replication factor 1, leader counts per broker differ by at most one', () => {
   fc.assert(
-    fc.property(equalRacks, (given) => {
-      const lists = place({ ...given, replicationFactor: 1 });
+    fc.property(equalRacks, (input) => {
+      const lists = place({ ...input, replicationFactor: 1 });
       const leads = (id: number) => lists.filter(([leader]) => leader === id).length;
-      expect(spread(given.brokers.map(({ id }) => leads(id)))).toBeLessThanOrEqual(1);
+      expect(spread(input.brokers.map(({ id }) => leads(id)))).toBeLessThanOrEqual(1);
     }),
   );
 });
@@ -115,7 +115,7 @@ test('spreads the next-in-line replicas of one broker’s partitions over many b
 });
 
 test('the same seed gives the same placement', () => {
-  fc.assert(fc.property(anyRacks, (given) => expect(place(given)).toEqual(place(given))));
+  fc.assert(fc.property(anyRacks, (input) => expect(place(input)).toEqual(place(input))));
 });
 
 /** Generates racks of unequal size, in which some brokers are unavailable. */
@@ -132,12 +132,12 @@ const partlyServing = fc
 
 test('never places two replicas in one rack if enough racks have available brokers', () => {
   fc.assert(
-    fc.property(partlyServing, (given) => {
-      const serving = new Map(given.brokers.filter((broker) => broker.serving).map(({ id, rack }) => [id, rack]));
+    fc.property(partlyServing, (input) => {
+      const serving = new Map(input.brokers.filter((broker) => broker.serving).map(({ id, rack }) => [id, rack]));
       const racks = new Set(serving.values()).size;
-      for (const replicas of place(given)) {
+      for (const replicas of place(input)) {
         expect(replicas.every((id) => serving.has(id))).toBe(true);
-        expect(new Set(replicas.map((id) => serving.get(id))).size).toBe(Math.min(racks, given.replicationFactor));
+        expect(new Set(replicas.map((id) => serving.get(id))).size).toBe(Math.min(racks, input.replicationFactor));
       }
     }),
   );
@@ -145,17 +145,17 @@ test('never places two replicas in one rack if enough racks have available broke
 
 test('moves a replica off a broker to an unused rack if possible, and leaves the others in place', () => {
   fc.assert(
-    fc.property(partlyServing, fc.nat(), (given, which) => {
-      const lists = place(given);
-      const leaving = given.brokers[which % given.brokers.length]?.id ?? 1;
-      const brokers = given.brokers.filter(({ id }) => id !== leaving);
+    fc.property(partlyServing, fc.nat(), (input, which) => {
+      const lists = place(input);
+      const leaving = input.brokers[which % input.brokers.length]?.id ?? 1;
+      const brokers = input.brokers.filter(({ id }) => id !== leaving);
       const serving = brokers.filter((broker) => broker.serving);
-      const rackOf = new Map(given.brokers.map(({ id, rack }) => [id, rack]));
+      const rackOf = new Map(input.brokers.map(({ id, rack }) => [id, rack]));
       const racks = new Set(serving.map(({ rack }) => rack));
-      const mover = new ReplicaMover({ brokers, existing: lists, random: new SeededRandom(given.seed) });
+      const mover = new ReplicaMover({ brokers, existing: lists, random: new SeededRandom(input.seed) });
       for (const replicas of lists.filter((list) => list.includes(leaving))) {
         const moved = mover.move(replicas, [leaving]);
-        if (serving.length < given.replicationFactor) {
+        if (serving.length < input.replicationFactor) {
           expect(moved).toBeUndefined();
           continue;
         }
@@ -198,15 +198,15 @@ describe('several brokers on a machine', () => {
     fc.assert(
       fc.property(
         fc.record({ racks: anyMachines, away: fc.array(fc.nat(30), { maxLength: 8 }), seed: fc.integer(), ...request }),
-        ({ racks, away, ...given }) => {
+        ({ racks, away, ...input }) => {
           const brokers = brokersOn(racks, (id) => !away.includes(id));
           const serving = new Map(brokers.filter((one) => one.serving).map((one) => [one.id, one]));
-          fc.pre(serving.size >= given.replicationFactor);
+          fc.pre(serving.size >= input.replicationFactor);
           const maxDistinct = (keyOf: (broker: PlacementBroker) => string) =>
-            Math.min(new Set([...serving.values()].map(keyOf)).size, given.replicationFactor);
-          for (const replicas of place({ brokers, ...given })) {
+            Math.min(new Set([...serving.values()].map(keyOf)).size, input.replicationFactor);
+          for (const replicas of place({ brokers, ...input })) {
             const used = replicas.flatMap((id) => serving.get(id) ?? []);
-            expect(used).toHaveLength(given.replicationFactor);
+            expect(used).toHaveLength(input.replicationFactor);
             expect(new Set(used.map(machineOf)).size).toBe(maxDistinct(machineOf));
             expect(new Set(used.map(({ rack }) => rack)).size).toBe(maxDistinct(({ rack }) => rack));
           }
@@ -224,10 +224,10 @@ describe('several brokers on a machine', () => {
     fc.assert(
       fc.property(
         fc.record({ equal, seed: fc.integer(), ...request }),
-        ({ equal: [size, machines, racks], ...given }) => {
+        ({ equal: [size, machines, racks], ...input }) => {
           const brokers = brokersOn(Array(racks).fill(Array(machines).fill(size)));
-          fc.pre(brokers.length >= given.replicationFactor);
-          const lists = place({ brokers, ...given });
+          fc.pre(brokers.length >= input.replicationFactor);
+          const lists = place({ brokers, ...input });
           const holds = (id: number) => lists.filter((replicas) => replicas.includes(id)).length;
           expect(spread(brokers.map(({ id }) => holds(id)))).toBeLessThanOrEqual(1);
         },

@@ -41,6 +41,6 @@ export class TopicRules implements PartitionRules {
 
 /** Returns the configuration that the broker reported when it registered. */
 export function configuredAsRegistered({ id, flushIntervalMessages }: BrokerImage): ConfiguredBroker {
-  const given = dynamicBrokerConfig.parse({ 'log.flush.interval.messages': String(flushIntervalMessages) });
-  return configuredBroker(id, dynamicBrokerConfig.entries(given));
+  const input = dynamicBrokerConfig.parse({ 'log.flush.interval.messages': String(flushIntervalMessages) });
+  return configuredBroker(id, dynamicBrokerConfig.entries(input));
 }

@@ -143,13 +143,13 @@ export async function readStoredMetadata(
 async function readImage(store: KeyValueStore): Promise<Omit<StoredMetadata, keyof Identity>> {
   const loader = new SnapshotLoader();
   let image: MetadataImage | undefined;
-  let at = { snapshotIndex: 0, lastIndex: 0, voters: [] as readonly string[] };
-  const until = (problem: string | undefined) => ({ ...at, image: image ?? emptyImage, problem });
+  let position = { snapshotIndex: 0, lastIndex: 0, voters: [] as readonly string[] };
+  const until = (problem: string | undefined) => ({ ...position, image: image ?? emptyImage, problem });
   for await (const part of readStoredLog(store)) {
     switch (part.kind) {
       case 'snapshot': {
         const { index } = part.mark;
-        at = { snapshotIndex: index, lastIndex: index, voters: votersOf(part.configuration) };
+        position = { snapshotIndex: index, lastIndex: index, voters: votersOf(part.configuration) };
         if (index === 0) image = emptyImage;
         break;
       }
@@ -161,8 +161,8 @@ async function readImage(store: KeyValueStore): Promise<Omit<StoredMetadata, key
         if (next instanceof Error)
           return until(`entry ${part.entry.index} of the log cannot be applied: ${next.message}`);
         image = next;
-        const voters = part.configuration === undefined ? at.voters : votersOf(part.configuration);
-        at = { ...at, lastIndex: part.entry.index, voters };
+        const voters = part.configuration === undefined ? position.voters : votersOf(part.configuration);
+        position = { ...position, lastIndex: part.entry.index, voters };
         break;
       }
       case 'unfinished':

@@ -14,14 +14,14 @@ function config(resourceType: internal.ConfigRecordResourceType, resourceName: s
 function treeOf(...records: internal.MetadataRecord[]): MetadataNode {
   const delta = new MetadataDelta(emptyImage);
   for (const record of records) delta.replay(record);
-  const at = { clusterId: 'C', nodeId: 1, directoryId: 'D', snapshotIndex: 0, lastIndex: 9, voters: [] };
-  return metadataTree({ ...at, image: delta.apply({ offset: records.length, term: 1 }), problem: undefined });
+  const position = { clusterId: 'C', nodeId: 1, directoryId: 'D', snapshotIndex: 0, lastIndex: 9, voters: [] };
+  return metadataTree({ ...position, image: delta.apply({ offset: records.length, term: 1 }), problem: undefined });
 }
 
-function at(node: MetadataNode, ...names: string[]): unknown {
-  let place: MetadataNode | undefined = node;
-  for (const name of names) place = place?.kind === 'directory' ? place.children.get(name) : undefined;
-  return place?.kind === 'directory' ? [...place.children.keys()] : place?.value;
+function lookUp(node: MetadataNode, ...names: string[]): unknown {
+  let current: MetadataNode | undefined = node;
+  for (const name of names) current = current?.kind === 'directory' ? current.children.get(name) : undefined;
+  return current?.kind === 'directory' ? [...current.children.keys()] : current?.value;
 }
 
 test('lists topics by name and by id, with partitions in numeric order', () => {
@@ -31,10 +31,10 @@ test('lists topics by name and by id, with partitions in numeric order', () => {
   };
   const topic = { record: { $case: 'topic' as const, topic: { topicId: TOPIC_ID, name: 'clicks' } } };
   const tree = treeOf(topic, ...Array.from({ length: 11 }, (_, number) => partition(number)));
-  expect(at(tree, 'image', 'topics', 'byId')).toEqual([TOPIC_ID]);
-  const names = at(tree, 'image', 'topics', 'byName', 'clicks') as string[];
+  expect(lookUp(tree, 'image', 'topics', 'byId')).toEqual([TOPIC_ID]);
+  const names = lookUp(tree, 'image', 'topics', 'byName', 'clicks') as string[];
   expect(names.slice(8)).toEqual(['8', '9', '10', 'id', 'name']);
-  expect(at(tree, 'image', 'topics', 'byName', 'clicks', '10')).toMatchObject({ leader: 1, isr: [1] });
+  expect(lookUp(tree, 'image', 'topics', 'byName', 'clicks', '10')).toMatchObject({ leader: 1, isr: [1] });
 });
 
 test('hides credentials, and shows the owner of a delegation token', () => {
@@ -45,10 +45,10 @@ test('hides credentials, and shows the owner of a delegation token', () => {
     config(ConfigRecordResourceType.USER, 'token-1', 'delegation.token', token),
     config(ConfigRecordResourceType.USER, 'bob', 'key.of.a.later.version', 'who knows'),
   );
-  expect(at(tree, 'image', 'users', 'alice', 'SCRAM-SHA-256')).toBe('(hidden)');
-  expect(at(tree, 'image', 'users', 'bob', 'key.of.a.later.version')).toBe('(hidden)');
-  expect(at(tree, 'image', 'delegationTokens')).toEqual(['token-1']);
-  expect(at(tree, 'image', 'delegationTokens', 'token-1')).toMatchObject({ owner: 'User:alice', expiresAt: 2 });
+  expect(lookUp(tree, 'image', 'users', 'alice', 'SCRAM-SHA-256')).toBe('(hidden)');
+  expect(lookUp(tree, 'image', 'users', 'bob', 'key.of.a.later.version')).toBe('(hidden)');
+  expect(lookUp(tree, 'image', 'delegationTokens')).toEqual(['token-1']);
+  expect(lookUp(tree, 'image', 'delegationTokens', 'token-1')).toMatchObject({ owner: 'User:alice', expiresAt: 2 });
 });
 
 test('escapes names that contain path syntax', () => {
@@ -59,8 +59,8 @@ test('escapes names that contain path syntax', () => {
     config(ConfigRecordResourceType.CLIENT_QUOTA, 'users/alice/clients/c1', 'producer_byte_rate', '1000'),
     config(ConfigRecordResourceType.ACL, '', ruleKey({ ...rule, principal: 'User:alice', operation: 'READ' }), 'ALLOW'),
   );
-  expect(at(tree, 'image', 'configs', 'group')).toEqual(['%2E%2E']);
-  expect(at(tree, 'image', 'configs', 'broker', '<default>', 'message.max.bytes')).toBe('1000');
-  expect(at(tree, 'image', 'clientQuotas')).toEqual(['users=alice,clients=c1']);
-  expect(at(tree, 'image', 'acls', 'GROUP', 'a%2Fb')).toMatchObject([{ principal: 'User:alice', allow: true }]);
+  expect(lookUp(tree, 'image', 'configs', 'group')).toEqual(['%2E%2E']);
+  expect(lookUp(tree, 'image', 'configs', 'broker', '<default>', 'message.max.bytes')).toBe('1000');
+  expect(lookUp(tree, 'image', 'clientQuotas')).toEqual(['users=alice,clients=c1']);
+  expect(lookUp(tree, 'image', 'acls', 'GROUP', 'a%2Fb')).toMatchObject([{ principal: 'User:alice', allow: true }]);
 });

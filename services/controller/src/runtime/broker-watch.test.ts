@@ -9,9 +9,9 @@ const BROKER = { id: 1, epoch: 7, endpoints: [{ name: 'INTERNAL', host: 'b1', po
 /** Port probes return `results` in order, and then repeat the last one. */
 function watching(...results: Result[]) {
   const time = new VirtualTime();
-  const gone: number[] = [];
+  const deadAt: number[] = [];
   const probe = async () => (results.length > 1 ? results.shift() : results[0]) ?? 'unknown';
-  const watch = new BrokerWatch({ timers: time, probe, onGone: () => gone.push(time.monotonic()) });
+  const watch = new BrokerWatch({ timers: time, probe, onGone: () => deadAt.push(time.monotonic()) });
   const open = () => {
     let close = () => {};
     const stream = {
@@ -28,7 +28,7 @@ function watching(...results: Result[]) {
       time.advance(100);
     }
   };
-  return { watch, open, advance, gone };
+  return { watch, open, advance, gone: deadAt };
 }
 
 test.each<[string, Result[], number[]]>([

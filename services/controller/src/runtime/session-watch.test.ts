@@ -4,7 +4,7 @@ import { CoreCluster, SESSION_TIMEOUT_MS } from '../test-kit/core-cluster.js';
 import { SessionWatch } from './session-watch.js';
 
 /** A SessionWatch whose timers fire `lateMs` late. Records when it expires sessions. */
-class Watched {
+class WatchFixture {
   readonly core = new CoreCluster();
   readonly time = new VirtualTime();
   readonly expiredAt: number[] = [];
@@ -28,51 +28,51 @@ class Watched {
 }
 
 test('expires a broker’s session at the session timeout', () => {
-  const watched = new Watched();
-  watched.time.advance(SESSION_TIMEOUT_MS);
-  expect(watched.expiredAt).toEqual([SESSION_TIMEOUT_MS]);
+  const fixture = new WatchFixture();
+  fixture.time.advance(SESSION_TIMEOUT_MS);
+  expect(fixture.expiredAt).toEqual([SESSION_TIMEOUT_MS]);
 });
 
 test('a controller that was stalled extends sessions by half the timeout', () => {
-  const watched = new Watched();
-  watched.watch.stop();
-  watched.lateMs = 10 * SESSION_TIMEOUT_MS;
-  watched.watch.arm();
-  watched.lateMs = 0;
-  watched.time.advance(11 * SESSION_TIMEOUT_MS);
-  expect(watched.expiredAt).toEqual([]);
-  watched.time.advance(SESSION_TIMEOUT_MS / 2);
-  expect(watched.expiredAt).toEqual([11.5 * SESSION_TIMEOUT_MS]);
+  const fixture = new WatchFixture();
+  fixture.watch.stop();
+  fixture.lateMs = 10 * SESSION_TIMEOUT_MS;
+  fixture.watch.arm();
+  fixture.lateMs = 0;
+  fixture.time.advance(11 * SESSION_TIMEOUT_MS);
+  expect(fixture.expiredAt).toEqual([]);
+  fixture.time.advance(SESSION_TIMEOUT_MS / 2);
+  expect(fixture.expiredAt).toEqual([11.5 * SESSION_TIMEOUT_MS]);
 });
 
 test('a controller whose timers are always late extends sessions only once', () => {
-  const watched = new Watched();
-  watched.watch.stop();
-  watched.lateMs = SESSION_TIMEOUT_MS;
-  watched.watch.arm();
-  watched.time.advance(10 * SESSION_TIMEOUT_MS);
+  const fixture = new WatchFixture();
+  fixture.watch.stop();
+  fixture.lateMs = SESSION_TIMEOUT_MS;
+  fixture.watch.arm();
+  fixture.time.advance(10 * SESSION_TIMEOUT_MS);
   // The check is late at 2 timeouts, extends the session to 2.5, and runs late again at 3.5.
-  expect(watched.expiredAt).toEqual([3.5 * SESSION_TIMEOUT_MS]);
+  expect(fixture.expiredAt).toEqual([3.5 * SESSION_TIMEOUT_MS]);
 });
 
 test('a check that runs on time allows the next stall to extend sessions again', () => {
-  const watched = new Watched();
+  const fixture = new WatchFixture();
   const stall = (sessions: number) => {
-    watched.watch.stop();
-    watched.lateMs = 2 * SESSION_TIMEOUT_MS;
-    watched.watch.arm();
-    watched.lateMs = 0;
-    watched.time.advance(sessions * SESSION_TIMEOUT_MS);
+    fixture.watch.stop();
+    fixture.lateMs = 2 * SESSION_TIMEOUT_MS;
+    fixture.watch.arm();
+    fixture.lateMs = 0;
+    fixture.time.advance(sessions * SESSION_TIMEOUT_MS);
   };
   const sendHeartbeat = () => {
-    watched.core.now = watched.time.monotonic();
-    watched.core.heartbeat(1);
+    fixture.core.now = fixture.time.monotonic();
+    fixture.core.heartbeat(1);
   };
   stall(3);
   sendHeartbeat();
-  watched.time.advance(SESSION_TIMEOUT_MS / 2); // This check runs on time, and finds the session active.
+  fixture.time.advance(SESSION_TIMEOUT_MS / 2); // This check runs on time, and finds the session active.
   stall(2.5);
-  expect(watched.expiredAt).toEqual([]);
-  watched.time.advance(SESSION_TIMEOUT_MS / 2);
-  expect(watched.expiredAt).toEqual([6.5 * SESSION_TIMEOUT_MS]);
+  expect(fixture.expiredAt).toEqual([]);
+  fixture.time.advance(SESSION_TIMEOUT_MS / 2);
+  expect(fixture.expiredAt).toEqual([6.5 * SESSION_TIMEOUT_MS]);
 });

@@ -97,7 +97,7 @@ export class CoreCluster {
     const topics = [v1.NewTopic.create({ name, ...change })];
     const request = v1.CreateTopicsRequest.create({ topics });
     const [result] = this.run(this.topics.createTopics(this.image, request));
-    if (result === undefined) throw new Error('a result for each topic');
+    if (result === undefined) throw new Error('Missing result for the topic');
     return result;
   }
 
@@ -125,7 +125,7 @@ export class CoreCluster {
     const members = isr.map((id) => ({ brokerId: id, brokerEpoch: this.image.brokers.get(id)?.epoch ?? -1 }));
     const entry = { topicId, partition, leaderEpoch, partitionEpoch, isr: members, ...change };
     const [result] = this.run(alterPartitions(this.image, this.broker(sender), [entry], this.settings.defaults));
-    if (result === undefined) throw new Error('a result for each partition');
+    if (result === undefined) throw new Error('Missing result for the partition');
     return result;
   }
 

@@ -122,39 +122,39 @@ export class RandomizedClusterRun {
   }
 
   #append(): string {
-    const at = this.#pick();
-    const { leader } = at.partition;
+    const target = this.#pick();
+    const { leader } = target.partition;
     if (leader === NO_LEADER) return 'no leader to append';
-    const log = logOf(at.data, leader);
+    const log = logOf(target.data, leader);
     log.push(this.#next++);
-    return `append at ${leader} of ${at.name}, log end ${log.length}`;
+    return `append at ${leader} of ${target.name}, log end ${log.length}`;
   }
 
   /** A follower truncates records that its leader lacks, then replicates some of the leader's log. */
   #replicate(): string {
-    const at = this.#pick();
-    const { leader, replicas, offlineReplicas } = at.partition;
+    const target = this.#pick();
+    const { leader, replicas, offlineReplicas } = target.partition;
     const follower = this.#one(
       replicas.filter((id) => id !== leader && this.#runs(id) && !offlineReplicas.includes(id)),
     );
     if (leader === NO_LEADER || follower === undefined) return 'no follower to copy';
-    const source = logOf(at.data, leader);
-    const kept = commonLength(source, logOf(at.data, follower));
+    const source = logOf(target.data, leader);
+    const kept = commonLength(source, logOf(target.data, follower));
     const end = kept + this.#random.below(source.length - kept + 1);
-    at.data.logs.set(follower, source.slice(0, end));
-    return `${follower} copies ${at.name} to ${end}`;
+    target.data.logs.set(follower, source.slice(0, end));
+    return `${follower} copies ${target.name} to ${end}`;
   }
 
   /** A leader proposes a follower for the ISR once it has reached the high watermark and the start of the epoch. */
   #admit(): string {
-    const at = this.#pick();
-    const { leader, isr, replicas } = at.partition;
-    const ready = replicas.filter((id) => !isr.includes(id) && this.#serves(id) && this.#isCaughtUp(at, id));
+    const target = this.#pick();
+    const { leader, isr, replicas } = target.partition;
+    const ready = replicas.filter((id) => !isr.includes(id) && this.#serves(id) && this.#isCaughtUp(target, id));
     const member = this.#one(ready);
     if (leader === NO_LEADER || member === undefined) return 'no replica to admit';
-    const { error } = this.core.alterPartition(at.topic, at.number, [...isr, member]);
+    const { error } = this.core.alterPartition(target.topic, target.number, [...isr, member]);
     // A member that was offline can be used again from here on.
-    return `${leader} admits ${member} to ${at.name}: ${error === undefined ? 'done' : v1.ErrorCode[error.code]}`;
+    return `${leader} admits ${member} to ${target.name}: ${error === undefined ? 'done' : v1.ErrorCode[error.code]}`;
   }
 
   #isCaughtUp({ data, partition }: PartitionRef, id: number): boolean {
@@ -166,12 +166,12 @@ export class RandomizedClusterRun {
   }
 
   #shrink(): string {
-    const at = this.#pick();
-    const { leader, isr } = at.partition;
+    const target = this.#pick();
+    const { leader, isr } = target.partition;
     if (leader === NO_LEADER || isr.length === 1) return 'nothing to shrink';
     const left = isr.filter((id) => id === leader || this.#random.below(2) === 0);
-    this.core.alterPartition(at.topic, at.number, left);
-    return `${leader} shrinks ${at.name} to ${left.join()}`;
+    this.core.alterPartition(target.topic, target.number, left);
+    return `${leader} shrinks ${target.name} to ${left.join()}`;
   }
 
   #crash(): string {
@@ -220,10 +220,10 @@ export class RandomizedClusterRun {
 
   /** Accepts that the last in-sync replica may have lost committed records if it was configured not to sync them. */
   #acceptLosses(id: number): void {
-    for (const at of this.#all()) {
-      const { isr, leader } = at.partition;
-      if (!at.data.lazy || leader !== NO_LEADER || !sameMembers(isr, [id])) continue;
-      at.data.committed.length = commonLength(at.data.committed, logOf(at.data, id));
+    for (const target of this.#all()) {
+      const { isr, leader } = target.partition;
+      if (!target.data.lazy || leader !== NO_LEADER || !sameMembers(isr, [id])) continue;
+      target.data.committed.length = commonLength(target.data.committed, logOf(target.data, id));
     }
   }
 
@@ -266,14 +266,14 @@ export class RandomizedClusterRun {
 
   /** Corrupts a log. It is reported, and emptied once no replica depends on it. */
   #failReplica(): string {
-    const at = this.#pick();
-    const id = this.#one(at.partition.replicas.filter((replica) => this.#runs(replica)));
+    const target = this.#pick();
+    const id = this.#one(target.partition.replicas.filter((replica) => this.#runs(replica)));
     if (id === undefined) return 'nothing to fail';
-    this.core.reportOffline(id, at.topic, at.number);
-    const { isr, eligibleLeaderReplicas, leader } = this.core.partition(at.topic, at.number);
+    this.core.reportOffline(id, target.topic, target.number);
+    const { isr, eligibleLeaderReplicas, leader } = this.core.partition(target.topic, target.number);
     const counts = isr.includes(id) || eligibleLeaderReplicas.includes(id) || leader === id;
-    if (!counts) at.data.logs.set(id, []);
-    return `${id} cannot use ${at.name}${counts ? ', and is the last' : ''}`;
+    if (!counts) target.data.logs.set(id, []);
+    return `${id} cannot use ${target.name}${counts ? ', and is the last' : ''}`;
   }
 
   #reassign(): string {
@@ -285,12 +285,12 @@ export class RandomizedClusterRun {
   }
 
   #cancel(): string {
-    const at = this.#pick();
-    return `${at.name} is cancelled: ${this.#alterReassignment(at, [])}`;
+    const target = this.#pick();
+    return `${target.name} is cancelled: ${this.#alterReassignment(target, [])}`;
   }
 
-  #alterReassignment(at: PartitionRef, replicas: readonly number[]): string {
-    const partitions = [{ topic: at.topic, partition: at.number, replicas: [...replicas] }];
+  #alterReassignment(target: PartitionRef, replicas: readonly number[]): string {
+    const partitions = [{ topic: target.topic, partition: target.number, replicas: [...replicas] }];
     const request = { partitions, forbidReplicationFactorChange: false };
     const [result] = this.core.run(alterReassignments(this.core.image, request, this.core.settings.defaults));
     return result?.error === undefined ? 'done' : (v1.ErrorCode[result.error.code] ?? '');
@@ -320,11 +320,11 @@ export class RandomizedClusterRun {
       this.core.run(rebalanceLeaders(this.core.image, this.core.settings, this.core.full));
       return 'leaderships go back';
     }
-    const at = this.#pick();
-    const type = at.topic === 'unclean' ? v1.ElectionType.UNCLEAN : v1.ElectionType.PREFERRED;
-    const topics = [{ topic: at.topic, partitions: [at.number] }];
+    const target = this.#pick();
+    const type = target.topic === 'unclean' ? v1.ElectionType.UNCLEAN : v1.ElectionType.PREFERRED;
+    const topics = [{ topic: target.topic, partitions: [target.number] }];
     this.core.run(electLeaders(this.core.image, { type, topics }, defaults, this.core.full));
-    return `election of ${at.name}`;
+    return `election of ${target.name}`;
   }
 
   /** Fails over to another controller, which must find nothing to repair. */
@@ -353,16 +353,17 @@ export class RandomizedClusterRun {
       this.#checkAll();
     }
     for (const { topic, number, name } of this.#all()) {
-      const at = this.#at(topic, number);
-      assert(at.partition.leader !== NO_LEADER, 'when all are back every partition has a leader', {
+      const target = this.#partitionRef(topic, number);
+      assert(target.partition.leader !== NO_LEADER, 'when all are back every partition has a leader', {
         name,
         state: core.show(topic, number),
       });
-      for (const id of at.partition.replicas) at.data.logs.set(id, [...logOf(at.data, at.partition.leader)]);
-      const { error } = core.alterPartition(topic, number, at.partition.replicas);
+      for (const id of target.partition.replicas)
+        target.data.logs.set(id, [...logOf(target.data, target.partition.leader)]);
+      const { error } = core.alterPartition(topic, number, target.partition.replicas);
       if (error !== undefined) this.#history.push(`${name}: ${v1.ErrorCode[error.code]}`);
       this.#checkAll();
-      const { partition } = this.#at(topic, number);
+      const { partition } = this.#partitionRef(topic, number);
       assert(!isReassigning(partition), 'a reassignment ends', { name });
       const [isr, replicas] = [partition.isr.join(), partition.replicas.join()];
       assert(sameMembers(partition.isr, partition.replicas), 'all are in sync', { name, isr, replicas });
@@ -373,14 +374,15 @@ export class RandomizedClusterRun {
 
   #checkAll(): void {
     const { image } = this.core;
-    for (const at of this.#all()) this.#check(at, this.#previous.topics.named(at.topic)?.partitions[at.number]);
+    for (const target of this.#all())
+      this.#check(target, this.#previous.topics.named(target.topic)?.partitions[target.number]);
     this.#previous = image;
   }
 
-  #check(at: PartitionRef, before: PartitionImage | undefined): void {
-    const { partition, data, name } = at;
+  #check(target: PartitionRef, before: PartitionImage | undefined): void {
+    const { partition, data, name } = target;
     const { replicas, isr, leader, eligibleLeaderReplicas: elr, addingReplicas, removingReplicas } = partition;
-    const rules = new TopicRules(this.core.image, at.topic, this.core.settings.defaults);
+    const rules = new TopicRules(this.core.image, target.topic, this.core.settings.defaults);
     const all = (ids: readonly number[]) => ids.every((id) => replicas.includes(id));
     const usable = (id: number) => this.#serves(id) && !partition.offlineReplicas.includes(id);
     assert(isr.length > 0 && all(isr), 'the ISR has members, all of them replicas', { name, isr: isr.join() });
@@ -396,8 +398,8 @@ export class RandomizedClusterRun {
     );
     assert(leader !== NO_LEADER || ![...isr, ...elr].some(usable), 'PC3: a partition has a leader', { name });
     assert(all(addingReplicas) && all(removingReplicas), 'what is added or removed is a replica', { name });
-    if (before !== undefined && before !== partition) this.#checkStep(at, before);
-    this.#checkData(at, before);
+    if (before !== undefined && before !== partition) this.#checkStep(target, before);
+    this.#checkData(target, before);
     for (const id of data.logs.keys()) if (!replicas.includes(id)) data.logs.delete(id);
   }
 
@@ -462,16 +464,16 @@ export class RandomizedClusterRun {
   }
 
   #all(): PartitionRef[] {
-    return NAMES.flatMap((topic) => [0, 1, 2].map((number) => this.#at(topic, number)));
+    return NAMES.flatMap((topic) => [0, 1, 2].map((number) => this.#partitionRef(topic, number)));
   }
 
   #pick(): PartitionRef {
-    return this.#at(NAMES[this.#random.below(NAMES.length)] ?? 'strict', this.#random.below(3));
+    return this.#partitionRef(NAMES[this.#random.below(NAMES.length)] ?? 'strict', this.#random.below(3));
   }
 
-  #at(topic: string, number: number): PartitionRef {
+  #partitionRef(topic: string, number: number): PartitionRef {
     const data = this.#data.get(`${number}/${topic}`);
-    if (data === undefined) throw new Error('data of each partition');
+    if (data === undefined) throw new Error('Missing data for the partition');
     return { topic, number, data, name: `${topic}-${number}`, partition: this.core.partition(topic, number) };
   }
 

@@ -3,10 +3,10 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
 import { GatewaySet } from './gateway-set.js';
 
-const at = (hosts: string) => Array.from(hosts, (host) => ({ host, port: 1 }));
+const addressesOf = (hosts: string) => Array.from(hosts, (host) => ({ host, port: 1 }));
 const responseOf = (alive: string, { leaving = '', partial = false } = {}) => ({
-  alive: at(alive),
-  leaving: at(leaving),
+  alive: addressesOf(alive),
+  leaving: addressesOf(leaving),
   partial,
 });
 

@@ -341,14 +341,16 @@ describe('Consume through a gateway', () => {
   test('starts at a timestamp, or at the log end if all records are older', async () => {
     await twoBrokers();
     cluster.broker(1).append('clicks', 0, batchOf('old'));
-    const at = (timestampMs: number): v1.StartPosition => ({ position: { $case: 'timestampMs', timestampMs } });
-    const found = consume({ start: at(1000), partitions: [0], stopAtEnd: true });
+    const atTimestamp = (timestampMs: number): v1.StartPosition => ({
+      position: { $case: 'timestampMs', timestampMs },
+    });
+    const found = consume({ start: atTimestamp(1000), partitions: [0], stopAtEnd: true });
     await found.closed;
     expect(texts(found)).toEqual(['old']);
-    const none = consume({ start: at(1001), partitions: [0], stopAtEnd: true });
+    const none = consume({ start: atTimestamp(1001), partitions: [0], stopAtEnd: true });
     expect(await none.closed).toBeUndefined();
     expect(texts(none)).toEqual([]);
-    const later = consume({ start: at(1001), partitions: [0], maxRecords: 1 });
+    const later = consume({ start: atTimestamp(1001), partitions: [0], maxRecords: 1 });
     await until(() => cluster.broker(1).subscribed.at(-1) === 'clicks-0@1');
     cluster.broker(1).append('clicks', 0, batchOf('new'));
     expect(await later.closed).toBeUndefined();

@@ -135,9 +135,9 @@ describe('record size limits', () => {
   test.each([
     ['of the topic', '3000000', 4_000_000, "topic alive's max.message.bytes (3000000 bytes)"],
     ['of the gateway', undefined, 1_100_000, "this gateway's message.max.bytes (1048588 bytes)"],
-  ])('the error states the record size and the limit %s', async (_name, own, size, limit) => {
+  ])('the error states the record size and the limit %s', async (_name, topicLimit, size, limit) => {
     await start();
-    if (own !== undefined) cluster.controller.setConfig('alive', 'max.message.bytes', own);
+    if (topicLimit !== undefined) cluster.controller.setConfig('alive', 'max.message.bytes', topicLimit);
     const { results } = await cluster.log.produce(request(recordsEntry('alive', ['x'.repeat(size)])));
     expect(results[0]?.error?.message).toContain(limit);
     expect(results[0]?.error?.message).toMatch(new RegExp(`A record of ${String(size).slice(0, 4)}\\d+ bytes`));

@@ -197,10 +197,10 @@ describe('producing records', () => {
 
   test('returns the log append time only if the leader sets it', async () => {
     await twoBrokers();
-    const own = await cluster.log.produce(request(recordsEntry('clicks', ['a'], { partition: 0 })));
+    const unstamped = await cluster.log.produce(request(recordsEntry('clicks', ['a'], { partition: 0 })));
     cluster.broker(1).logAppendTimeMs = 777;
     const stamped = await cluster.log.produce(request(recordsEntry('clicks', ['b'], { partition: 0 })));
-    expect([...own.results, ...stamped.results].map(({ logAppendTimeMs }) => logAppendTimeMs)).toEqual([-1, 777]);
+    expect([...unstamped.results, ...stamped.results].map(({ logAppendTimeMs }) => logAppendTimeMs)).toEqual([-1, 777]);
   });
 
   test('fails with REQUEST_TIMED_OUT when the request timeout expires', async () => {

@@ -9,7 +9,7 @@ import { TestNetwork } from '../testing/test-network.js';
 import { ControllerDirectory } from './controller-directory.js';
 import { MetadataFollower } from './metadata-follower.js';
 
-interface Followed {
+interface FollowStream {
   readonly id: number;
   readonly request: messages.FollowMetadataRequest;
   readonly stream: ResponseStream<messages.FollowMetadataResponse>;
@@ -19,7 +19,7 @@ interface Followed {
 const voters = [1, 2].map((id) => ({ id, host: 'controller', port: id }));
 
 let network: TestNetwork;
-let followed: Followed[];
+let followed: FollowStream[];
 /** Controllers that cannot be reached. */
 let down: ReadonlySet<number>;
 let published: { readonly changes: ImageChanges; readonly image: MetadataImage }[];

@@ -120,15 +120,15 @@ test('auto-creates only the topics that the caller has CREATE permission for', a
   const voters = [{ id: 1, host: 'controller', port: 7800 }];
   const { registration } = createMetadataService({ source, controllers: { voters }, controller: { autoCreateTopics } });
   const client = serve(registration).client(v1.MetadataServiceDefinition);
-  const ask = async (...topics: string[]) => {
+  const getMetadata = async (...topics: string[]) => {
     const request = v1.GetMetadataRequest.create({ topics, allowAutoTopicCreation: true });
     const response = await client.getMetadata(request, ann);
     return response.topics.map(({ name, error }) => [name, error && v1.ErrorCode[error.code]]);
   };
   for (const name of ['a', 'new', 'other']) rule(`TOPIC ${name} WRITE`);
   rule('TOPIC new CREATE');
-  expect(await ask('other')).toEqual([['other', 'UNKNOWN_TOPIC_OR_PARTITION']]);
-  expect(await ask('hidden', 'other', 'new', 'a')).toEqual([
+  expect(await getMetadata('other')).toEqual([['other', 'UNKNOWN_TOPIC_OR_PARTITION']]);
+  expect(await getMetadata('hidden', 'other', 'new', 'a')).toEqual([
     ['hidden', 'TOPIC_AUTHORIZATION_FAILED'],
     ['other', 'UNKNOWN_TOPIC_OR_PARTITION'],
     ['new', undefined],
@@ -136,7 +136,7 @@ test('auto-creates only the topics that the caller has CREATE permission for', a
   ]);
   expect(created).toEqual(['new']);
   rule('CLUSTER CREATE');
-  expect(await ask('other')).toEqual([['other', undefined]]);
+  expect(await getMetadata('other')).toEqual([['other', undefined]]);
 });
 
 test('metadata includes __consumer_offsets, but no other topic without permission', async () => {

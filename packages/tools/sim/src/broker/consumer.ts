@@ -78,7 +78,7 @@ export class SimulatedConsumer {
     if (current === undefined) return true;
     if (history.partition(current, partition)?.isCorrupt === true) return true;
     const replica = broker?.node?.driver.find(topic.name, partition);
-    if (replica === undefined || replica.refusal() !== undefined || replica.log.kind !== 'online') return false;
+    if (replica === undefined || replica.leaderError() !== undefined || replica.log.kind !== 'online') return false;
     return topicId === current && position === replica.highWatermark;
   }
 

@@ -17,9 +17,9 @@ export function partitionKey(topicId: string, partition: number): PartitionKey {
 }
 
 export function parsePartitionKey(key: PartitionKey): TopicPartitionId {
-  const at = key.lastIndexOf('/');
-  assert(at > 0, 'a partition key has a topic id and a partition', { key });
-  return { topicId: key.slice(0, at), partition: Number(key.slice(at + 1)) };
+  const separator = key.lastIndexOf('/');
+  assert(separator > 0, 'a partition key has a topic id and a partition', { key });
+  return { topicId: key.slice(0, separator), partition: Number(key.slice(separator + 1)) };
 }
 
 /** Orders by topic id, then by partition. */

@@ -414,7 +414,7 @@ export class ModelCluster {
       case 'position': {
         const { handle, position, mark } = message;
         const localEnd = position.kind === 'diverging' ? follower.endOffsetForEpoch(position.epoch) : undefined;
-        return this.#send(follower, { type: 'positioned', partition, handle, position, mark, own: localEnd });
+        return this.#send(follower, { type: 'positioned', partition, handle, position, mark, localEnd });
       }
       case 'batches': {
         const { handle, entries, mark } = message;
@@ -584,7 +584,7 @@ export class ModelCluster {
   #propose(node: Node, partition: Partition<Token>, proposal: IsrProposal): void {
     const before = this.controller.assignment.isr.length;
     const respondWith = (response: IsrResponse) => (): void =>
-      this.#send(node, { type: 'isrAnswered', partition, proposal, answer: response, now: this.now });
+      this.#send(node, { type: 'isrResponse', partition, proposal, response, now: this.now });
     let hasResponded = false;
     if (this.options.bug?.forgetsProposals === true) {
       hasResponded = true;
@@ -637,7 +637,7 @@ export class ModelCluster {
   #anyNode(): Node {
     const nodes = [...this.nodes.values()];
     const node = nodes[this.options.random.below(nodes.length)];
-    if (node === undefined) throw new Error('there are nodes');
+    if (node === undefined) throw new Error('The model has no nodes');
     return node;
   }
 

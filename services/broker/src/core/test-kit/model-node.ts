@@ -34,7 +34,7 @@ export type ToFollower =
   | { readonly kind: 'ended'; readonly handle: number };
 
 /** The leader's state for one handle. */
-export interface Served {
+export interface ServedHandle {
   readonly sink: FollowSink;
   position: number | undefined;
 }
@@ -43,7 +43,7 @@ export interface Served {
 export class Stream {
   readonly toLeader: ToLeader[] = [];
   readonly toFollower: ToFollower[] = [{ kind: 'hello' }];
-  readonly served = new Map<number, Served>();
+  readonly served = new Map<number, ServedHandle>();
   accepted = false;
   /** Either end may have closed the stream without the other knowing. */
   closedByLeader = false;

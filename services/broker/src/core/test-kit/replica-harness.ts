@@ -30,7 +30,7 @@ interface Disk {
   stableEndOffset: number;
   failsAppends: boolean;
   /** The error for rejected appends. Default: an out-of-order sequence number. */
-  refusal?: BarnabasError;
+  appendError?: BarnabasError;
 }
 
 /** Stands in for the runtime: executes effects and checks every response. */
@@ -68,7 +68,7 @@ export class Harness {
     };
     this.send({ type: 'assigned', changes: [{ kind: 'assign', assignment }], now: this.now });
     const partition = this.manager.findById(assignment.topicId, assignment.partition);
-    if (partition === undefined) throw new Error('an assigned partition is found');
+    if (partition === undefined) throw new Error('The assigned partition was not found');
     return partition;
   }
 
@@ -153,7 +153,7 @@ export class Harness {
 
   disk(partition: Partition<Request>): Disk {
     const disk = this.disks.get(partition);
-    if (disk === undefined) throw new Error('the log is open');
+    if (disk === undefined) throw new Error('The log is not open');
     return disk;
   }
 
@@ -192,7 +192,8 @@ export class Harness {
   #append(partition: Partition<Request>, produce: PendingProduce<Request>): void {
     const disk = this.disk(partition);
     if (disk.failsAppends) {
-      const error = disk.refusal ?? new BarnabasError('OUT_OF_ORDER_SEQUENCE_NUMBER', 'the disk says no');
+      const error =
+        disk.appendError ?? new BarnabasError('OUT_OF_ORDER_SEQUENCE_NUMBER', 'append rejected by the test');
       this.send({ type: 'refused', partition, produce, error });
       return;
     }

@@ -5,13 +5,13 @@
 import { Purgatory } from '@barnabas/common';
 
 /** A deadline of a group, or of one of its members. */
-export interface Due {
+export interface Deadline {
   readonly groupId: string;
   /** Empty for the group's own deadline. */
   readonly memberId: string;
 }
 
-interface Entry extends Due {
+interface Entry extends Deadline {
   readonly deadline: number;
 }
 
@@ -28,14 +28,14 @@ export class Deadlines {
   }
 
   /** Sets the deadline, replacing any earlier one. */
-  set(due: Due, deadline: number): void {
+  set(due: Deadline, deadline: number): void {
     this.drop(due);
     const entry = { ...due, deadline };
     this.#entries.set(idOf(due), entry);
     this.#purgatory.add(entry);
   }
 
-  drop(due: Due): void {
+  drop(due: Deadline): void {
     const entry = this.#entries.get(idOf(due));
     if (entry === undefined) return;
     this.#entries.delete(idOf(due));
@@ -43,7 +43,7 @@ export class Deadlines {
   }
 
   /** Removes and returns the expired deadlines. */
-  expire(now: number): readonly Due[] {
+  expire(now: number): readonly Deadline[] {
     const isLate = now - this.next > LATE_THRESHOLD_MS;
     const due = this.#purgatory.expire(now);
     for (const entry of due) this.#entries.delete(idOf(entry));
@@ -53,4 +53,4 @@ export class Deadlines {
   }
 }
 
-const idOf = ({ groupId, memberId }: Due): string => `${groupId}\n${memberId}`;
+const idOf = ({ groupId, memberId }: Deadline): string => `${groupId}\n${memberId}`;

@@ -182,9 +182,9 @@ export class GroupShard {
   }
 
   /** Whether the group was kept for the producer's next transaction after `sinceMs` (Unix milliseconds). */
-  isKept(groupId: string, of: OffsetTransaction, sinceMs: number): boolean {
+  isKept(groupId: string, transaction: OffsetTransaction, sinceMs: number): boolean {
     const group = this.#groups.get(groupId);
-    return isKept(group, of) && (group?.transactions.get(of.producerId)?.updatedMs ?? 0) > sinceMs;
+    return isKept(group, transaction) && (group?.transactions.get(transaction.producerId)?.updatedMs ?? 0) > sinceMs;
   }
 
   /** Transactions that have pending offsets, by group and producer. */

@@ -50,7 +50,7 @@ class Share {
   }
 }
 
-interface Unplaced {
+interface UnassignedPartition {
   readonly topic: AssignorTopic;
   readonly key: PartitionKey;
   readonly racks: ReadonlySet<string>;
@@ -139,8 +139,8 @@ class AssignmentBuilder {
   }
 
   /** The unassigned partitions, those with the fewest rack-local members first, and otherwise in order. */
-  #unplaced(): Unplaced[] {
-    const found: Unplaced[] = [];
+  #unplaced(): UnassignedPartition[] {
+    const found: UnassignedPartition[] = [];
     for (const topic of this.#topics) {
       const subscribers = this.#subscribers.get(topic.id) ?? [];
       const hasRacks = subscribers.some(({ member }) => member.rackId !== '');
@@ -320,7 +320,7 @@ class AssignmentBuilder {
 
 const NO_RACKS: ReadonlySet<string> = new Set();
 
-function rank({ local }: Unplaced): number {
+function rank({ local }: UnassignedPartition): number {
   return local.length === 0 ? Infinity : local.length;
 }
 

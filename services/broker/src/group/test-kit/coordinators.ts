@@ -15,7 +15,7 @@ import { GroupMetrics } from '../group-metrics.js';
 import { OffsetsTopic } from '../offsets-topic.js';
 import { FakePartition } from './fake-partition.js';
 
-export interface CoordinatorsOptions {
+export interface TestCoordinatorsOptions {
   readonly settings?: Partial<GroupSettings>;
   readonly commitTimeoutMs?: number;
   /** The metrics of broker 1. */
@@ -26,7 +26,7 @@ export interface CoordinatorsOptions {
 
 const NODES = [1, 2, 3];
 
-export class Coordinators {
+export class TestCoordinators {
   readonly time = new VirtualTime();
   readonly metadata = new TestMetadata(['a', 'b', 'c']);
   readonly partition = new FakePartition();
@@ -39,7 +39,7 @@ export class Coordinators {
   /** Delays brokers that cannot confirm their leadership; see GroupRunnerOptions. */
   confirmLeadership: () => Promise<void> | undefined = () => undefined;
 
-  constructor(private readonly options: CoordinatorsOptions = {}) {
+  constructor(private readonly options: TestCoordinatorsOptions = {}) {
     this.metadata.addTopic(CONSUMER_OFFSETS_TOPIC, options.partitions ?? 1, () => NODES);
     this.metadata.addTopic('orders', 4);
     this.all = new Map(NODES.map((nodeId) => [nodeId, this.#make(nodeId)]));

@@ -9,7 +9,7 @@
  */
 
 /** The part of a record's state that a backlog uses. */
-export interface Pushed {
+export interface BacklogEntry {
   readonly partition: object;
   readonly offset: number;
   readonly holder: { readonly backlog: Backlog } | undefined;
@@ -22,16 +22,16 @@ const MAX_DELIVERIES = 30_000;
 
 export class Backlog {
   /** Unacknowledged deliveries from `#head` on, oldest first. A record appears once for each time it was pushed. */
-  #deliveries: Pushed[] = [];
+  #deliveries: BacklogEntry[] = [];
   #head = 0;
 
-  pushed(entry: Pushed): void {
+  pushed(entry: BacklogEntry): void {
     entry.overtakenBy = undefined;
     if (this.#deliveries.length - this.#head < MAX_DELIVERIES) this.#deliveries.push(entry);
   }
 
   /** The consumer has renewed the record, or with `isDone` sent any other acknowledgement, whether or not it holds it. */
-  answered(partition: { find(offset: number): Pushed | undefined }, offset: number, isDone: boolean): void {
+  acknowledged(partition: { find(offset: number): BacklogEntry | undefined }, offset: number, isDone: boolean): void {
     if (partition.find(offset)?.overtakenBy === this) return;
     const deliveries = this.#deliveries;
     let at = this.#head;
@@ -39,7 +39,7 @@ export class Backlog {
       at++;
     if (at === deliveries.length) return;
     for (const end = isDone ? at + 1 : at; this.#head < end; this.#head++) {
-      const passed = deliveries[this.#head] as Pushed;
+      const passed = deliveries[this.#head] as BacklogEntry;
       if (passed.holder?.backlog === this) passed.overtakenBy = this;
     }
     if (this.#head * 2 < deliveries.length) return;
@@ -47,7 +47,7 @@ export class Backlog {
     this.#head = 0;
   }
 
-  hasStarted(entry: Pushed): boolean {
+  hasStarted(entry: BacklogEntry): boolean {
     return this.#deliveries[this.#head] === entry || entry.overtakenBy === this;
   }
 }

@@ -75,30 +75,39 @@ const DEFAULT_RETRY_BACKOFF_MS = 1_000;
 const DEFAULT_RETRY_BACKOFF_MAX_MS = 60_000;
 
 /** Applies defaults and clamps to the limits, both consumers' values and values set before a limit existed. */
-export function settingsOf(given: v1.ShareGroupSettings | undefined, defaults: ShareDefaults): ShareSettings {
-  const retryBackoffMs = given?.retryBackoffMs ?? DEFAULT_RETRY_BACKOFF_MS;
+export function settingsOf(
+  requestedSettings: v1.ShareGroupSettings | undefined,
+  defaults: ShareDefaults,
+): ShareSettings {
+  const retryBackoffMs = requestedSettings?.retryBackoffMs ?? DEFAULT_RETRY_BACKOFF_MS;
   return {
-    deliveryCountLimit: within(defaults.deliveryCountLimits, given?.deliveryCountLimit || defaults.deliveryCountLimit),
+    deliveryCountLimit: within(
+      defaults.deliveryCountLimits,
+      requestedSettings?.deliveryCountLimit || defaults.deliveryCountLimit,
+    ),
     recordLockDurationMs: within(
       defaults.recordLockDurationLimits,
-      given?.recordLockDurationMs || defaults.recordLockDurationMs,
+      requestedSettings?.recordLockDurationMs || defaults.recordLockDurationMs,
     ),
     retryBackoffMs,
-    retryBackoffMaxMs: Math.max(retryBackoffMs, given?.retryBackoffMaxMs || DEFAULT_RETRY_BACKOFF_MAX_MS),
-    deadLetterTopic: given?.deadLetterTopic ?? '',
-    ordersByKey: given?.order !== v1.ShareOrder.NONE,
-    start: startOf(given),
-    readsUncommitted: given?.isolationLevel === v1.IsolationLevel.READ_UNCOMMITTED,
-    maxRecordLocks: within(defaults.maxRecordLocksLimits, given?.partitionMaxRecordLocks || defaults.maxRecordLocks),
+    retryBackoffMaxMs: Math.max(retryBackoffMs, requestedSettings?.retryBackoffMaxMs || DEFAULT_RETRY_BACKOFF_MAX_MS),
+    deadLetterTopic: requestedSettings?.deadLetterTopic ?? '',
+    ordersByKey: requestedSettings?.order !== v1.ShareOrder.NONE,
+    start: startOf(requestedSettings),
+    readsUncommitted: requestedSettings?.isolationLevel === v1.IsolationLevel.READ_UNCOMMITTED,
+    maxRecordLocks: within(
+      defaults.maxRecordLocksLimits,
+      requestedSettings?.partitionMaxRecordLocks || defaults.maxRecordLocks,
+    ),
   };
 }
 
-function startOf(given: v1.ShareGroupSettings | undefined): ShareStartPoint {
-  switch (given?.autoOffsetReset) {
+function startOf(requestedSettings: v1.ShareGroupSettings | undefined): ShareStartPoint {
+  switch (requestedSettings?.autoOffsetReset) {
     case v1.ShareOffsetReset.LATEST:
       return 'latest';
     case v1.ShareOffsetReset.BY_DURATION:
-      return { maxAgeMs: given.autoOffsetResetDurationMs ?? 0 };
+      return { maxAgeMs: requestedSettings.autoOffsetResetDurationMs ?? 0 };
     default:
       return 'earliest';
   }
@@ -110,22 +119,22 @@ function within({ min, max }: Limits, value: number): number {
 
 /** Merges the consumers' settings with the operator's, which take precedence. */
 export function withConfig(
-  given: v1.ShareGroupSettings | undefined,
+  requestedSettings: v1.ShareGroupSettings | undefined,
   config: v1.ShareGroupSettings | undefined,
 ): v1.ShareGroupSettings | undefined {
-  if (given === undefined || config === undefined) return config ?? given;
-  const { autoOffsetReset, autoOffsetResetDurationMs } = config.autoOffsetReset === 0 ? given : config;
+  if (requestedSettings === undefined || config === undefined) return config ?? requestedSettings;
+  const { autoOffsetReset, autoOffsetResetDurationMs } = config.autoOffsetReset === 0 ? requestedSettings : config;
   return {
-    deliveryCountLimit: config.deliveryCountLimit || given.deliveryCountLimit,
-    recordLockDurationMs: config.recordLockDurationMs || given.recordLockDurationMs,
-    retryBackoffMs: config.retryBackoffMs ?? given.retryBackoffMs,
-    retryBackoffMaxMs: config.retryBackoffMaxMs || given.retryBackoffMaxMs,
-    deadLetterTopic: config.deadLetterTopic || given.deadLetterTopic,
-    order: config.order || given.order,
+    deliveryCountLimit: config.deliveryCountLimit || requestedSettings.deliveryCountLimit,
+    recordLockDurationMs: config.recordLockDurationMs || requestedSettings.recordLockDurationMs,
+    retryBackoffMs: config.retryBackoffMs ?? requestedSettings.retryBackoffMs,
+    retryBackoffMaxMs: config.retryBackoffMaxMs || requestedSettings.retryBackoffMaxMs,
+    deadLetterTopic: config.deadLetterTopic || requestedSettings.deadLetterTopic,
+    order: config.order || requestedSettings.order,
     autoOffsetReset,
     autoOffsetResetDurationMs,
-    isolationLevel: config.isolationLevel || given.isolationLevel,
-    partitionMaxRecordLocks: config.partitionMaxRecordLocks || given.partitionMaxRecordLocks,
+    isolationLevel: config.isolationLevel || requestedSettings.isolationLevel,
+    partitionMaxRecordLocks: config.partitionMaxRecordLocks || requestedSettings.partitionMaxRecordLocks,
   };
 }
 
@@ -145,13 +154,19 @@ function checkLimit(name: string, value: number, { min, max }: Limits): void {
 }
 
 /** Throws INVALID_CONFIG with the name of the field. */
-export function checkSettings(given: v1.ShareGroupSettings): void {
-  const { deliveryCountLimit, recordLockDurationMs, retryBackoffMs = 0, retryBackoffMaxMs, deadLetterTopic } = given;
+export function checkSettings(requestedSettings: v1.ShareGroupSettings): void {
+  const {
+    deliveryCountLimit,
+    recordLockDurationMs,
+    retryBackoffMs = 0,
+    retryBackoffMaxMs,
+    deadLetterTopic,
+  } = requestedSettings;
   checkRange('delivery_count_limit', deliveryCountLimit, MAX_DELIVERY_COUNT_LIMIT);
   checkRange('record_lock_duration_ms', recordLockDurationMs, MAX_MS);
   checkRange('retry_backoff_ms', retryBackoffMs, MAX_MS);
   checkRange('retry_backoff_max_ms', retryBackoffMaxMs, MAX_MS);
-  const { autoOffsetResetDurationMs = 0, isolationLevel = 0, partitionMaxRecordLocks = 0 } = given;
+  const { autoOffsetResetDurationMs = 0, isolationLevel = 0, partitionMaxRecordLocks = 0 } = requestedSettings;
   checkRange('auto_offset_reset_duration_ms', autoOffsetResetDurationMs, Number.MAX_SAFE_INTEGER);
   checkRange('partition_max_record_locks', partitionMaxRecordLocks, 2 ** 31 - 1);
   checkRange('isolation_level', isolationLevel, v1.IsolationLevel.READ_COMMITTED);

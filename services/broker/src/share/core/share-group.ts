@@ -117,7 +117,7 @@ export class ShareGroup {
     this.settings = settingsOf(undefined, defaults);
   }
 
-  get given(): v1.ShareGroupSettings | undefined {
+  get requestedSettings(): v1.ShareGroupSettings | undefined {
     return this.#consumerSettings;
   }
 

@@ -162,11 +162,13 @@ export class ShareShard {
       );
     }
     if (group === undefined) this.#checkGroupLimit();
-    const hasSettings = settings === undefined || sameSettings(settings, group?.given);
+    const hasSettings = settings === undefined || sameSettings(settings, group?.requestedSettings);
     const isKnown = group !== undefined && !group.isMirrored && hasSettings;
     if (isKnown) return { records: [], response: undefined };
     return {
-      records: [{ type: 'group', groupId, value: { settings: settings ?? group?.given, config: group?.config } }],
+      records: [
+        { type: 'group', groupId, value: { settings: settings ?? group?.requestedSettings, config: group?.config } },
+      ],
       response: undefined,
     };
   }
@@ -249,7 +251,7 @@ export class ShareShard {
     const rejected: number[] = [];
     const entries = new Set<Entry>();
     for (const offset of offsets) {
-      if (partition !== undefined) member?.backlog.answered(partition, offset, type !== v1.AcknowledgeType.RENEW);
+      if (partition !== undefined) member?.backlog.acknowledged(partition, offset, type !== v1.AcknowledgeType.RENEW);
       const entry = partition?.find(offset);
       if (entry !== undefined && mayAcknowledge(entry, member, type, group)) entries.add(entry);
       else rejected.push(offset);
@@ -377,7 +379,7 @@ export class ShareShard {
   /** Throws GROUP_ID_NOT_FOUND. */
   readState(groupId: string): ShareDecision<GroupState> {
     const group = this.#found(groupId);
-    const { given: settings, config, isMirrored } = group;
+    const { requestedSettings: settings, config, isMirrored } = group;
     const started = [...group.partitions()].filter(({ startOffset }) => startOffset >= 0);
     return {
       records: [],
@@ -401,7 +403,9 @@ export class ShareShard {
       if (topic !== undefined && !isMirror(topic)) throw noMirror(topic.name);
     }
     const isKnown =
-      group?.isMirrored === isMirrored && sameSettings(settings, group.given) && sameSettings(config, group.config);
+      group?.isMirrored === isMirrored &&
+      sameSettings(settings, group.requestedSettings) &&
+      sameSettings(config, group.config);
     const groupRecord: ShareRecord = {
       type: 'group',
       groupId,
@@ -422,7 +426,10 @@ export class ShareShard {
     for (const { topicIds } of group?.members.values() ?? []) {
       if (deadLetterTopicId !== undefined && topicIds.includes(deadLetterTopicId)) throw consumesItsDeadLetters();
     }
-    return { records: [{ type: 'group', groupId, value: { settings: group?.given, config } }], response: undefined };
+    return {
+      records: [{ type: 'group', groupId, value: { settings: group?.requestedSettings, config } }],
+      response: undefined,
+    };
   }
 
   delete(groupId: string): ShareDecision<void> {

@@ -88,8 +88,8 @@ function isSame(one: v1.ShareGroupPage | undefined, other: v1.ShareGroupPage): b
     one !== undefined &&
     Buffer.compare(one.finished, other.finished) === 0 &&
     one.tries.length === other.tries.length &&
-    one.tries.every(({ index, deliveries, dueMs, deadReason }, at) => {
-      const otherTry = other.tries[at];
+    one.tries.every(({ index, deliveries, dueMs, deadReason }, position) => {
+      const otherTry = other.tries[position];
       const isSameDeliveryState = otherTry?.index === index && otherTry.deliveries === deliveries;
       return isSameDeliveryState && otherTry.dueMs === dueMs && otherTry.deadReason === deadReason;
     })

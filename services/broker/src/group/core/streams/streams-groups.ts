@@ -12,7 +12,7 @@ import type { v1 } from '@barnabas/protocol';
 import type { Now } from '../../../coordinator/core/coordinator-shard.js';
 import type { TopicPartitionId } from '../../../coordinator/core/partition-key.js';
 import { Deadlines } from '../deadlines.js';
-import type { Due } from '../deadlines.js';
+import type { Deadline } from '../deadlines.js';
 import { JOINING_EPOCH, STATIC_LEAVING_EPOCH } from '../group-image.js';
 import type { GroupImage } from '../group-image.js';
 import { checkGroupId } from '../limits.js';
@@ -114,7 +114,7 @@ export class StreamsGroups {
   tick(now: Now, image: MetadataImage): Decision<void> {
     const plan = new Plan(this.groups);
     const context = this.#context(image);
-    const remove = (due: Due): void => {
+    const remove = (due: Deadline): void => {
       if (this.find(due.groupId)?.streams?.members.has(due.memberId) !== true) return;
       // Retry until the removal records are written.
       this.#sessions.set(due, now.monotonicMs + RETRY_MS);
@@ -191,7 +191,7 @@ export class StreamsGroups {
     if (claim.memberEpoch !== member.epoch) throw staleEpoch(member, claim.memberEpoch);
   }
 
-  #renewSession(due: Due, now: Now): void {
+  #renewSession(due: Deadline, now: Now): void {
     this.#sessions.set(due, now.monotonicMs + this.settings.streamsOf(due.groupId).sessionTimeoutMs);
   }
 
