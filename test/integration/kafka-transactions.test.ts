@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import type { BarnabasClient } from '@barnabas/client';
 import { KEYS, readResponse, writeRequest } from '@barnabas/kafka/messages';
-import type { Given, Requests, Responses } from '@barnabas/kafka/messages';
+import type { MessageInput, Requests, Responses } from '@barnabas/kafka/messages';
 import { BatchBuilder, KafkaReader, KafkaWriter, v1 } from '@barnabas/protocol';
 import { addressOf, Nodes, reservePorts, until } from '../support/nodes.js';
 
@@ -42,7 +42,7 @@ async function call<Key extends keyof Requests & keyof Responses>(
   port: number,
   key: Key,
   version: number,
-  request: Given<Requests[Key]>,
+  request: MessageInput<Requests[Key]>,
   isFlexible = false,
 ): Promise<Responses[Key]> {
   const writer = new KafkaWriter().int16(key).int16(version).int32(1).int16(-1);

@@ -3,7 +3,7 @@
  * so a definition here only specifies which fields it writes and reads.
  */
 import { factsOf, isFlexible, readResponse, writeRequest } from '@barnabas/kafka/messages';
-import type { Given, Requests, Responses } from '@barnabas/kafka/messages';
+import type { MessageInput, Requests, Responses } from '@barnabas/kafka/messages';
 import { present } from '@barnabas/common';
 import { BarnabasError, KafkaWriter } from '@barnabas/protocol';
 import type { KafkaReader } from '@barnabas/protocol';
@@ -22,7 +22,7 @@ export interface KafkaApi<Req, Res> {
 export function kafkaApi<Key extends keyof Requests, Req, Res>(
   key: Key,
   version: number,
-  toRequest: (query: Req) => Given<Requests[Key]>,
+  toRequest: (query: Req) => MessageInput<Requests[Key]>,
   fromResponse: (response: Responses[Key]) => Res,
 ): KafkaApi<Req, Res> {
   const { name } = present(factsOf(key), `Kafka's request ${key}`);
@@ -49,11 +49,11 @@ export function kafkaApi<Key extends keyof Requests, Req, Res>(
 export function plainApi<Key extends keyof Requests>(
   key: Key,
   version: number,
-): KafkaApi<Given<Requests[Key]>, Responses[Key]> {
+): KafkaApi<MessageInput<Requests[Key]>, Responses[Key]> {
   return kafkaApi(
     key,
     version,
-    (request: Given<Requests[Key]>) => request,
+    (request: MessageInput<Requests[Key]>) => request,
     (response) => response,
   );
 }

@@ -3,12 +3,12 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import type { Socket } from 'node:net';
 import { factsOf, isFlexible, KEYS, readResponse, writeRequest } from '@barnabas/kafka/messages';
-import type { Given, Requests, Responses } from '@barnabas/kafka/messages';
+import type { MessageInput, Requests, Responses } from '@barnabas/kafka/messages';
 import { BatchBuilder, KafkaReader, KafkaWriter, NO_PRODUCER } from '@barnabas/protocol';
 import { waitFor } from '../../../support/until.js';
 
 type Name = keyof typeof KEYS;
-export type Request<N extends Name> = Given<Requests[(typeof KEYS)[N]]>;
+export type Request<N extends Name> = MessageInput<Requests[(typeof KEYS)[N]]>;
 type Response<N extends Name> = Responses[(typeof KEYS)[N]];
 
 export const UNKNOWN_ID = 'AAAAAAAAAAAAAAAAAAAABw';

@@ -5,7 +5,7 @@ import { ruleKey, ruleMatches, v1 } from '@barnabas/protocol';
 import type { AccessRuleFilter } from '@barnabas/protocol';
 import { NO_ERROR, errorFields } from '../listener/request-handler.js';
 import type { RequestHandler } from '../listener/request-handler.js';
-import { numbered, errorResult } from '../listener/apis.js';
+import { codeAndMessageOf, errorResult } from '../listener/apis.js';
 import type { AdminPorts } from '../listener/apis.js';
 import type { KEYS } from '../messages/table.js';
 import type { Requests } from '../messages/types.js';
@@ -69,7 +69,7 @@ const toKafka = (rule: v1.AccessRule) => ({
 
 export const describeAcls: RequestHandler<typeof KEYS.describeAcls> = async (ports, request) => {
   const filter = patternOf(request);
-  const found = await rulesOf(ports).catch(numbered);
+  const found = await rulesOf(ports).catch(codeAndMessageOf);
   if ('code' in found) return errorFields(found);
   const rules = found.filter((rule) => matches(filter, rule)).map(toKafka);
   return { ...NO_ERROR, resources: rules.map((rule) => ({ ...rule, acls: [rule] })) };
@@ -110,7 +110,7 @@ export const createAcls: RequestHandler<typeof KEYS.createAcls> = async (ports, 
 };
 
 export const deleteAcls: RequestHandler<typeof KEYS.deleteAcls> = async (ports, { filters }) => {
-  const found = await rulesOf(ports).catch(numbered);
+  const found = await rulesOf(ports).catch(codeAndMessageOf);
   const filterResults = filters.map(async (filter) => {
     if ('code' in found) return errorFields(found);
     const rules = found.filter((rule) => matches(patternOf(filter), rule));

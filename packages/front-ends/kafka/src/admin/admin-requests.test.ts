@@ -2,14 +2,14 @@
 import { BarnabasError, KafkaReader, KafkaWriter, v1 } from '@barnabas/protocol';
 import type { Access } from '@barnabas/metadata/acls';
 import type { Channel } from '@barnabas/rpc';
-import { SeenCluster } from '../cluster/seen-cluster.js';
-import type { KafkaMetadata } from '../cluster/seen-cluster.js';
+import { ClusterView } from '../cluster/cluster-view.js';
+import type { KafkaMetadata } from '../cluster/cluster-view.js';
 import { pbkdf2Sync } from 'node:crypto';
 import { ADMIN_HANDLERS } from './administration.js';
 import type { RequestKey } from '../listener/request-handler.js';
 import { API, writeApiVersions } from '../listener/apis.js';
 import { readResponse } from '../messages/codec.js';
-import type { Given } from '../messages/codec.js';
+import type { MessageInput } from '../messages/codec.js';
 import { KEYS } from '../messages/table.js';
 import type { Requests } from '../messages/types.js';
 import { sendRequest as sendRequestTo } from '../test-kit/send-request.js';
@@ -30,10 +30,10 @@ const service = new Proxy(
 );
 const channel = { client: () => service } as unknown as Channel;
 
-function send<Key extends RequestKey>(key: Key, request: Given<Requests[Key]>, version?: number) {
+function send<Key extends RequestKey>(key: Key, request: MessageInput<Requests[Key]>, version?: number) {
   const permits = ({ operation }: Access) => !forbidden.has(operation);
   const client = { software: { name: 'apache-kafka-java', version: '4.4.0' }, permits, nowMs: () => 0 };
-  const ports = { channel, cluster: new SeenCluster({ host: 'here', port: 1 }, known), ...client };
+  const ports = { channel, cluster: new ClusterView({ host: 'here', port: 1 }, known), ...client };
   return sendRequestTo(ADMIN_HANDLERS, ports, key, request, version);
 }
 

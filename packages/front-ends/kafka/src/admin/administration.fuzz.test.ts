@@ -5,7 +5,7 @@ import type { Channel } from '@barnabas/rpc';
 import { ADMIN_HANDLERS } from './administration.js';
 import { API } from '../listener/apis.js';
 import type { Api } from '../listener/apis.js';
-import { SeenCluster } from '../cluster/seen-cluster.js';
+import { ClusterView } from '../cluster/cluster-view.js';
 
 /** Services that reject every call, as they do for an unauthorized caller. */
 const rejectingChannel: Channel = {
@@ -27,7 +27,7 @@ test.each(cases)(
   async ({ version, handler, isFlexible }) => {
     const random = new SeededRandom(version + 1);
     const metadata = { topicName: () => undefined, leaderOf: () => undefined, partitionsOf: () => 0 };
-    const cluster = new SeenCluster({ host: 'here', port: 1 }, metadata);
+    const cluster = new ClusterView({ host: 'here', port: 1 }, metadata);
     const client = { software: { name: '', version: '' }, permits: () => true, nowMs: () => 0 };
     for (let round = 0; round < 100; round++) {
       // Prefer small numbers, which are more often valid lengths.

@@ -3,7 +3,7 @@ import { v1 } from '@barnabas/protocol';
 import { authorizedClusterOperations } from './authorized-operations.js';
 import { NO_ERROR, errorFields } from '../listener/request-handler.js';
 import type { RequestHandler } from '../listener/request-handler.js';
-import { groupByTopic, numbered } from '../listener/apis.js';
+import { groupByTopic, codeAndMessageOf } from '../listener/apis.js';
 import type { KEYS } from '../messages/table.js';
 
 const BROKERS = 1;
@@ -13,7 +13,7 @@ export const describeCluster: RequestHandler<typeof KEYS.describeCluster> = asyn
   const { endpointType } = request;
   if (endpointType !== BROKERS) return { endpointType, ...errorFields(NO_CONTROLLERS) };
   const metadata = channel.client(v1.MetadataServiceDefinition);
-  const found = await metadata.getMetadata(v1.GetMetadataRequest.create({ brokersOnly: true })).catch(numbered);
+  const found = await metadata.getMetadata(v1.GetMetadataRequest.create({ brokersOnly: true })).catch(codeAndMessageOf);
   if ('code' in found) return errorFields(found);
   const fenced = request.includeFencedBrokers ? (cluster.metadata.brokers?.fenced?.() ?? []) : [];
   const others = fenced.filter(({ id }) => id !== cluster.own.id);
@@ -38,7 +38,7 @@ export const unregisterBroker: RequestHandler<typeof KEYS.unregisterBroker> = as
   const admin = channel.client(v1.AdminServiceDefinition);
   return admin.unregisterBroker({ brokerId, timeoutMs: 0 }).then(
     () => NO_ERROR,
-    (error: unknown) => errorFields(numbered(error)),
+    (error: unknown) => errorFields(codeAndMessageOf(error)),
   );
 };
 
@@ -51,7 +51,7 @@ export const describeLogDirs: RequestHandler<typeof KEYS.describeLogDirs> = asyn
     requested?.get(topic)?.has(partition) ?? !requested;
   const { hasBrokers, own } = cluster;
   const request = { brokerIds: hasBrokers ? [own.id] : [], topics: requested === null ? [] : [...requested.keys()] };
-  const found = await channel.client(v1.AdminServiceDefinition).describeLogDirs(request).catch(numbered);
+  const found = await channel.client(v1.AdminServiceDefinition).describeLogDirs(request).catch(codeAndMessageOf);
   if ('code' in found) return { errorCode: found.code };
   const results = found.brokers
     .filter(({ brokerId }) => cluster.reportsLogDirsOf(brokerId))

@@ -5,7 +5,7 @@
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
 import { errorFields } from '../listener/request-handler.js';
 import type { RequestHandler } from '../listener/request-handler.js';
-import { numbered, errorResult } from '../listener/apis.js';
+import { codeAndMessageOf, errorResult } from '../listener/apis.js';
 import type { AdminPorts } from '../listener/apis.js';
 import type { KEYS } from '../messages/table.js';
 import { alterShareSettings, isShareKey, shareSettingsOf } from './share-configs.js';
@@ -165,7 +165,7 @@ export const listConfigResources: RequestHandler<typeof KEYS.listConfigResources
     );
     return { configResources: (await Promise.all(all)).flat() };
   } catch (error) {
-    return { errorCode: numbered(error).code };
+    return { errorCode: codeAndMessageOf(error).code };
   }
 };
 
@@ -286,7 +286,7 @@ export async function settingsOf(
     });
     return { settings: [...settings, ...shareEntries.filter(isWanted)] };
   } catch (error) {
-    return { error: numbered(error), settings: [] };
+    return { error: codeAndMessageOf(error), settings: [] };
   }
 }
 

@@ -7,7 +7,7 @@ import type { Channel } from '@barnabas/rpc';
 import { authorizedGroupOperations } from './authorized-operations.js';
 import { inOrder, partitionsByTopic, errorFields } from '../listener/request-handler.js';
 import type { RequestHandler } from '../listener/request-handler.js';
-import { groupByTopic, numbered, errorResult } from '../listener/apis.js';
+import { groupByTopic, codeAndMessageOf, errorResult } from '../listener/apis.js';
 import type { AdminPorts } from '../listener/apis.js';
 import { isClassicMember } from '../groups/group-members.js';
 import type { KEYS } from '../messages/table.js';
@@ -40,7 +40,7 @@ export const listGroups: RequestHandler<typeof KEYS.listGroups> = async ({ chann
   const found = await channel
     .client(v1.GroupServiceDefinition)
     .listGroups({ states: [] })
-    .catch((error: unknown) => ({ groups: [], errors: [numbered(error)] }));
+    .catch((error: unknown) => ({ groups: [], errors: [codeAndMessageOf(error)] }));
   const listed = found.groups.map(({ groupId, protocolType, state, notReady }) => {
     const newer = protocolType === '' ? CONSUMER : protocolType === STREAMS_PROTOCOL_TYPE ? STREAMS : undefined;
     const groupType = version >= FIRST_VERSION_WITH_TYPES ? (newer ?? CLASSIC) : CLASSIC;

@@ -6,7 +6,7 @@ import { v1 } from '@barnabas/protocol';
 import { authorizedTopicOperations } from './authorized-operations.js';
 import { inOrder, errorFields } from '../listener/request-handler.js';
 import type { RequestHandler } from '../listener/request-handler.js';
-import { groupByTopic, numbered, errorResult } from '../listener/apis.js';
+import { groupByTopic, codeAndMessageOf, errorResult } from '../listener/apis.js';
 import type { KEYS } from '../messages/table.js';
 import { fetchTopicMetadata } from '../cluster/metadata-requests.js';
 import { MANUAL_ASSIGNMENT_UNSUPPORTED } from './topic-requests.js';
@@ -24,7 +24,7 @@ export const electLeaders: RequestHandler<typeof KEYS.electLeaders> = async (
   const found = await channel
     .client(v1.AdminServiceDefinition)
     .electLeaders({ type, topics, timeoutMs })
-    .catch(numbered);
+    .catch(codeAndMessageOf);
   if ('code' in found) return { errorCode: found.code };
   return {
     replicaElectionResults: groupByTopic(found.results).map(({ topic, partitions }) => ({
@@ -78,7 +78,7 @@ export const listPartitionReassignments: RequestHandler<typeof KEYS.listPartitio
   const found = await channel
     .client(v1.AdminServiceDefinition)
     .listPartitionReassignments({ topics: requested })
-    .catch(numbered);
+    .catch(codeAndMessageOf);
   if ('code' in found) return errorFields(found);
   return {
     topics: groupByTopic(found.reassignments).map(({ topic: name, partitions }) => ({

@@ -3,7 +3,7 @@ import { CLUSTER_NAME, v1 } from '@barnabas/protocol';
 import { NO_ERROR, errorFields } from '../listener/request-handler.js';
 import type { RequestHandler } from '../listener/request-handler.js';
 import type { Channel, ServiceClient } from '@barnabas/rpc';
-import { numbered } from '../listener/apis.js';
+import { codeAndMessageOf } from '../listener/apis.js';
 import type { Feature } from '../listener/apis.js';
 import type { KEYS } from '../messages/table.js';
 
@@ -11,7 +11,7 @@ const LISTENER = 'CONTROLLER';
 
 /** Ignores the requested partitions, because there is only one metadata log. */
 export const describeQuorum: RequestHandler<typeof KEYS.describeQuorum> = async ({ channel, nowMs }, { topics }) => {
-  const quorum = await channel.client(v1.AdminServiceDefinition).describeQuorum({}).catch(numbered);
+  const quorum = await channel.client(v1.AdminServiceDefinition).describeQuorum({}).catch(codeAndMessageOf);
   if ('code' in quorum) return errorFields(quorum);
   const { leaderId, leaderEpoch, highWatermark, voters, observers } = quorum;
   const now = nowMs();
@@ -65,7 +65,7 @@ export const unregisterController: RequestHandler<typeof KEYS.unregisterControll
       message: 'This operation requires the ALTER permission on the cluster',
     });
   }
-  const quorum = await ports.channel.client(v1.AdminServiceDefinition).describeQuorum({}).catch(numbered);
+  const quorum = await ports.channel.client(v1.AdminServiceDefinition).describeQuorum({}).catch(codeAndMessageOf);
   if ('code' in quorum) return errorFields(quorum);
   if (!quorum.voters.some(({ id }) => id === controllerId)) return NO_ERROR;
   const message = `Controller ${controllerId} is a voter. Remove it from the quorum first.`;
@@ -89,7 +89,7 @@ async function changeVoters(
     await change();
     return NO_ERROR;
   } catch (error) {
-    return errorFields(numbered(error));
+    return errorFields(codeAndMessageOf(error));
   }
 }
 
@@ -111,7 +111,7 @@ export const updateFeatures: RequestHandler<typeof KEYS.updateFeatures> = async 
     await admin.updateFeatures({ updates, validateOnly, timeoutMs });
     return { ...NO_ERROR, results: featureUpdates.map(({ feature }) => ({ feature, ...NO_ERROR })) };
   } catch (error) {
-    const { code, message } = numbered(error);
+    const { code, message } = codeAndMessageOf(error);
     // Kafka rejects an unsupported level or a forbidden downgrade with INVALID_UPDATE_VERSION. Its clients describe
     // FEATURE_UPDATE_FAILED as an unexpected server error.
     const isRejected = code === v1.ErrorCode.FEATURE_UPDATE_FAILED;

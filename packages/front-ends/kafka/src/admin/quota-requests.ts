@@ -2,7 +2,7 @@
 import { v1 } from '@barnabas/protocol';
 import { NO_ERROR, errorFields } from '../listener/request-handler.js';
 import type { RequestHandler } from '../listener/request-handler.js';
-import { numbered, errorResult } from '../listener/apis.js';
+import { codeAndMessageOf, errorResult } from '../listener/apis.js';
 import type { KEYS } from '../messages/table.js';
 import type { Requests } from '../messages/types.js';
 
@@ -28,7 +28,7 @@ export const describeClientQuotas: RequestHandler<typeof KEYS.describeClientQuot
       })),
     };
   } catch (error) {
-    return { ...errorFields(numbered(error)), entries: null };
+    return { ...errorFields(codeAndMessageOf(error)), entries: null };
   }
 };
 

@@ -3,7 +3,7 @@ import { v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import { partitionsByTopic, errorFields } from '../listener/request-handler.js';
 import type { RequestHandler } from '../listener/request-handler.js';
-import { numbered, errorResult } from '../listener/apis.js';
+import { codeAndMessageOf, errorResult } from '../listener/apis.js';
 import { operationsOf } from './group-administration.js';
 import type { KEYS } from '../messages/table.js';
 
@@ -128,7 +128,7 @@ async function topicsNamed(channel: Channel, names: readonly string[]): Promise<
   const client = channel.client(v1.MetadataServiceDefinition);
   const request = v1.GetMetadataRequest.create({ topics: [...new Set(names)] });
   const { topics } = await client.getMetadata(request).catch((error: unknown) => {
-    numbered(error);
+    codeAndMessageOf(error);
     return { topics: [] };
   });
   return new Map(topics.map((topic) => [topic.name, topic]));

@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { crc32c, readOtlpMetrics, v1 } from '@barnabas/protocol';
 import type { RequestHandler } from '../listener/request-handler.js';
-import { numbered } from '../listener/apis.js';
+import { codeAndMessageOf } from '../listener/apis.js';
 import type { AdminPorts } from '../listener/apis.js';
 import type { KEYS } from '../messages/table.js';
 
@@ -50,7 +50,7 @@ export const pushTelemetry: RequestHandler<typeof KEYS.pushTelemetry> = async (p
     const isStale = found.code === 0 && !terminating && subscriptionOf(found) !== subscriptionId;
     return { errorCode: isStale ? UNKNOWN_SUBSCRIPTION_ID : found.code };
   } catch (error) {
-    return { errorCode: numbered(error).code };
+    return { errorCode: codeAndMessageOf(error).code };
   }
 };
 
@@ -70,7 +70,11 @@ async function push(
     .pushTelemetry(request)
     .then(
       (wanted) => ({ ...wanted, code: 0 }),
-      (error: unknown) => ({ pushIntervalMs: RETRY_INTERVAL_MS, requestedMetrics: [], code: numbered(error).code }),
+      (error: unknown) => ({
+        pushIntervalMs: RETRY_INTERVAL_MS,
+        requestedMetrics: [],
+        code: codeAndMessageOf(error).code,
+      }),
     );
 }
 

@@ -5,7 +5,7 @@
 import { delegationTokenId } from '@barnabas/api';
 import { v1 } from '@barnabas/protocol';
 import type { RequestHandler } from '../listener/request-handler.js';
-import { numbered } from '../listener/apis.js';
+import { codeAndMessageOf } from '../listener/apis.js';
 import type { AdminPorts } from '../listener/apis.js';
 import type { KEYS } from '../messages/table.js';
 
@@ -34,7 +34,7 @@ export const createToken: RequestHandler<typeof KEYS.createDelegationToken> = as
   const { ownerPrincipalType, ownerPrincipalName, renewers, maxLifetimeMs } = request;
   const owner = ownerPrincipalName === null ? '' : `${ownerPrincipalType ?? 'User'}:${ownerPrincipalName}`;
   const grpcRequest = { owner, renewers: renewers.map(textOf), maxLifetimeMs: Math.max(0, maxLifetimeMs) };
-  const created = await tokensOf(ports).createDelegationToken(grpcRequest).catch(numbered);
+  const created = await tokensOf(ports).createDelegationToken(grpcRequest).catch(codeAndMessageOf);
   if ('code' in created) return { errorCode: created.code };
   const { token = v1.DelegationToken.create(), hmac } = created;
   const { issueTimestampMs, expiryTimestampMs, maxTimestampMs } = token;
@@ -47,7 +47,7 @@ export const renewToken: RequestHandler<typeof KEYS.renewDelegationToken> = asyn
     tokenId: delegationTokenId(hmac.toString('base64')),
     renewPeriodMs: Math.max(0, renewPeriodMs),
   };
-  return toExpiryResponse(await tokensOf(ports).renewDelegationToken(grpcRequest).catch(numbered));
+  return toExpiryResponse(await tokensOf(ports).renewDelegationToken(grpcRequest).catch(codeAndMessageOf));
 };
 
 export const expireToken: RequestHandler<typeof KEYS.expireDelegationToken> = async (
@@ -56,7 +56,7 @@ export const expireToken: RequestHandler<typeof KEYS.expireDelegationToken> = as
 ) => {
   const tokenId = delegationTokenId(hmac.toString('base64'));
   const grpcRequest = { tokenId, expiryPeriodMs: Math.max(0, expiryTimePeriodMs), anyOwner: false };
-  return toExpiryResponse(await tokensOf(ports).expireDelegationToken(grpcRequest).catch(numbered));
+  return toExpiryResponse(await tokensOf(ports).expireDelegationToken(grpcRequest).catch(codeAndMessageOf));
 };
 
 const toExpiryResponse = (changed: { readonly code: number } | { readonly expiryTimestampMs: number }) =>
@@ -68,7 +68,7 @@ export const describeTokens: RequestHandler<typeof KEYS.describeDelegationToken>
   const found = await tokens
     .describeDelegationTokens({ all: true })
     .catch(() => tokens.describeDelegationTokens({ all: false }))
-    .catch(numbered);
+    .catch(codeAndMessageOf);
   if ('code' in found) return { errorCode: found.code };
   const wanted = owners && new Set(owners.map(textOf));
   const all = found.tokens.filter(({ owner }) => wanted?.has(owner) ?? true);

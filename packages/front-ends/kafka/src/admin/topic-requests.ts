@@ -5,7 +5,7 @@
 import { v1 } from '@barnabas/protocol';
 import { NO_ERROR, inOrder, errorFields } from '../listener/request-handler.js';
 import type { RequestHandler } from '../listener/request-handler.js';
-import { numbered, errorResult } from '../listener/apis.js';
+import { codeAndMessageOf, errorResult } from '../listener/apis.js';
 import type { AdminPorts } from '../listener/apis.js';
 import { configOf, settingsOf, TOPIC } from './config-requests.js';
 import type { KEYS } from '../messages/table.js';
@@ -109,7 +109,9 @@ export const deleteTopics: RequestHandler<typeof KEYS.deleteTopics> = async (
   { topicNames, topics, timeoutMs },
 ) => {
   const requested = [...topicNames.map((name) => ({ name, topicId: '' })), ...topics];
-  const names = requested.some(({ name }) => name === null) ? await namesById(channel).catch(numbered) : new Map();
+  const names = requested.some(({ name }) => name === null)
+    ? await namesById(channel).catch(codeAndMessageOf)
+    : new Map();
   const found = requested.map(({ name, topicId }) => {
     if (name !== null) return { name, topicId };
     return { name: 'code' in names ? null : (names.get(topicId) ?? null), topicId };

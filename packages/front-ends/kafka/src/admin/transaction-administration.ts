@@ -2,7 +2,7 @@
 import { TopicPattern, TRANSACTION_STATE_TOPIC, v1 } from '@barnabas/protocol';
 import { inOrder, partitionsByTopic, errorFields } from '../listener/request-handler.js';
 import type { RequestHandler } from '../listener/request-handler.js';
-import { numbered, errorResult } from '../listener/apis.js';
+import { codeAndMessageOf, errorResult } from '../listener/apis.js';
 import type { KEYS } from '../messages/table.js';
 
 const { TransactionState } = v1;
@@ -38,7 +38,7 @@ export const listTransactions: RequestHandler<typeof KEYS.listTransactions> = as
         }),
     };
   } catch (error) {
-    return { errorCode: numbered(error).code, unknownStateFilters };
+    return { errorCode: codeAndMessageOf(error).code, unknownStateFilters };
   }
 };
 

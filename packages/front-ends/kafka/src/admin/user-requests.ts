@@ -3,7 +3,7 @@ import { createHash, createHmac } from 'node:crypto';
 import { v1 } from '@barnabas/protocol';
 import { NO_ERROR, errorFields } from '../listener/request-handler.js';
 import type { RequestHandler } from '../listener/request-handler.js';
-import { numbered, errorResult } from '../listener/apis.js';
+import { codeAndMessageOf, errorResult } from '../listener/apis.js';
 import type { KEYS } from '../messages/table.js';
 
 /** Indexed by Kafka's mechanism codes. */
@@ -18,7 +18,10 @@ export const describeUserScramCredentials: RequestHandler<typeof KEYS.describeUs
   { users },
 ) => {
   const names = users?.map(({ name }) => name) ?? [];
-  const found = await channel.client(v1.AuthenticationServiceDefinition).describeUsers({ names }).catch(numbered);
+  const found = await channel
+    .client(v1.AuthenticationServiceDefinition)
+    .describeUsers({ names })
+    .catch(codeAndMessageOf);
   if ('code' in found) return errorFields(found);
   const byName = new Map(
     found.users.filter((user) => user.credentials.length > 0).map((user) => [user.name, user.credentials]),

@@ -1,14 +1,14 @@
 import type { Address } from '@barnabas/common/config';
 import { knownGateways } from './gateway-nodes.js';
 import { rendezvousNode } from './rendezvous.js';
-import { SeenCluster } from './seen-cluster.js';
+import { ClusterView } from './cluster-view.js';
 
 const at = (number: number): Address => ({ host: `gateway-${number}`, port: 9092 });
 const EMPTY_METADATA = { topicName: () => undefined, leaderOf: () => undefined, partitionsOf: () => 0 };
 const NAMES = Array.from({ length: 3_000 }, (_, number) => `clicks/${number}`);
 
 const seenAt = (own: Address, alive: () => readonly Address[]) =>
-  new SeenCluster(own, { ...EMPTY_METADATA, gateways: knownGateways(own, alive) });
+  new ClusterView(own, { ...EMPTY_METADATA, gateways: knownGateways(own, alive) });
 const nodesOf = (...addresses: readonly [Address, ...Address[]]) => seenAt(addresses[0], () => addresses).nodes;
 
 test('a gateway is broker 1 until it discovers another, and then keeps an ID derived from its address', () => {

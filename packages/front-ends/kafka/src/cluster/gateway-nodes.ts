@@ -6,7 +6,7 @@ import { present } from '@barnabas/common';
 import { formatAddress } from '@barnabas/common/config';
 import type { Address } from '@barnabas/common/config';
 import { hashOf } from './rendezvous.js';
-import type { KafkaGateways, KafkaNode } from './seen-cluster.js';
+import type { KafkaGateways, KafkaNode } from './cluster-view.js';
 
 /** Ids have six digits, so that they are not mistaken for broker ids. */
 const [FIRST_ID, IDS] = [100_000, 900_000];

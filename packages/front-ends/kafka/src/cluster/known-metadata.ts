@@ -1,7 +1,7 @@
 /** Adapts the metadata that a node follows to the view that Kafka clients need. */
 import { endpointOf, KAFKA_ENDPOINT } from '@barnabas/metadata';
 import type { BrokerImage, MetadataImage, MetadataSource } from '@barnabas/metadata';
-import type { KafkaBrokers, KafkaMetadata, KafkaNode } from './seen-cluster.js';
+import type { KafkaBrokers, KafkaMetadata, KafkaNode } from './cluster-view.js';
 
 /** `own` is the local broker, if it has a Kafka listener. */
 export function knownMetadata(source: Pick<MetadataSource, 'image'>, own?: KafkaBrokers['own']): KafkaMetadata {

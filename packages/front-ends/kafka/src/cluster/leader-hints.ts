@@ -3,14 +3,14 @@
  * immediately without a metadata request (KIP-951).
  */
 import { v1 } from '@barnabas/protocol';
-import type { KafkaNode, SeenCluster } from './seen-cluster.js';
+import type { KafkaNode, ClusterView } from './cluster-view.js';
 
 const MOVED: ReadonlySet<number> = new Set([v1.ErrorCode.NOT_LEADER_OR_FOLLOWER, v1.ErrorCode.FENCED_LEADER_EPOCH]);
 
 export class LeaderHints {
   readonly #nodes = new Map<number, KafkaNode>();
 
-  constructor(private readonly cluster: SeenCluster) {}
+  constructor(private readonly cluster: ClusterView) {}
 
   /** The leader hint for one partition of a response. */
   of(errorCode: number, topic: string, partition: number) {

@@ -3,11 +3,11 @@ import { BarnabasError, CONSUMER_OFFSETS_TOPIC, errorFromProto, TRANSACTION_STAT
 import { authorizedClusterOperations, authorizedTopicOperations } from '../admin/authorized-operations.js';
 import { NO_ERROR, errorFields } from '../listener/request-handler.js';
 import type { RequestHandler } from '../listener/request-handler.js';
-import { numbered } from '../listener/apis.js';
+import { codeAndMessageOf } from '../listener/apis.js';
 import type { AdminPorts } from '../listener/apis.js';
 import type { KEYS } from '../messages/table.js';
 import type { Requests } from '../messages/types.js';
-import type { KafkaNode, SeenCluster } from './seen-cluster.js';
+import type { KafkaNode, ClusterView } from './cluster-view.js';
 
 const { ErrorCode } = v1;
 /** Metadata: before this version, an empty topic list means all topics. */
@@ -20,7 +20,7 @@ const UNKNOWN_EPOCH = -1;
 export const metadata: RequestHandler<typeof KEYS.metadata> = async (ports, request) => {
   const { channel, version, cluster } = ports;
   const topics = version < FIRST_VERSION_WITH_NULL_TOPICS && request.topics?.length === 0 ? null : request.topics;
-  const found = await fetchTopicMetadata(channel, topics, request.allowAutoTopicCreation).catch(numbered);
+  const found = await fetchTopicMetadata(channel, topics, request.allowAutoTopicCreation).catch(codeAndMessageOf);
   if ('code' in found) return errorResponse(found, cluster, topics);
   const serving = new Set(found.brokers.filter(({ fenced }) => !fenced).map(({ id }) => id));
   const known = found.topics.map(({ error, name, topicId, internal: isInternal, partitions }) => ({
@@ -51,20 +51,20 @@ export const metadata: RequestHandler<typeof KEYS.metadata> = async (ports, requ
 /** Older clients can receive errors only per topic. */
 function errorResponse(
   { code: errorCode }: { readonly code: number },
-  cluster: SeenCluster,
+  cluster: ClusterView,
   topics: Requests[typeof KEYS.metadata]['topics'],
 ) {
   const named = (topics ?? []).map(({ name, topicId }) => ({ errorCode, name, topicId }));
   return { errorCode, topics: named, brokers: brokersOf(cluster), controllerId: cluster.controllerId };
 }
 
-const brokersOf = ({ nodes }: SeenCluster) =>
+const brokersOf = ({ nodes }: ClusterView) =>
   nodes.map(({ id: nodeId, host, port, rack }) => ({ nodeId, host, port, rack: rack === '' ? null : rack }));
 
 function partitionOf(
   topic: string,
   { partition: partitionIndex, leader, leaderEpoch, replicas, isr }: v1.Partition,
-  cluster: SeenCluster,
+  cluster: ClusterView,
   serving: ReadonlySet<number>,
 ) {
   const leaderId = cluster.leaderOf(topic, partitionIndex, leader)?.id ?? -1;
@@ -105,7 +105,7 @@ export const findCoordinator: RequestHandler<typeof KEYS.findCoordinator> = asyn
       const { id: nodeId, host, port } = await coordinatorOf(ports, request.keyType, key);
       return { key, nodeId, host, port, ...NO_ERROR };
     } catch (error) {
-      return { key, nodeId: -1, host: '', port: -1, ...errorFields(numbered(error)) };
+      return { key, nodeId: -1, host: '', port: -1, ...errorFields(codeAndMessageOf(error)) };
     }
   });
   const coordinators = await Promise.all(found);

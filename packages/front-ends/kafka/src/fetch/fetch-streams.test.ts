@@ -3,7 +3,7 @@ import { SeededRandom, VirtualTime } from '@barnabas/common';
 import { BarnabasError, BatchBuilder, errorToProto, forEachBatch, NO_PRODUCER, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import type { Channel, StreamListener } from '@barnabas/rpc';
-import { SeenCluster } from '../cluster/seen-cluster.js';
+import { ClusterView } from '../cluster/cluster-view.js';
 import { Fetching } from './fetching.js';
 
 const KiB = 1024;
@@ -143,7 +143,7 @@ function connect() {
   const open = { count: OTHER_READERS, sessions: 0 };
   const fetching = new Fetching({
     channel: { client: () => ({ fetch: () => server.open() }) } as unknown as Channel,
-    cluster: new SeenCluster(
+    cluster: new ClusterView(
       { host: 'here', port: 1 },
       { topicName: () => 't', leaderOf: () => undefined, partitionsOf: () => 3 },
     ),

@@ -3,7 +3,7 @@ import { VirtualTime } from '@barnabas/common';
 import { BatchBuilder, NO_PRODUCER, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import { Fetching } from './fetching.js';
-import { SeenCluster } from '../cluster/seen-cluster.js';
+import { ClusterView } from '../cluster/cluster-view.js';
 
 function batchOf(bytes: number): Buffer {
   const builder = new BatchBuilder({ maxBytes: Infinity, maxBatchBytes: Infinity });
@@ -35,7 +35,7 @@ function fetch(
   };
   const fetching = new Fetching({
     channel: { client: () => ({ fetch: openStream }) } as unknown as Channel,
-    cluster: new SeenCluster(
+    cluster: new ClusterView(
       { host: 'here', port: 1 },
       { topicName: () => 't', leaderOf: () => undefined, partitionsOf: () => count },
     ),

@@ -9,27 +9,27 @@ import { atEndOfTurn } from '@barnabas/common';
 import type { Clock, Timers } from '@barnabas/common';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
-import { numbered } from '../listener/apis.js';
+import { codeAndMessageOf } from '../listener/apis.js';
 import { FetchSessions } from './fetch-sessions.js';
 import type { AskedPartition, FetchTurn } from './fetch-sessions.js';
 import { FetchStreams } from './fetch-streams.js';
 import { LeaderHints } from '../cluster/leader-hints.js';
-import type { Given } from '../messages/codec.js';
+import type { MessageInput } from '../messages/codec.js';
 import type { KEYS } from '../messages/table.js';
 import type { Requests, Responses } from '../messages/types.js';
 import { PartitionReader } from './partition-reader.js';
-import { unknownId } from '../cluster/seen-cluster.js';
-import type { SeenCluster } from '../cluster/seen-cluster.js';
+import { unknownTopicIdError } from '../cluster/cluster-view.js';
+import type { ClusterView } from '../cluster/cluster-view.js';
 
 type Request = Requests[typeof KEYS.fetch];
-type Response = Given<Responses[typeof KEYS.fetch]>;
+type Response = MessageInput<Responses[typeof KEYS.fetch]>;
 
 export interface FetchingPorts {
   /** A channel to the services that forward to any leader. */
   readonly channel: Channel;
   /** A channel to the local broker, if it has a Kafka listener. */
   readonly ownChannel?: Channel | undefined;
-  readonly cluster: SeenCluster;
+  readonly cluster: ClusterView;
   readonly timers: Timers;
   readonly clock: Clock;
   readonly open: OpenReaders;
@@ -181,7 +181,7 @@ export class Fetching {
     slot.topic = topic ?? '';
     slot.error = undefined;
     try {
-      if (topic === undefined) throw unknownId(topicId);
+      if (topic === undefined) throw unknownTopicIdError(topicId);
       slot.reader = this.#newReader(slot, rack);
       this.#readers++;
     } catch (error) {
@@ -311,12 +311,12 @@ function isReported({ reported }: Slot, reader: PartitionReader): boolean {
 
 /** The fields that say why a partition cannot be read here. */
 function failureOf({ asked, topic, reader, error }: Slot, hints: LeaderHints): Partial<PartitionResponse> {
-  if (reader === undefined) return { errorCode: numbered(error).code };
+  if (reader === undefined) return { errorCode: codeAndMessageOf(error).code };
   const { diverging, preferredReplica } = reader;
   if (preferredReplica !== undefined) return { preferredReadReplica: preferredReplica };
   if (diverging !== undefined && asked.lastFetchedEpoch >= 0) {
     return { divergingEpoch: { epoch: diverging.leaderEpoch, endOffset: diverging.endOffset } };
   }
-  const errorCode = reader.error === undefined ? 0 : numbered(reader.error).code;
+  const errorCode = reader.error === undefined ? 0 : codeAndMessageOf(reader.error).code;
   return { errorCode, preferredReadReplica: NO_REPLICA, ...hints.of(errorCode, topic, asked.partition) };
 }

@@ -3,7 +3,7 @@ import type { v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import type { AdminPorts } from '../listener/apis.js';
 import { listOffsets, offsetForLeaderEpoch } from './offset-lookups.js';
-import { SeenCluster } from '../cluster/seen-cluster.js';
+import { ClusterView } from '../cluster/cluster-view.js';
 
 type ReceivedCall = { at: string; entries: object[]; call: object };
 
@@ -30,7 +30,7 @@ function ports(received: ReceivedCall[], version = 11): AdminPorts {
       isComplete: () => false,
     },
   };
-  const cluster = new SeenCluster({ host: 'b', port: 9092 }, metadata);
+  const cluster = new ClusterView({ host: 'b', port: 9092 }, metadata);
   const client = { software: { name: '', version: '' }, permits: () => true, nowMs: () => 0 };
   return { channel: channel('any'), ownChannel: channel('own'), version, cluster, ...client };
 }

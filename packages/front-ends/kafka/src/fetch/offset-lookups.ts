@@ -4,7 +4,7 @@
 import { v1 } from '@barnabas/protocol';
 import { inOrder } from '../listener/request-handler.js';
 import type { RequestHandler } from '../listener/request-handler.js';
-import { numbered } from '../listener/apis.js';
+import { codeAndMessageOf } from '../listener/apis.js';
 import type { AdminPorts } from '../listener/apis.js';
 import type { KEYS } from '../messages/table.js';
 
@@ -87,7 +87,7 @@ async function lookUp(
       const { results } = await to.client(v1.LogServiceDefinition).listOffsets(request, options);
       return results.map((result) => ({ ...result, errorCode: result.error?.code ?? 0 }));
     } catch (error) {
-      const { code: errorCode } = numbered(error);
+      const { code: errorCode } = codeAndMessageOf(error);
       return requested.map(() => ({ ...NOT_FOUND, errorCode }));
     }
   };

@@ -11,8 +11,8 @@ import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import { partitionsByTopic, errorFields } from '../listener/request-handler.js';
 import type { RequestHandler } from '../listener/request-handler.js';
-import { numbered, heartbeatErrorOf, asRetriable } from '../listener/apis.js';
-import type { Given } from '../messages/codec.js';
+import { codeAndMessageOf, heartbeatErrorOf, asRetriable } from '../listener/apis.js';
+import type { MessageInput } from '../messages/codec.js';
 import type { KEYS } from '../messages/table.js';
 import type { Requests, Responses } from '../messages/types.js';
 
@@ -42,7 +42,7 @@ export class ConsumerMembers {
   async heartbeat(
     ports: Omit<ConsumerPorts, 'consumers'>,
     heartbeat: Heartbeat,
-  ): Promise<Given<Responses[typeof KEYS.consumerGroupHeartbeat]>> {
+  ): Promise<MessageInput<Responses[typeof KEYS.consumerGroupHeartbeat]>> {
     const requested = toRequest(ports, heartbeat);
     const { memberId, memberEpoch, owned } = requested;
     const id = `${requested.groupId}\n${memberId}`;
@@ -70,7 +70,7 @@ export class ConsumerMembers {
       const known = heartbeatErrorOf(error);
       // Fence a member with a stale epoch only if its owned partitions show that it missed more than one response.
       const mayHaveMissed = known.errorName === 'FENCED_MEMBER_EPOCH' && owned === undefined;
-      return { ...errorFields(numbered(mayHaveMissed ? asRetriable(known) : known)), memberId, memberEpoch };
+      return { ...errorFields(codeAndMessageOf(mayHaveMissed ? asRetriable(known) : known)), memberId, memberEpoch };
     }
   }
 }

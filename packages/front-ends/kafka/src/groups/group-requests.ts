@@ -3,7 +3,7 @@ import { BarnabasError, KafkaReader, KafkaWriter, readSubscription, v1, writeAss
 import type { Subscription } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import type { RequestHandler } from '../listener/request-handler.js';
-import { errorCodeOf, numbered, mapTransientError } from '../listener/apis.js';
+import { errorCodeOf, codeAndMessageOf, mapTransientError } from '../listener/apis.js';
 import { heartbeatClassic, joinClassic, leaveClassic, newMemberId, syncClassic } from './classic-members.js';
 import type { ClassicMember } from './classic-members.js';
 import type { GroupMembers } from './group-members.js';
@@ -22,7 +22,7 @@ export interface GroupPorts {
 }
 
 /** After this error, classic members rediscover their coordinator and continue. */
-const codeOf = (error: unknown): number => numbered(mapTransientError('COORDINATOR_NOT_AVAILABLE', error)).code;
+const codeOf = (error: unknown): number => codeAndMessageOf(mapTransientError('COORDINATOR_NOT_AVAILABLE', error)).code;
 
 const groupsOf = ({ channel }: GroupPorts) => channel.client(v1.GroupServiceDefinition);
 

@@ -2,7 +2,7 @@
 import { v1 } from '@barnabas/protocol';
 import { inOrder } from '../listener/request-handler.js';
 import type { RequestHandler } from '../listener/request-handler.js';
-import { groupByTopic, numbered, mapTransientError } from '../listener/apis.js';
+import { groupByTopic, codeAndMessageOf, mapTransientError } from '../listener/apis.js';
 import type { ClassicMember } from './classic-members.js';
 import { memberIdAtCoordinator } from './group-members.js';
 import type { GroupMembers } from './group-members.js';
@@ -17,7 +17,8 @@ export interface OffsetPorts {
 }
 
 /** The client retries after this error. */
-const codeOf = (error: unknown): number => numbered(mapTransientError('COORDINATOR_LOAD_IN_PROGRESS', error)).code;
+const codeOf = (error: unknown): number =>
+  codeAndMessageOf(mapTransientError('COORDINATOR_LOAD_IN_PROGRESS', error)).code;
 
 export const commitOffsets: RequestHandler<typeof KEYS.offsetCommit, OffsetPorts> = async (
   { members, offsets },

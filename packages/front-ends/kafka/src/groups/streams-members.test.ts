@@ -4,7 +4,7 @@ import type { ErrorName } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import { CLIENT_HANDLERS } from '../listener/client-requests.js';
 import type { ClientPorts } from '../listener/client-requests.js';
-import type { Given } from '../messages/codec.js';
+import type { MessageInput } from '../messages/codec.js';
 import { KEYS } from '../messages/table.js';
 import type { Requests } from '../messages/types.js';
 import { StreamsMembers } from './streams-members.js';
@@ -32,7 +32,7 @@ const tasks = (...partitions: number[]) => [{ subtopologyId: '0', partitions }];
 const assigned = (...partitions: number[]) =>
   v1.StreamsTasks.create({ active: [{ subtopologyId: '0', partitions, assignmentEpochs: [] }] });
 
-function heartbeat(members: StreamsMembers, fields: Given<Requests[typeof KEYS.streamsGroupHeartbeat]> = {}) {
+function heartbeat(members: StreamsMembers, fields: MessageInput<Requests[typeof KEYS.streamsGroupHeartbeat]> = {}) {
   const client = { channel, clientId: 'ann', address: 'here', streamsMembers: members };
   const request = { groupId: 'words', memberId: 'm', memberEpoch: 3, endpointInformationEpoch: -1, ...fields };
   return sendRequest(CLIENT_HANDLERS, client as unknown as ClientPorts, KEYS.streamsGroupHeartbeat, request);

@@ -10,8 +10,8 @@ import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import { errorFields } from '../listener/request-handler.js';
 import type { RequestHandler } from '../listener/request-handler.js';
-import { numbered, heartbeatErrorOf, asRetriable } from '../listener/apis.js';
-import type { Given } from '../messages/codec.js';
+import { codeAndMessageOf, heartbeatErrorOf, asRetriable } from '../listener/apis.js';
+import type { MessageInput } from '../messages/codec.js';
 import type { KEYS } from '../messages/table.js';
 import type { Requests, Responses } from '../messages/types.js';
 
@@ -25,7 +25,7 @@ export interface StreamsPorts {
 
 type ClientInfo = Pick<StreamsPorts, 'channel' | 'clientId' | 'address'>;
 type Heartbeat = Requests[typeof KEYS.streamsGroupHeartbeat];
-type HeartbeatResponse = Given<Responses[typeof KEYS.streamsGroupHeartbeat]>;
+type HeartbeatResponse = MessageInput<Responses[typeof KEYS.streamsGroupHeartbeat]>;
 
 export const streamsHeartbeat: RequestHandler<typeof KEYS.streamsGroupHeartbeat, StreamsPorts> = (ports, request) =>
   ports.streamsMembers.heartbeat(ports, request);
@@ -80,7 +80,7 @@ export class StreamsMembers {
       // Fence a member with a stale epoch only if its tasks show that it missed more than one response.
       const mayHaveMissed = known.errorName === 'FENCED_MEMBER_EPOCH' && activeTasks === null;
       return {
-        ...errorFields(numbered(mayHaveMissed ? asRetriable(known) : known)),
+        ...errorFields(codeAndMessageOf(mayHaveMissed ? asRetriable(known) : known)),
         memberId,
         memberEpoch,
         status: null,
@@ -203,6 +203,6 @@ async function createInternalTopics(
     const failed = results.find(({ error }) => error !== undefined && error.code !== v1.ErrorCode.TOPIC_ALREADY_EXISTS);
     return failed?.error?.message;
   } catch (error) {
-    return numbered(error).message;
+    return codeAndMessageOf(error).message;
   }
 }

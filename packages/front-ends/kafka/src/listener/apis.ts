@@ -13,7 +13,7 @@ import type { Admitted } from '@barnabas/api';
 import type { Channel } from '@barnabas/rpc';
 import { factsOf, writeResponse } from '../messages/codec.js';
 import { KEYS } from '../messages/table.js';
-import type { SeenCluster } from '../cluster/seen-cluster.js';
+import type { ClusterView } from '../cluster/cluster-view.js';
 
 /** Every version that Kafka supports. */
 function allVersionsOf<Key extends number>(key: Key) {
@@ -125,7 +125,7 @@ export interface AdminPorts {
   readonly version: number;
   /** Checks the caller's authorization. */
   readonly permits: Admitted['permits'];
-  readonly cluster: SeenCluster;
+  readonly cluster: ClusterView;
   /** The client's software. */
   readonly software: ClientSoftware;
   /** Milliseconds since the Unix epoch. */
@@ -206,7 +206,7 @@ export function groupByTopic<T extends { readonly topic: string }>(all: readonly
 }
 
 /** Converts an error to its Kafka error code and message. */
-export function numbered(thrown: unknown): { readonly code: number; readonly message: string } {
+export function codeAndMessageOf(thrown: unknown): { readonly code: number; readonly message: string } {
   const { errorName, message, facts } = toBarnabasError(thrown);
   // Without a quorum, Kafka's brokers let the request time out.
   if (facts?.['noQuorum'] === true) return { code: v1.ErrorCode.REQUEST_TIMED_OUT, message };
@@ -253,6 +253,6 @@ export async function errorCodeOf(work: () => Promise<void>): Promise<number> {
     await work();
     return 0;
   } catch (error) {
-    return numbered(error).code;
+    return codeAndMessageOf(error).code;
   }
 }

@@ -14,10 +14,10 @@ import { ANONYMOUS_PRINCIPAL } from '@barnabas/rpc';
 import type { Channel, Identity, PeerFacts, SaslExchange } from '@barnabas/rpc';
 import type { Admitted, LocalServer, PortAccess } from '@barnabas/api';
 import { NO_ERROR, errorFields } from './request-handler.js';
-import { API, numbered } from './apis.js';
+import { API, codeAndMessageOf } from './apis.js';
 import type { Header } from './apis.js';
 import { readRequest, writeResponse } from '../messages/codec.js';
-import type { Given } from '../messages/codec.js';
+import type { MessageInput } from '../messages/codec.js';
 import { KEYS } from '../messages/table.js';
 import type { Responses } from '../messages/types.js';
 
@@ -140,7 +140,10 @@ export class KafkaAuthentication {
     return writeResponse(KEYS.saslAuthenticate, version, writer, await this.#evaluateToken(authBytes, clientId));
   }
 
-  async #evaluateToken(token: Buffer, clientId: string): Promise<Given<Responses[typeof KEYS.saslAuthenticate]>> {
+  async #evaluateToken(
+    token: Buffer,
+    clientId: string,
+  ): Promise<MessageInput<Responses[typeof KEYS.saslAuthenticate]>> {
     if (this.#exchange === undefined) {
       return {
         errorCode: ErrorCode.ILLEGAL_SASL_STATE,
@@ -153,7 +156,7 @@ export class KafkaAuthentication {
       return { ...NO_ERROR, authBytes: message, sessionLifetimeMs };
     } catch (error) {
       await this.#failAuthentication();
-      return errorFields(numbered(error));
+      return errorFields(codeAndMessageOf(error));
     }
   }
 

@@ -8,8 +8,8 @@ import { CLIENT_HANDLERS } from './client-requests.js';
 import type { ClientPorts } from './client-requests.js';
 import { ConsumerMembers } from '../groups/consumer-members.js';
 import { GroupMembers } from '../groups/group-members.js';
-import { KeptProducers } from '../transactions/kept-producers.js';
-import type { Given } from '../messages/codec.js';
+import { FixedEpochProducers } from '../transactions/fixed-epoch-producers.js';
+import type { MessageInput } from '../messages/codec.js';
 import { KEYS } from '../messages/table.js';
 import type { Requests } from '../messages/types.js';
 import { GroupOffsets } from '../groups/group-offsets.js';
@@ -51,7 +51,7 @@ beforeEach(() => {
     streamsMembers: new StreamsMembers(),
     shareMembers,
     transactions: new KafkaTransactions(),
-    keptProducers: new KeptProducers(time),
+    fixedEpochProducers: new FixedEpochProducers(time),
     offsets: new GroupOffsets(
       () => channel.client(v1.GroupServiceDefinition),
       () => channel.client(v1.LogServiceDefinition),
@@ -67,7 +67,7 @@ beforeEach(() => {
   };
 });
 
-const send = <Key extends RequestKey>(key: Key, request: Given<Requests[Key]>, version?: number) =>
+const send = <Key extends RequestKey>(key: Key, request: MessageInput<Requests[Key]>, version?: number) =>
   sendRequestTo(CLIENT_HANDLERS, ports, key, request, version);
 
 test('InitProducerId forwards an existing producer ID and epoch, and reports fencing by version', async () => {

@@ -13,7 +13,7 @@ import { Fetching } from '../fetch/fetching.js';
 import type { OpenReaders } from '../fetch/fetching.js';
 import type { GroupMembers } from '../groups/group-members.js';
 import { GroupOffsets } from '../groups/group-offsets.js';
-import type { KeptProducers } from '../transactions/kept-producers.js';
+import type { FixedEpochProducers } from '../transactions/fixed-epoch-producers.js';
 import { featuresOf, TRANSACTIONS } from '../admin/quorum-requests.js';
 import { isFlexible, readRequest, writeResponse } from '../messages/codec.js';
 import { KEYS } from '../messages/table.js';
@@ -21,7 +21,7 @@ import { MovedProducers } from '../transactions/moved-producers.js';
 import type { SeenSequences } from '../transactions/moved-producers.js';
 import { refuseMessages, WITH_BATCHES } from '../produce/old-messages.js';
 import { Producing } from '../produce/producing.js';
-import type { SeenCluster } from '../cluster/seen-cluster.js';
+import type { ClusterView } from '../cluster/cluster-view.js';
 import type { ShareMembers } from '../share-groups/share-members.js';
 import { ShareSessions } from '../share-groups/share-sessions.js';
 import { StreamsMembers } from '../groups/streams-members.js';
@@ -35,7 +35,7 @@ export interface PrincipalState {
   readonly members: GroupMembers;
   readonly shareMembers: ShareMembers;
   readonly transactions: KafkaTransactions;
-  readonly keptProducers: KeptProducers;
+  readonly fixedEpochProducers: FixedEpochProducers;
 }
 
 export interface KafkaConnectionParts extends AuthenticationParts {
@@ -43,7 +43,7 @@ export interface KafkaConnectionParts extends AuthenticationParts {
   readonly sequences: SeenSequences;
   readonly open: OpenReaders;
   readonly clock: Clock;
-  readonly cluster: SeenCluster;
+  readonly cluster: ClusterView;
   /** Increases with each new connection. */
   readonly number: number;
 }
@@ -137,7 +137,7 @@ export class KafkaConnection {
   }
 
   async #dispatch(session: Session, header: Header, reader: KafkaReader, writer: KafkaWriter) {
-    const { channel, producing, fetching, offsets, shares, members, shareMembers, transactions, keptProducers } =
+    const { channel, producing, fetching, offsets, shares, members, shareMembers, transactions, fixedEpochProducers } =
       session;
     const { peer } = this.parts;
     const administration = ADMIN_HANDLERS.get(header.key);
@@ -150,7 +150,15 @@ export class KafkaConnection {
     const { clientId, version } = header;
     const handler = CLIENT_HANDLERS.get(header.key);
     if (handler !== undefined) {
-      const kept = { members, shareMembers, transactions, keptProducers, offsets, shares, consumers: this.#consumers };
+      const kept = {
+        members,
+        shareMembers,
+        transactions,
+        fixedEpochProducers,
+        offsets,
+        shares,
+        consumers: this.#consumers,
+      };
       const streamsMembers = this.#streamsMembers;
       const client = { clientId, version, address: peer.address, isOpen: () => !this.#isClosed };
       return handler({ channel, ...client, ...kept, streamsMembers }, reader, writer);

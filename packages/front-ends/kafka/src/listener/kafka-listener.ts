@@ -17,12 +17,12 @@ import { Frames, writeFrame } from './frames.js';
 import { GroupMembers } from '../groups/group-members.js';
 import { KafkaConnection } from './kafka-connection.js';
 import type { PrincipalState } from './kafka-connection.js';
-import { KeptProducers } from '../transactions/kept-producers.js';
+import { FixedEpochProducers } from '../transactions/fixed-epoch-producers.js';
 import { SeenSequences } from '../transactions/moved-producers.js';
 import { ShareMembers } from '../share-groups/share-members.js';
 import type { ShareTiming } from '../share-groups/share-members.js';
-import { SeenCluster } from '../cluster/seen-cluster.js';
-import type { KafkaMetadata } from '../cluster/seen-cluster.js';
+import { ClusterView } from '../cluster/cluster-view.js';
+import type { KafkaMetadata } from '../cluster/cluster-view.js';
 import { KafkaTransactions } from '../transactions/transactions.js';
 
 export interface KafkaListenerOptions {
@@ -101,7 +101,7 @@ export class KafkaListener {
       members: new GroupMembers(environment.clock, environment.timers),
       shareMembers: new ShareMembers(environment.clock, sharePace),
       transactions: new KafkaTransactions(),
-      keptProducers: new KeptProducers(environment.clock),
+      fixedEpochProducers: new FixedEpochProducers(environment.clock),
     };
     this.#states.delete(principal);
     this.#states.set(principal, state);
@@ -195,7 +195,7 @@ export class KafkaListener {
       clock,
       timers,
       ...shared,
-      cluster: new SeenCluster(this.#addressFor(socket), metadata),
+      cluster: new ClusterView(this.#addressFor(socket), metadata),
       number: ++this.#connections,
     });
     const { authentication } = connection;

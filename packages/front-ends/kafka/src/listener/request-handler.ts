@@ -6,7 +6,7 @@ import type { KafkaReader, KafkaWriter } from '@barnabas/protocol';
 import { groupByTopic } from './apis.js';
 import type { AdminPorts } from './apis.js';
 import { readRequest, writeResponse } from '../messages/codec.js';
-import type { Given } from '../messages/codec.js';
+import type { MessageInput } from '../messages/codec.js';
 import type { Requests, Responses } from '../messages/types.js';
 
 export type RequestKey = keyof Requests & keyof Responses;
@@ -15,7 +15,7 @@ export type RequestKey = keyof Requests & keyof Responses;
 export type RequestHandler<Key extends RequestKey, Ports = AdminPorts> = (
   ports: Ports,
   request: Requests[Key],
-) => Promise<Given<Responses[Key]>>;
+) => Promise<MessageInput<Responses[Key]>>;
 
 /** Decodes a request and encodes its response. */
 export type WireHandler<Ports> = (ports: Ports, reader: KafkaReader, writer: KafkaWriter) => Promise<KafkaWriter>;

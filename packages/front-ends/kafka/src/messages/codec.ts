@@ -24,13 +24,13 @@ import type { Write } from './encoder.js';
 /**
  * The input for encoding a message. Omitted fields take their defaults, and large byte fields may be given in pieces.
  */
-export type Given<T> = T extends Buffer
+export type MessageInput<T> = T extends Buffer
   ? T | readonly Buffer[]
   : T extends string | number | boolean | null | undefined
     ? T
     : T extends readonly (infer Item)[]
-      ? readonly Given<Item>[]
-      : { readonly [Name in keyof T]?: Given<T[Name]> | undefined };
+      ? readonly MessageInput<Item>[]
+      : { readonly [Name in keyof T]?: MessageInput<T[Name]> | undefined };
 
 const BY_KEY: ReadonlyMap<number, MessageSchema> = new Map(MESSAGES.map((message) => [message.key, message]));
 
@@ -58,7 +58,7 @@ export function writeRequest<Key extends keyof Requests>(
   key: Key,
   version: number,
   writer: KafkaWriter,
-  request: Given<Requests[Key]>,
+  request: MessageInput<Requests[Key]>,
 ): KafkaWriter {
   cachedWriter('request', key, version)(writer, request);
   return writer;
@@ -68,7 +68,7 @@ export function writeResponse<Key extends keyof Responses>(
   key: Key,
   version: number,
   writer: KafkaWriter,
-  response: Given<Responses[Key]>,
+  response: MessageInput<Responses[Key]>,
 ): KafkaWriter {
   cachedWriter('response', key, version)(writer, response);
   return writer;

@@ -1,6 +1,6 @@
 /** Kafka's message codecs without the listener, for code that acts as a client of Apache Kafka. See codec.ts. */
 export { factsOf, isFlexible, readResponse, writeRequest } from './codec.js';
-export type { Given } from './codec.js';
+export type { MessageInput } from './codec.js';
 export { withBatches } from './share-batches.js';
 export type { ShareBatch } from './share-batches.js';
 export { KEYS } from './table.js';

@@ -8,17 +8,17 @@
  */
 import { BarnabasError, errorFromProto, readBatchHeader, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { Channel, MessageStream } from '@barnabas/rpc';
-import { numbered } from '../listener/apis.js';
-import { KeptBatches } from '../transactions/kept-batches.js';
-import type { ArrivedBatch } from '../transactions/kept-batches.js';
-import { placeOf } from '../transactions/kept-producers.js';
-import type { KeptProducers } from '../transactions/kept-producers.js';
+import { codeAndMessageOf } from '../listener/apis.js';
+import { FixedEpochBatches } from '../transactions/fixed-epoch-batches.js';
+import type { ArrivedBatch } from '../transactions/fixed-epoch-batches.js';
+import { partitionKeyOf } from '../transactions/fixed-epoch-producers.js';
+import type { FixedEpochProducers } from '../transactions/fixed-epoch-producers.js';
 import { LeaderHints } from '../cluster/leader-hints.js';
-import type { Given } from '../messages/codec.js';
+import type { MessageInput } from '../messages/codec.js';
 import type { KEYS } from '../messages/table.js';
 import type { Requests, Responses } from '../messages/types.js';
-import { unknownId } from '../cluster/seen-cluster.js';
-import type { SeenCluster } from '../cluster/seen-cluster.js';
+import { unknownTopicIdError } from '../cluster/cluster-view.js';
+import type { ClusterView } from '../cluster/cluster-view.js';
 import { isStale } from '../transactions/transactions.js';
 import type { KafkaTransactions, Producer } from '../transactions/transactions.js';
 
@@ -27,15 +27,15 @@ export interface ProducingPorts {
   readonly channel: Channel;
   /** A channel to the local broker, if it has a Kafka listener. */
   readonly ownChannel?: Channel | undefined;
-  readonly cluster: SeenCluster;
+  readonly cluster: ClusterView;
   readonly transactions: KafkaTransactions;
-  readonly keptProducers: KeptProducers;
+  readonly fixedEpochProducers: FixedEpochProducers;
   /** Increases with each new connection. */
   readonly number: number;
 }
 
 type Request = Requests[typeof KEYS.produce];
-type Response = Given<Responses[typeof KEYS.produce]>;
+type Response = MessageInput<Responses[typeof KEYS.produce]>;
 
 type Terms = Pick<v1.ProduceRequest, 'acks' | 'timeoutMs' | 'transactionalId'>;
 
@@ -71,13 +71,17 @@ const NO_RESULT = new BarnabasError('UNKNOWN_SERVER_ERROR', 'The leader returned
 
 export class Producing {
   readonly #lines = new Map<Channel, ProduceLine>();
-  readonly #keptBatches: KeptBatches;
+  readonly #keptBatches: FixedEpochBatches;
   /** Keeps requests in order while their producer is looked up. */
   #turn: Promise<unknown> = Promise.resolve();
 
   constructor(private readonly ports: ProducingPorts) {
     const coordinator = () => ports.channel.client(v1.TransactionServiceDefinition);
-    this.#keptBatches = new KeptBatches({ kept: ports.keptProducers, coordinator, connection: ports.number });
+    this.#keptBatches = new FixedEpochBatches({
+      kept: ports.fixedEpochProducers,
+      coordinator,
+      connection: ports.number,
+    });
   }
 
   close(): void {
@@ -103,7 +107,7 @@ export class Producing {
     const routes = new Map<Channel, Part[]>();
     for (const { name, topicId, parts } of topics) {
       for (const part of parts) {
-        part.result = name === undefined ? unknownId(topicId) : faultOf(part, request);
+        part.result = name === undefined ? unknownTopicIdError(topicId) : faultOf(part, request);
         if (part.result === undefined && mayBeStale) this.#noteArrival(part, transactionalId);
         if (part.result === undefined) this.#route(routes, part, transactionalId !== null);
       }
@@ -127,14 +131,14 @@ export class Producing {
   }
 
   #noteArrival(part: Part, transactionalId: string): void {
-    const { keptProducers } = this.ports;
+    const { fixedEpochProducers } = this.ports;
     const { records } = part;
     try {
       const { producerId, producerEpoch } = readBatchHeader(records);
       const producer = { transactionalId, producerId, producerEpoch };
-      const place = placeOf(part.topic, part.partition);
-      const cached = keptProducers.cached(producer, place);
-      part.arrived = { producer, place, records, cached, arrivedAtMs: keptProducers.now() };
+      const place = partitionKeyOf(part.topic, part.partition);
+      const cached = fixedEpochProducers.cached(producer, place);
+      part.arrived = { producer, place, records, cached, arrivedAtMs: fixedEpochProducers.now() };
     } catch (error) {
       part.result = toBarnabasError(error);
     }
@@ -150,12 +154,14 @@ export class Producing {
     const producer = parts[0]?.arrived?.producer;
     if (producer === undefined) return;
     const coordinator = this.ports.channel.client(v1.TransactionServiceDefinition);
-    const lookup = this.#turn.then(() => this.ports.keptProducers.isKept(coordinator, producer)).catch(toBarnabasError);
+    const lookup = this.#turn
+      .then(() => this.ports.fixedEpochProducers.hasFixedEpoch(coordinator, producer))
+      .catch(toBarnabasError);
     this.#turn = lookup;
-    const isKept = await lookup;
-    if (isKept === false) await this.#sendStamped(channel, terms, transactionalId, parts);
-    else if (isKept === true) await Promise.all(parts.map((part) => this.#sendKept(channel, terms, part)));
-    else for (const part of parts) part.result = isKept;
+    const hasFixedEpoch = await lookup;
+    if (hasFixedEpoch === false) await this.#sendStamped(channel, terms, transactionalId, parts);
+    else if (hasFixedEpoch === true) await Promise.all(parts.map((part) => this.#sendKept(channel, terms, part)));
+    else for (const part of parts) part.result = hasFixedEpoch;
   }
 
   async #sendKept(channel: Channel, terms: Terms, part: Part): Promise<void> {
@@ -272,7 +278,7 @@ const codeOf = (result: Part['result']): number =>
 function answerOf({ topic, partition: index, result = NO_RESULT }: Part, hints: LeaderHints) {
   if (result instanceof BarnabasError || result.error !== undefined) {
     const { code, message: errorMessage } =
-      result instanceof BarnabasError ? numbered(result) : (result.error ?? numbered(NO_RESULT));
+      result instanceof BarnabasError ? codeAndMessageOf(result) : (result.error ?? codeAndMessageOf(NO_RESULT));
     const errorCode = AS_KAFKA_LEADER.get(code) ?? code;
     const nowhere = { baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1 };
     return { index, errorCode, errorMessage, ...nowhere, ...hints.of(errorCode, topic, index) };

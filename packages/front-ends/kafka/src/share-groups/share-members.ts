@@ -9,8 +9,8 @@ import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import { errorFields } from '../listener/request-handler.js';
 import type { RequestHandler } from '../listener/request-handler.js';
-import { numbered, heartbeatErrorOf } from '../listener/apis.js';
-import type { Given } from '../messages/codec.js';
+import { codeAndMessageOf, heartbeatErrorOf } from '../listener/apis.js';
+import type { MessageInput } from '../messages/codec.js';
 import type { KEYS } from '../messages/table.js';
 import type { Requests, Responses } from '../messages/types.js';
 import type { ShareSession } from './share-stream.js';
@@ -62,7 +62,10 @@ export class ShareMembers {
     private readonly pace: ShareTiming = DEFAULT_TIMING,
   ) {}
 
-  async heartbeat(channel: Channel, request: Heartbeat): Promise<Given<Responses[typeof KEYS.shareGroupHeartbeat]>> {
+  async heartbeat(
+    channel: Channel,
+    request: Heartbeat,
+  ): Promise<MessageInput<Responses[typeof KEYS.shareGroupHeartbeat]>> {
     const { groupId, memberId, memberEpoch: epoch, subscribedTopicNames } = request;
     const member = { memberId, heartbeatIntervalMs: this.pace.heartbeatIntervalMs };
     try {
@@ -85,7 +88,7 @@ export class ShareMembers {
       const sendsAssignment = hasChanged || epoch === JOINING;
       return { ...member, memberEpoch: known.epoch, assignment: sendsAssignment ? { topicPartitions } : null };
     } catch (error) {
-      return { ...member, ...errorFields(numbered(heartbeatErrorOf(error))), memberEpoch: epoch };
+      return { ...member, ...errorFields(codeAndMessageOf(heartbeatErrorOf(error))), memberEpoch: epoch };
     }
   }
 

@@ -13,8 +13,8 @@
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import { partitionsByTopic } from '../listener/request-handler.js';
-import { groupByTopic, numbered } from '../listener/apis.js';
-import type { Given } from '../messages/codec.js';
+import { groupByTopic, codeAndMessageOf } from '../listener/apis.js';
+import type { MessageInput } from '../messages/codec.js';
 import type { KEYS } from '../messages/table.js';
 import type { Requests, Responses } from '../messages/types.js';
 import type { ShareMembers } from './share-members.js';
@@ -22,7 +22,7 @@ import { parseAcknowledgements } from './share-requests.js';
 import type { AcknowledgedPartition } from './share-requests.js';
 import { ShareStream } from './share-stream.js';
 import type { HeldRecord, SharePorts, ShareSession as Session } from './share-stream.js';
-import { unknownId } from '../cluster/seen-cluster.js';
+import { unknownTopicIdError } from '../cluster/cluster-view.js';
 import { encodeAcquiredRecords } from './acquired-records.js';
 
 export interface ShareSessionPorts extends Omit<SharePorts, 'shares'> {
@@ -79,7 +79,7 @@ export class ShareSessions {
     this.#own.clear();
   }
 
-  async fetch(request: Requests[typeof KEYS.shareFetch]): Promise<Given<Responses[typeof KEYS.shareFetch]>> {
+  async fetch(request: Requests[typeof KEYS.shareFetch]): Promise<MessageInput<Responses[typeof KEYS.shareFetch]>> {
     const { maxWaitMs, maxBytes, maxRecords, isRenewAck, topics, forgottenTopicsData } = request;
     const requested = parseAcknowledgements(topics);
     let [settled, records]: [readonly Settled[], readonly HeldRecord[]] = [[], []];
@@ -124,7 +124,7 @@ export class ShareSessions {
 
   async acknowledge(
     request: Requests[typeof KEYS.shareAcknowledge],
-  ): Promise<Given<Responses[typeof KEYS.shareAcknowledge]>> {
+  ): Promise<MessageInput<Responses[typeof KEYS.shareAcknowledge]>> {
     const requested = parseAcknowledgements(request.topics);
     let settled: readonly Settled[] = [];
     const session = this.#sessionOf(request);
@@ -196,7 +196,7 @@ export class ShareSessions {
       await this.#pause(RETRY_MS);
       if (error.retriable) return NO_FAILURE;
       this.ports.members.fail(session.groupId, session.memberId, error);
-      return numbered(error);
+      return codeAndMessageOf(error);
     }
   }
 
@@ -256,7 +256,8 @@ export class ShareSessions {
       some.map(async ({ topicId, partition, offsets }) => {
         const topic = session.topics.get(topicId)?.name;
         const isDeleted = topic === undefined && this.ports.topicName(topicId) === undefined;
-        if (topic === undefined) return { topicId, partition, ...numbered(isDeleted ? unknownId(topicId) : notHeld()) };
+        if (topic === undefined)
+          return { topicId, partition, ...codeAndMessageOf(isDeleted ? unknownTopicIdError(topicId) : notHeld()) };
         const outcomes = await Promise.all(
           Array.from(offsets, ([type, of]) => this.#acknowledged(session, { topic, partition, offsets: of, type })),
         );
@@ -276,11 +277,11 @@ export class ShareSessions {
           session.stream?.failure === undefined ? (session.stream ?? this.#streamOf(session)) : this.#streamOf(session);
         await stream?.started();
         const rejected = (await stream?.acknowledge(request)) ?? request.offsets;
-        return rejected.length === 0 ? NO_FAILURE : numbered(notHeld());
+        return rejected.length === 0 ? NO_FAILURE : codeAndMessageOf(notHeld());
       } catch (thrown) {
         const error = toBarnabasError(thrown);
         const isDeleted = Array.from(session.topics.values()).every(({ name }) => name !== request.topic);
-        if (!error.retriable || isDeleted || clock.monotonic() > endMs) return numbered(error);
+        if (!error.retriable || isDeleted || clock.monotonic() > endMs) return codeAndMessageOf(error);
         await this.#pause(RETRY_MS);
       }
     }

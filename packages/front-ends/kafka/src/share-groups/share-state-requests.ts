@@ -7,7 +7,7 @@
 import { BarnabasError, CLUSTER_NAME, errorFromProto, v1 } from '@barnabas/protocol';
 import { NO_ERROR, errorFields } from '../listener/request-handler.js';
 import type { RequestHandler } from '../listener/request-handler.js';
-import { numbered } from '../listener/apis.js';
+import { codeAndMessageOf } from '../listener/apis.js';
 import type { AdminPorts } from '../listener/apis.js';
 import { AVAILABLE, batchesOf, withBatches } from '../messages/share-batches.js';
 import type { ShareBatch } from '../messages/share-batches.js';
@@ -106,7 +106,7 @@ async function forEachPartition<P extends { readonly partition: number }, R exte
     for (const one of requested) {
       const outcome = await handlePartition(topicId, one).then(
         (fields) => ({ ...fields, ...NO_ERROR }),
-        (error: unknown) => errorFields(numbered(error)),
+        (error: unknown) => errorFields(codeAndMessageOf(error)),
       );
       partitions.push({ partition: one.partition, ...outcome });
     }

@@ -2,14 +2,14 @@
 import { KafkaReader, KafkaWriter } from '@barnabas/protocol';
 import type { WireHandler, RequestKey } from '../listener/request-handler.js';
 import { factsOf, readResponse, writeRequest } from '../messages/codec.js';
-import type { Given } from '../messages/codec.js';
+import type { MessageInput } from '../messages/codec.js';
 import type { Requests, Responses } from '../messages/types.js';
 
 export async function sendRequest<Key extends RequestKey, Ports extends { readonly version: number }>(
   handlers: ReadonlyMap<number, WireHandler<Ports>>,
   ports: Omit<Ports, 'version'>,
   key: Key,
-  request: Given<Requests[Key]>,
+  request: MessageInput<Requests[Key]>,
   version = factsOf(key)?.versions[1] ?? 0,
 ): Promise<Responses[Key]> {
   const reader = new KafkaReader(writeRequest(key, version, new KafkaWriter(), request).build());

@@ -8,20 +8,20 @@
  *   2. B treats batch 8 as the first, and also sends it as sequence 0.
  *   3. The leader acknowledges it as a duplicate, and the transaction commits without its records.
  *
- * This applies only to producers initialized below transaction.version 6 (see kept-producers.ts).
+ * This applies only to producers initialized below transaction.version 6 (see fixed-epoch-producers.ts).
  * No lookup is needed as long as a producer's batches arrive here without a sequence gap.
  */
 import { BarnabasError, errorFromProto, readBatchHeader, v1 } from '@barnabas/protocol';
 import type { BatchHeader } from '@barnabas/protocol';
 import type { ServiceClient } from '@barnabas/rpc';
-import { numbered } from '../listener/apis.js';
-import type { Given } from '../messages/codec.js';
+import { codeAndMessageOf } from '../listener/apis.js';
+import type { MessageInput } from '../messages/codec.js';
 import type { KEYS } from '../messages/table.js';
 import type { Requests, Responses } from '../messages/types.js';
 
 type Transactions = Pick<ServiceClient<v1.TransactionServiceDefinition>, 'describeTransactions' | 'describeProducers'>;
 type Request = Requests[typeof KEYS.produce];
-type Response = Given<Responses[typeof KEYS.produce]>;
+type Response = MessageInput<Responses[typeof KEYS.produce]>;
 
 interface Batch {
   readonly topic: string;
@@ -69,7 +69,7 @@ export class MovedProducers {
     if (transactionalId === null || version >= FIRST_VERSION_WITH_TRANSACTION_EPOCH) return await produce();
     const checked = this.#turn
       .then(() => this.#check(transactionalId, batchesOf(this.principal, request)))
-      .catch(numbered);
+      .catch(codeAndMessageOf);
     this.#turn = checked;
     const rejection = await checked;
     if (rejection === undefined) return await produce();
@@ -135,7 +135,7 @@ async function alreadyWritten(
 ): Promise<readonly Batch[]> {
   const requested = batches.map(({ topic, partition }) => ({ topic, partition }));
   const { partitions } = await service.describeProducers({ partitions: requested }).catch((error: unknown) => {
-    if (numbered(error).code !== v1.ErrorCode.TOPIC_AUTHORIZATION_FAILED) throw error;
+    if (codeAndMessageOf(error).code !== v1.ErrorCode.TOPIC_AUTHORIZATION_FAILED) throw error;
     return { partitions: [] };
   });
   return batches.filter(({ topic, partition }, index) => {

@@ -6,7 +6,7 @@ import { GroupMembers } from '../groups/group-members.js';
 import { GroupOffsets } from '../groups/group-offsets.js';
 import { CLIENT_HANDLERS } from '../listener/client-requests.js';
 import type { ClientPorts } from '../listener/client-requests.js';
-import { KeptProducers } from './kept-producers.js';
+import { FixedEpochProducers } from './fixed-epoch-producers.js';
 import { KEYS } from '../messages/table.js';
 import { sendRequest } from '../test-kit/send-request.js';
 import { KafkaTransactions } from './transactions.js';
@@ -45,7 +45,7 @@ async function commit({ open, began }: { readonly open: number; readonly began: 
   const ports = {
     channel,
     transactions: new KafkaTransactions(),
-    keptProducers: new KeptProducers(time),
+    fixedEpochProducers: new FixedEpochProducers(time),
     members: new GroupMembers(time, time),
     offsets: new GroupOffsets(
       () => channel.client(v1.GroupServiceDefinition),
@@ -99,7 +99,7 @@ describe('a fenced producer gets the error that its protocol version expects', (
     return {
       channel,
       transactions: new KafkaTransactions(),
-      keptProducers: new KeptProducers(time),
+      fixedEpochProducers: new FixedEpochProducers(time),
     } as unknown as ClientPorts;
   };
   const replaced = { producerId: 8, producerEpoch: 3, beganEpoch: 3 };

@@ -3,10 +3,10 @@ import { toBarnabasError, v1 } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import { inOrder } from '../listener/request-handler.js';
 import type { RequestHandler } from '../listener/request-handler.js';
-import { numbered } from '../listener/apis.js';
+import { codeAndMessageOf } from '../listener/apis.js';
 import type { GroupMembers } from '../groups/group-members.js';
-import { notAdded, placeOf } from './kept-producers.js';
-import type { KeptProducers } from './kept-producers.js';
+import { notAdded, partitionKeyOf } from './fixed-epoch-producers.js';
+import type { FixedEpochProducers } from './fixed-epoch-producers.js';
 import type { KEYS } from '../messages/table.js';
 import { committedWith, committerOf } from '../groups/offset-requests.js';
 import type { GroupOffsets } from '../groups/group-offsets.js';
@@ -17,7 +17,7 @@ export interface TransactionPorts {
   readonly channel: Channel;
   readonly version: number;
   readonly transactions: KafkaTransactions;
-  readonly keptProducers: KeptProducers;
+  readonly fixedEpochProducers: FixedEpochProducers;
   readonly members: GroupMembers;
   readonly offsets: GroupOffsets;
 }
@@ -44,7 +44,7 @@ const RETRIED_ERRORS: ReadonlySet<number> = new Set([
 
 /** Clients treat other transient errors, such as those of a call between nodes, as fatal. */
 function codeOf(error: unknown): number {
-  const { code } = numbered(error);
+  const { code } = codeAndMessageOf(error);
   return toBarnabasError(error).retriable && !RETRIED_ERRORS.has(code) ? ErrorCode.COORDINATOR_NOT_AVAILABLE : code;
 }
 
@@ -84,15 +84,16 @@ async function add(
   { partitions, groups, verifyOnly = false }: Participants,
   minVersion: number,
 ): Promise<number> {
-  const { keptProducers, transactions } = ports;
+  const { fixedEpochProducers, transactions } = ports;
   const producer = { transactionalId, producerId, producerEpoch };
-  const arrivedAtMs = keptProducers.now();
+  const arrivedAtMs = fixedEpochProducers.now();
   const code = await errorCodeOf(async () => {
     const coordinator = serviceOf(ports);
-    if (!(await keptProducers.isKept(coordinator, producer))) return transactions.check(coordinator, producer);
-    if (!verifyOnly) return keptProducers.add(coordinator, producer, { partitions, groups });
-    const open = await keptProducers.open(coordinator, producer, arrivedAtMs);
-    if (partitions.every(({ topic, partition }) => open.partitions.has(placeOf(topic, partition)))) return;
+    if (!(await fixedEpochProducers.hasFixedEpoch(coordinator, producer)))
+      return transactions.check(coordinator, producer);
+    if (!verifyOnly) return fixedEpochProducers.add(coordinator, producer, { partitions, groups });
+    const open = await fixedEpochProducers.open(coordinator, producer, arrivedAtMs);
+    if (partitions.every(({ topic, partition }) => open.partitions.has(partitionKeyOf(topic, partition)))) return;
     throw notAdded(producer, 'these partitions');
   });
   return fencedCodeFor(ports.version, minVersion, code);
@@ -144,14 +145,15 @@ const FIRST_VERSION_WITH_NEXT_EPOCH = 5;
 
 export const endTransaction: RequestHandler<typeof KEYS.endTxn, TransactionPorts> = async (ports, request) => {
   const { transactionalId: id, producerId, producerEpoch, committed: commit } = request;
-  const { transactions, keptProducers, version } = ports;
+  const { transactions, fixedEpochProducers, version } = ports;
   const claimed = { transactionalId: id, producerId, producerEpoch };
-  const arrivedAtMs = keptProducers.now();
-  let isKept = false;
+  const arrivedAtMs = fixedEpochProducers.now();
+  let hasFixedEpoch = false;
   try {
-    isKept = version < FIRST_VERSION_WITH_NEXT_EPOCH && (await keptProducers.isKept(serviceOf(ports), claimed));
-    if (isKept) {
-      await keptProducers.end(serviceOf(ports), claimed, commit, arrivedAtMs);
+    hasFixedEpoch =
+      version < FIRST_VERSION_WITH_NEXT_EPOCH && (await fixedEpochProducers.hasFixedEpoch(serviceOf(ports), claimed));
+    if (hasFixedEpoch) {
+      await fixedEpochProducers.end(serviceOf(ports), claimed, commit, arrivedAtMs);
       return {};
     }
     const producer = transactions.get(id, producerId, producerEpoch);
@@ -163,7 +165,7 @@ export const endTransaction: RequestHandler<typeof KEYS.endTxn, TransactionPorts
   } catch (error) {
     const code = codeOf(error);
     // Kafka fences the producer of a transaction that times out. Clients then continue as a new producer.
-    const isAborted = !isKept && commit && code === ErrorCode.INVALID_TXN_STATE;
+    const isAborted = !hasFixedEpoch && commit && code === ErrorCode.INVALID_TXN_STATE;
     return {
       errorCode: fencedCodeFor(
         version,
@@ -186,8 +188,8 @@ export const commitInTransaction: RequestHandler<typeof KEYS.txnOffsetCommit, Tr
   );
   let codes: readonly number[] = [];
   const failure = await errorCodeOf(async () => {
-    const { transactions, keptProducers, members, offsets } = ports;
-    const arrivedAtMs = keptProducers.now();
+    const { transactions, fixedEpochProducers, members, offsets } = ports;
+    const arrivedAtMs = fixedEpochProducers.now();
     const requested = { groupId, memberId, generation, instanceId: request.groupInstanceId ?? '' };
     const member = committerOf(members, requested);
     // A transaction error is reported either for the whole commit or for each offset.
@@ -201,9 +203,9 @@ export const commitInTransaction: RequestHandler<typeof KEYS.txnOffsetCommit, Tr
     };
     if (
       ports.version < FIRST_VERSION_WITH_TRANSACTION_EPOCH &&
-      (await keptProducers.isKept(serviceOf(ports), request))
+      (await fixedEpochProducers.hasFixedEpoch(serviceOf(ports), request))
     ) {
-      const open = await keptProducers.open(serviceOf(ports), request, arrivedAtMs);
+      const open = await fixedEpochProducers.open(serviceOf(ports), request, arrivedAtMs);
       if (!open.groups.includes(groupId)) throw notAdded(request, `group ${groupId}`);
       await commit(open.producerId, open.producerEpoch);
       return;

@@ -4,7 +4,7 @@
  * sequence 0 (KIP-890). The producer fields of each batch are therefore rewritten. Partitions are added implicitly, so
  * AddPartitionsToTxn only validates the producer, and waits for the markers of its previous transaction.
  *
- * From transaction.version 6, newly initialized producers that keep their epoch are handled by kept-producers.ts instead.
+ * From transaction.version 6, new producers with a fixed epoch are handled by fixed-epoch-producers.ts instead.
  *
  * Java clients from 4.0 on behave as Barnabas does, and learn the next epoch when a transaction ends. Their producer
  * fields are accurate, so they can continue on any node, even mid-transaction. The coordinator knows which producers

@@ -35,14 +35,14 @@ interface Lookup {
 }
 
 interface Found extends OpenTransaction {
-  readonly isKept: boolean;
+  readonly hasFixedEpoch: boolean;
   readonly state: v1.TransactionState;
   /** The transaction was open at this monotonic time. Infinity if none is open. */
   readonly openAtMs: number;
 }
 
 interface Known {
-  isKept: boolean | undefined;
+  hasFixedEpoch: boolean | undefined;
   /** May have ended since, in which case leaders reject its epoch. */
   open: OpenTransaction | undefined;
   lookup: Lookup | undefined;
@@ -58,9 +58,9 @@ const MAX_LOOKUPS = 3;
 /** Well below the request timeout of clients, which then retry with the coordinator's error. */
 const CALL = { timeoutMs: 8_000 };
 
-export const placeOf = (topic: string, partition: number): string => `${topic}/${partition}`;
+export const partitionKeyOf = (topic: string, partition: number): string => `${topic}/${partition}`;
 
-export class KeptProducers {
+export class FixedEpochProducers {
   readonly #known = new Map<string, Known>();
 
   constructor(private readonly clock: Pick<Clock, 'monotonic'>) {}
@@ -71,8 +71,8 @@ export class KeptProducers {
   }
 
   /** Whether the coordinator tracks this producer. Throws if the producer is fenced, or the coordinator cannot say. */
-  async isKept(coordinator: Coordinator, producer: ClaimedProducer): Promise<boolean> {
-    return this.#of(producer).isKept ?? (await this.#lookUp(coordinator, producer, this.now())).isKept;
+  async hasFixedEpoch(coordinator: Coordinator, producer: ClaimedProducer): Promise<boolean> {
+    return this.#of(producer).hasFixedEpoch ?? (await this.#lookUp(coordinator, producer, this.now())).hasFixedEpoch;
   }
 
   /** Throws CONCURRENT_TRANSACTIONS until all markers of the previous transaction are written. */
@@ -86,7 +86,7 @@ export class KeptProducers {
     const known = this.#of(producer);
     const before =
       known.open?.producerId === producerId && known.open.producerEpoch === producerEpoch ? known.open : undefined;
-    const places = added.partitions.map(({ topic, partition }) => placeOf(topic, partition));
+    const places = added.partitions.map(({ topic, partition }) => partitionKeyOf(topic, partition));
     known.open = {
       producerId,
       producerEpoch,
@@ -141,7 +141,7 @@ export class KeptProducers {
   async #atArrival(coordinator: Coordinator, producer: ClaimedProducer, arrivedAtMs: number): Promise<Found> {
     for (let lookups = 0; lookups < MAX_LOOKUPS; lookups++) {
       const found = await this.#lookUp(coordinator, producer, lookups === 0 ? arrivedAtMs : this.now());
-      if (!found.isKept) throw replaced(producer.transactionalId, true);
+      if (!found.hasFixedEpoch) throw replaced(producer.transactionalId, true);
       if (found.state !== State.ONGOING || found.openAtMs <= arrivedAtMs) return found;
     }
     throw new BarnabasError(
@@ -157,10 +157,10 @@ export class KeptProducers {
     const startedAtMs = this.now();
     const found = this.#describe(coordinator, producer).then((described) => {
       if (
-        described.isKept ||
+        described.hasFixedEpoch ||
         (described.producerId === producer.producerId && described.producerEpoch >= producer.producerEpoch)
       )
-        known.isKept = described.isKept;
+        known.hasFixedEpoch = described.hasFixedEpoch;
       if (known.lookup?.found === found) known.open = described.state === State.ONGOING ? described : undefined;
       return described;
     });
@@ -181,20 +181,25 @@ export class KeptProducers {
     const hasLearned =
       producer.producerId === producerId &&
       (producerId !== kept?.producerId || producer.producerEpoch > kept.producerEpoch);
-    const isKept = kept !== undefined && !hasLearned;
-    if (isKept) {
+    const hasFixedEpoch = kept !== undefined && !hasLearned;
+    if (hasFixedEpoch) {
       if (kept.producerId !== producer.producerId) throw replaced(transactionalId, false);
       if (kept.producerEpoch !== producer.producerEpoch || beganEpoch === undefined)
         throw replaced(transactionalId, true);
     }
-    const partitions = new Set(found.partitions.map(({ topic, partition }) => placeOf(topic, partition)));
+    const partitions = new Set(found.partitions.map(({ topic, partition }) => partitionKeyOf(topic, partition)));
     const openAtMs = openMicros === undefined ? Infinity : this.now() - openMicros / 1000;
-    return { isKept, producerId, producerEpoch, state, partitions, groups, openAtMs };
+    return { hasFixedEpoch, producerId, producerEpoch, state, partitions, groups, openAtMs };
   }
 
   #of({ transactionalId, producerId, producerEpoch }: ClaimedProducer): Known {
     const key = `${producerId}/${producerEpoch}/${transactionalId}`;
-    const known = this.#known.get(key) ?? { isKept: undefined, open: undefined, lookup: undefined, connection: 0 };
+    const known = this.#known.get(key) ?? {
+      hasFixedEpoch: undefined,
+      open: undefined,
+      lookup: undefined,
+      connection: 0,
+    };
     this.#known.delete(key);
     this.#known.set(key, known);
     const [oldest] = this.#known.keys();

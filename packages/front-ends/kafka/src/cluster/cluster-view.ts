@@ -55,7 +55,7 @@ export interface KafkaBrokers {
   readonly isComplete: () => boolean;
 }
 
-export const unknownId = (topicId: string): BarnabasError =>
+export const unknownTopicIdError = (topicId: string): BarnabasError =>
   new BarnabasError(
     'UNKNOWN_TOPIC_ID',
     `No topic has the ID ${topicId}. The topic was deleted and may have been recreated with a new ID.`,
@@ -65,7 +65,7 @@ export const unknownId = (topicId: string): BarnabasError =>
 const NODE_ID = 1;
 const NONE: readonly KafkaNode[] = [];
 
-export class SeenCluster {
+export class ClusterView {
   #known: { readonly all: readonly KafkaNode[]; readonly nodes: readonly KafkaNode[] } | undefined;
 
   /** `here` is this node's advertised address. */

@@ -1,5 +1,5 @@
 /**
- * Sends one connection's batches of producers that keep their epoch (kept-producers.ts). It writes the identity of the
+ * Sends one connection's batches of fixed-epoch producers (fixed-epoch-producers.ts). It writes the identity of the
  * open transaction into each batch, and leaves the sequence numbers as they are.
  *
  * A batch that arrives while none is in flight for its partition may be the first of a new transaction, and may have to
@@ -7,13 +7,13 @@
  */
 import { BarnabasError, setProducerState, splitBatches, toBarnabasError, validateBatch } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
-import { notAdded } from './kept-producers.js';
-import type { Coordinator, KeptProducers, OpenTransaction } from './kept-producers.js';
+import { notAdded } from './fixed-epoch-producers.js';
+import type { Coordinator, FixedEpochProducers, OpenTransaction } from './fixed-epoch-producers.js';
 import { isStale } from './transactions.js';
 import type { ClaimedProducer } from './transactions.js';
 
-export interface KeptBatchesPorts {
-  readonly kept: KeptProducers;
+export interface FixedEpochBatchesPorts {
+  readonly kept: FixedEpochProducers;
   readonly coordinator: () => Coordinator;
   /** Increases with each new connection. */
   readonly connection: number;
@@ -24,7 +24,7 @@ export interface ArrivedBatch {
   readonly place: string;
   readonly records: Buffer;
   readonly arrivedAtMs: number;
-  /** `KeptProducers.cached` at that time. */
+  /** `FixedEpochProducers.cached` at that time. */
   readonly cached: OpenTransaction | undefined;
 }
 
@@ -42,11 +42,11 @@ interface Flight {
   batches: number;
 }
 
-export class KeptBatches {
+export class FixedEpochBatches {
   readonly #flights = new Map<string, Flight>();
   #isClosed = false;
 
-  constructor(private readonly ports: KeptBatchesPorts) {}
+  constructor(private readonly ports: FixedEpochBatchesPorts) {}
 
   close(): void {
     this.#isClosed = true;

@@ -1,9 +1,9 @@
 /** A request joins only the transaction that was open when it arrived, however late the coordinator responds. */
 import { VirtualTime } from '@barnabas/common';
 import { BarnabasError, BatchBuilder, readBatchHeader, v1 } from '@barnabas/protocol';
-import { KeptBatches } from './kept-batches.js';
-import { KeptProducers } from './kept-producers.js';
-import type { Coordinator } from './kept-producers.js';
+import { FixedEpochBatches } from './fixed-epoch-batches.js';
+import { FixedEpochProducers } from './fixed-epoch-producers.js';
+import type { Coordinator } from './fixed-epoch-producers.js';
 
 const producer = { transactionalId: 'pay', producerId: 8, producerEpoch: 0 };
 const PLACE = 'orders/0';
@@ -27,8 +27,8 @@ function setUp(openedAtMs: number, delayMs: number) {
     return { transactions: [found] };
   };
   const coordinator = { describeTransactions, endTransaction } as unknown as Coordinator;
-  const kept = new KeptProducers(time);
-  const batches = new KeptBatches({ kept, coordinator: () => coordinator, connection: 1 });
+  const kept = new FixedEpochProducers(time);
+  const batches = new FixedEpochBatches({ kept, coordinator: () => coordinator, connection: 1 });
   const sent: string[] = [];
   /** This node last saw the transaction of epoch 2, which the leader rejects. */
   const write = (baseSequence: number, leaderError?: BarnabasError) => {
