@@ -111,10 +111,10 @@ function promote(topic: TopicImage, link: string): internal.MetadataRecord[] {
   const mirror = mirrorOf(topic, link);
   return [
     stateRecord(topic, { ...mirror, state: 'promoted' }),
-    ...withNewEpochs(topic, ({ leaderEpoch, mirror: partitionRef }) => ({
-      sourceEpochs: partitionRef?.sourceEpochs ?? [],
+    ...withNewEpochs(topic, ({ leaderEpoch, mirror: previous }) => ({
+      sourceEpochs: previous?.sourceEpochs ?? [],
       promotedLeaderEpoch: leaderEpoch + 1,
-      cut: partitionRef?.cut,
+      cut: previous?.cut,
     })),
   ];
 }
@@ -141,10 +141,10 @@ function follow(topic: TopicImage, link: string, image: MetadataImage): internal
   const source = { link, topic: topic.name.slice(prefix.length), topicId: '', clusters: [] };
   return [
     stateRecord(topic, { ...source, state: 'mirroring' }),
-    ...withNewEpochs(topic, ({ mirror: partitionRef }) => ({
+    ...withNewEpochs(topic, ({ mirror: previous }) => ({
       sourceEpochs: [],
       promotedLeaderEpoch: -1,
-      cut: partitionRef?.cut,
+      cut: previous?.cut,
     })),
   ];
 }
