@@ -187,10 +187,12 @@ export class ReplicaReads implements PartitionReads {
     );
   }
 
+  readonly #onDue = (subscription: Subscription): void => this.#consider(subscription);
+
   /** Queues the subscription if it has data to send and is not already queued. */
   #consider(subscription: Subscription): void {
     if (subscription.state !== 'waiting') return;
-    if (!subscription.isDue(() => this.#consider(subscription))) return;
+    if (!subscription.isDue(this.#onDue)) return;
     this.#enqueue(subscription);
     this.#pump();
   }
@@ -245,27 +247,38 @@ export class ReplicaReads implements PartitionReads {
     if (isRemote) this.#remoteReads += 1;
     else this.#reads += 1;
     this.#reserved += reserved ?? 0;
-    log
-      .read({ offset, maxBytes, maxOffset, minOneBatch: true, committedOnly: subscription.isCommittedOnly })
-      .then((result) => {
-        assert(result.nextOffset <= maxOffset, 'F1: nothing at or above the high watermark is read', {
-          nextOffset: result.nextOffset,
-          maxOffset,
-        });
-        this.#hasRead(subscription, reserved, () => this.#take(subscription, result, maxOffset));
-      })
-      .catch((error: unknown) => {
-        this.#hasRead(subscription, reserved, () => this.#end(subscription, this.#toBarnabasError(error)));
-      });
+    const request = { offset, maxBytes, maxOffset, minOneBatch: true, committedOnly: subscription.isCommittedOnly };
+    log.read(request).then(
+      (result) => {
+        this.#releaseRead(reserved);
+        try {
+          assert(result.nextOffset <= maxOffset, 'F1: nothing at or above the high watermark is read', {
+            nextOffset: result.nextOffset,
+            maxOffset,
+          });
+          if (subscription.state === 'reading') this.#take(subscription, result, maxOffset);
+          if (!this.#closed) this.#pump();
+        } catch (error) {
+          this.#readFailed(subscription, error);
+        }
+      },
+      (error: unknown) => {
+        this.#releaseRead(reserved);
+        this.#readFailed(subscription, error);
+      },
+    );
   }
 
   /** `reserved` is undefined for a read from tiered storage. */
-  #hasRead(subscription: Subscription, reserved: number | undefined, use: () => void): void {
+  #releaseRead(reserved: number | undefined): void {
     if (reserved === undefined) this.#remoteReads -= 1;
     else this.#reads -= 1;
     this.#reserved -= reserved ?? 0;
+  }
+
+  #readFailed(subscription: Subscription, error: unknown): void {
     if (this.#closed) return;
-    if (subscription.state === 'reading') use();
+    if (subscription.state === 'reading') this.#end(subscription, this.#toBarnabasError(error));
     this.#pump();
   }
 
@@ -288,6 +301,12 @@ export class ReplicaReads implements PartitionReads {
    * that carries only offsets.
    */
   #queue(subscription: Subscription, result: ReadResult): void {
+    const only = result.batches.length === 1 ? result.batches[0] : undefined;
+    if (only !== undefined) {
+      const { batches, nextOffset } = result;
+      this.#unsent.push({ subscription, batches, bytes: only.length, nextOffset, isLast: true });
+      return;
+    }
     let batches: Buffer[] = [];
     let bytes = 0;
     for (const batch of result.batches) {
@@ -323,7 +342,7 @@ export class ReplicaReads implements PartitionReads {
     if (isLast) {
       subscription.state = 'waiting';
       // Requeue at the back for fairness. The next read starts while this message is being sent.
-      if (subscription.isDue(() => this.#consider(subscription))) this.#enqueue(subscription);
+      if (subscription.isDue(this.#onDue)) this.#enqueue(subscription);
       this.#continueReading();
     }
     this.#send(this.#message(subscription, joined(batches), nextOffset));

@@ -66,14 +66,14 @@ export class Subscription {
   }
 
   /** Whether data may be sent now. If min_bytes delays it, `onDue` is called when the maximum wait expires. */
-  isDue(onDue: () => void): boolean {
+  isDue(onDue: (subscription: Subscription) => void): boolean {
     if (this.#position >= this.limit) return false;
     if (this.#minBytes <= 1 || this.#waited || this.#countedFrom === undefined) return true;
     if (this.#unsentBytes + this.partition.appends.committedBytes - this.#countedFrom >= this.#minBytes) return true;
     this.#timer ??= this.timers.after(this.#maxWaitMs, () => {
       this.#timer = undefined;
       this.#waited = true;
-      onDue();
+      onDue(this);
     });
     return false;
   }

@@ -71,6 +71,8 @@ export class CallerQueues {
   readonly #parts: CallerQueuesParts;
   readonly #ids: ProducerIds | undefined;
   readonly #topics = new Map<string, TopicQueues>();
+  /** The topic of the last record, which saves two lookups for the next one. */
+  #last: { readonly topic: TopicMetadata; readonly queues: TopicQueues; readonly sticky: StickyTopic } | undefined;
   #queueCount = 0;
   #unsettled = 0;
   #isStuck = false;
@@ -111,8 +113,10 @@ export class CallerQueues {
     outcomes: RecordOutcomes,
     index: number,
   ): void {
-    const queues = this.#queuesOf(topic.name);
-    const sticky = this.#parts.sticky.of(topic);
+    if (this.#last?.topic !== topic) {
+      this.#last = { topic, queues: this.#queuesOf(topic.name), sticky: this.#parts.sticky.of(topic) };
+    }
+    const { queues, sticky } = this.#last;
     const isSticky = requestedPartition === undefined && record.key === null;
     for (;;) {
       const partition = isSticky

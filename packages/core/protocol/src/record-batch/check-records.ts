@@ -24,7 +24,10 @@ const span: RecordSpan = { offset: 0, timestamp: 0, keyAt: 0, keyLength: 0, valu
  * malformed, and MESSAGE_TOO_LARGE if they exceed the decompression limit.
  */
 export function checkRecords(batch: Buffer, at = 0): RecordsSummary {
-  let [earliestMs, latestMs, keptUntil, hasNullKey] = [-1, -1, -1, false];
+  let earliestMs = -1;
+  let latestMs = -1;
+  let keptUntil = -1;
+  let hasNullKey = false;
   try {
     const reader = new RecordReader(batch, at);
     while (reader.remaining > 0) {
@@ -41,7 +44,7 @@ export function checkRecords(batch: Buffer, at = 0): RecordsSummary {
     if (!(error instanceof BarnabasError) || error.errorName !== 'CORRUPT_MESSAGE') throw error;
     throw new BarnabasError('INVALID_RECORD', error.message, error.facts, { cause: error });
   } finally {
-    span.headers = [];
+    if (span.headers.length > 0) span.headers = [];
   }
   return { earliestMs, latestMs, maxTimestamp: Math.max(latestMs, keptUntil), hasNullKey };
 }

@@ -3,7 +3,7 @@
  * one large message. Control batches are skipped.
  */
 import type * as v1 from '../messages/v1.js';
-import { readBatchHeader, validateBatch } from './header.js';
+import { computeCrc, readBatchHeader, validateBatch } from './header.js';
 import { openOrPlaceholder, oversizedRecord } from './oversized-records.js';
 import { RecordReader } from './records.js';
 import type { StoredRecord } from './types.js';
@@ -57,7 +57,8 @@ export function* consumedRecords(
     const header = readBatchHeader(batches, at);
     end += header.sizeInBytes;
     if (header.isControl) continue;
-    if (checkCrcs) validateBatch(batches, at);
+    // `validateBatch` would read the header again, so it is called only to report a mismatch.
+    if (checkCrcs && computeCrc(batches, at, header.sizeInBytes) !== header.crc) validateBatch(batches, at);
     const reader = openOrPlaceholder(batches, at, header, maxRecordBytes < Infinity);
     if (!(reader instanceof RecordReader)) {
       if (reader.offset >= from && reader.offset < until) records.push({ ...reader, topic, partition });
@@ -92,6 +93,8 @@ export function* consumedRecords(
 
 function weight({ key, value, headers }: StoredRecord): number {
   let bytes = RECORD_OVERHEAD_BYTES + (key?.length ?? 0) + (value?.length ?? 0);
+  // Iterating over the shared frozen array of a record without headers allocates an iterator.
+  if (headers.length === 0) return bytes;
   for (const header of headers)
     bytes += HEADER_OVERHEAD_BYTES + Buffer.byteLength(header.key) + (header.value?.length ?? 0);
   return bytes;
@@ -106,7 +109,8 @@ export function toConsumed(topic: string, partition: number, record: StoredRecor
     timestampMs: record.timestamp,
     key: asBuffer(record.key),
     value: asBuffer(record.value),
-    headers: record.headers.map(({ key, value }) => ({ key, value: asBuffer(value) })),
+    headers:
+      record.headers.length === 0 ? [] : record.headers.map(({ key, value }) => ({ key, value: asBuffer(value) })),
   };
 }
 

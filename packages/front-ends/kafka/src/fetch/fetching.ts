@@ -129,8 +129,8 @@ export class Fetching {
       if (slot !== undefined) this.#unwant(slot, now);
     }
     for (const asked of named) {
-      const slot = this.#slots.get(asked.key) ?? newSlot(asked);
-      this.#slots.set(asked.key, slot);
+      let slot = this.#slots.get(asked.key);
+      if (slot === undefined) this.#slots.set(asked.key, (slot = newSlot(asked)));
       slot.asked = asked;
       if (!slot.isWanted) this.#changed.add(slot);
       slot.isWanted = true;
@@ -268,8 +268,8 @@ export class Fetching {
       };
       slot.reported = { highWatermark, lastStableOffset, logStartOffset };
       const { topic, topicId } = asked;
-      const entry = topics.get(topicId || topic) ?? { topic, topicId, partitions: [] };
-      topics.set(topicId || topic, entry);
+      let entry = topics.get(topicId || topic);
+      if (entry === undefined) topics.set(topicId || topic, (entry = { topic, topicId, partitions: [] }));
       entry.partitions.push(hasFailed ? { ...response, ...failureOf(slot, hints) } : response);
       // The failure is reported once. The next request opens a new reader.
       if (hasFailed) this.#closeReader(slot);
