@@ -41,8 +41,8 @@ const RELATIONS = [
 ];
 
 const records = (topic: string, ...values: readonly (object | null)[]): readonly InputRecord[] =>
-  values.map((value, at) => {
-    const { $key = null, $time = at * 1_000, ...rest } = (value ?? {}) as Record<string, never>;
+  values.map((value, index) => {
+    const { $key = null, $time = index * 1_000, ...rest } = (value ?? {}) as Record<string, never>;
     return {
       topic,
       key: $key === null ? null : Buffer.from(String($key)),
@@ -314,7 +314,7 @@ test('parses a string that is compared with a timestamp as PostgreSQL does', asy
 function follow(sql: string, input: readonly InputRecord[] = []): unknown[] {
   const [parsed] = parseStatements(sql);
   if (parsed?.statement.kind !== 'select') throw new Error('no query');
-  const catalog = (name: string) => RELATIONS.find((one) => one.name === name.toLowerCase());
+  const catalog = (name: string) => RELATIONS.find((relation) => relation.name === name.toLowerCase());
   const query = new MemoryQuery(parsed.statement.select, { catalog }, 1e8);
   const changes = input.flatMap((record) => query.take(record).map(({ row }) => row));
   query.close();
@@ -349,7 +349,7 @@ test.each([
   ['SELECT user FROM clicks UNION SELECT user FROM clicks', 'column 1', 'use UNION ALL'],
   ['SELECT name FROM users UNION ALL SELECT user FROM clicks', 'column 1', 'produces a table'],
   ['SELECT ms FROM clicks LIMIT 1 UNION ALL SELECT ms FROM clicks', 'column 31', 'in parentheses'],
-])('reports the error in %s with its position', (sql, place, why) => {
+])('reports the error in %s with its position', (sql, place, reason) => {
   let error: unknown;
   try {
     follow(sql);
@@ -357,7 +357,7 @@ test.each([
     error = toCallerError(thrown, sql);
   }
   expect(String(error)).toContain(place);
-  expect(String(error)).toContain(why);
+  expect(String(error)).toContain(reason);
 });
 
 test('parses arbitrary text or rejects it, without other failures', async () => {

@@ -73,7 +73,7 @@ const isUnserved = (error: unknown): boolean =>
 class Responses {
   readonly #stream: MessageStream<v1.ExecuteResponse, never>;
   readonly #waiting: v1.ExecuteResponse[] = [];
-  #isOver = false;
+  #isEnded = false;
   #isPaused = false;
   #failure: BarnabasError | undefined;
   #wakeup: Deferred<void> | undefined;
@@ -90,7 +90,7 @@ class Responses {
         this.#wakeup?.resolve();
       },
       onClose: (error) => {
-        this.#isOver = true;
+        this.#isEnded = true;
         this.#failure = error;
         this.#wakeup?.resolve();
       },
@@ -99,7 +99,7 @@ class Responses {
 
   /** Rejects if the gateway rejects the statement or is unavailable. */
   async first(): Promise<void> {
-    while (this.#waiting.length === 0 && !this.#isOver) {
+    while (this.#waiting.length === 0 && !this.#isEnded) {
       await (this.#wakeup = deferred()).promise;
     }
     if (this.#waiting.length === 0 && this.#failure !== undefined) throw this.#failure;

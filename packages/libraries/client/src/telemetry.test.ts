@@ -5,16 +5,16 @@ import type { ClusterRouter } from './cluster/cluster-router.js';
 import { settle, testEnvironment } from './testing/test-environment.js';
 import { Telemetry } from './telemetry.js';
 
-type Answer = v1.PushTelemetryResponse | BarnabasError;
+type PushResult = v1.PushTelemetryResponse | BarnabasError;
 
-function client(answers: readonly Answer[]) {
+function client(responses: readonly PushResult[]) {
   const environment = testEnvironment();
   const pushed: { atMs: number; metrics: Record<string, number>; terminating: boolean }[] = [];
   const pushTelemetry = ({ metrics, terminating }: v1.PushTelemetryRequest) => {
     const values = Object.fromEntries(metrics.map(({ name, value }) => [name, value]));
     pushed.push({ atMs: environment.time.monotonic(), metrics: values, terminating });
-    const answer = answers[pushed.length - 1] ?? answers.at(-1);
-    return answer instanceof BarnabasError ? Promise.reject(answer) : Promise.resolve(answer);
+    const response = responses[pushed.length - 1] ?? responses.at(-1);
+    return response instanceof BarnabasError ? Promise.reject(response) : Promise.resolve(response);
   };
   const callAnyNode = (run: (node: unknown, options: object) => unknown) =>
     run({ client: () => ({ pushTelemetry }) }, {});
@@ -35,7 +35,10 @@ function client(answers: readonly Answer[]) {
   return { telemetry, pushed, pass };
 }
 
-const wants = (requestedMetrics: string[], pushIntervalMs = 1_000): Answer => ({ requestedMetrics, pushIntervalMs });
+const wants = (requestedMetrics: string[], pushIntervalMs = 1_000): PushResult => ({
+  requestedMetrics,
+  pushIntervalMs,
+});
 
 test('requests its metric subscription after ten seconds, and then pushes the subscribed metrics', async () => {
   const { telemetry, pushed, pass } = client([wants(['producer.record.', 'consumer.'])]);

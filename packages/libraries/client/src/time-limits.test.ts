@@ -14,7 +14,7 @@ let harness: Harness;
 
 afterEach(() => harness.close());
 
-interface Asked {
+interface Fixture {
   readonly client: BarnabasClient;
   /** A member of a group that owns T0. */
   readonly member: Consumer;
@@ -22,7 +22,7 @@ interface Asked {
   readonly consumer: Consumer;
 }
 
-type Call = (asked: Asked) => Promise<unknown>;
+type Call = (requested: Fixture) => Promise<unknown>;
 
 const CALLS: readonly [string, Call][] = [
   ['commit', ({ member }) => member.commit([{ ...T0, offset: 1 }])],
@@ -51,7 +51,7 @@ const CALLS: readonly [string, Call][] = [
   ['groupLag', ({ client }) => client.admin().groupLag(['g'])],
 ];
 
-async function loseTheCluster(): Promise<Asked> {
+async function loseTheCluster(): Promise<Fixture> {
   harness = new Harness({
     topics: { t: 1 },
     client: { defaultApiTimeoutMs: TIMEOUT_MS, requestTimeoutMs: TIMEOUT_MS },
@@ -68,9 +68,9 @@ async function loseTheCluster(): Promise<Asked> {
 }
 
 async function timeOf(promise: Promise<unknown>): Promise<number> {
-  const begunMs = harness.environment.time.monotonic();
+  const startedMs = harness.environment.time.monotonic();
   await harness.run(promise.catch(() => undefined));
-  return harness.environment.time.monotonic() - begunMs;
+  return harness.environment.time.monotonic() - startedMs;
 }
 
 test.each(CALLS)('%s ends within its timeout when no node responds', async (_, call) => {

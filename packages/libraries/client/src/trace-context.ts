@@ -84,7 +84,10 @@ function attributesOf(operation: 'send' | 'process', topic: string | undefined):
   };
 }
 
-function placeOf({ partition, offset }: Pick<ConsumerRecord, 'partition' | 'offset'>): OpenTelemetry.Attributes {
+function positionAttributes({
+  partition,
+  offset,
+}: Pick<ConsumerRecord, 'partition' | 'offset'>): OpenTelemetry.Attributes {
   return { 'messaging.destination.partition.id': String(partition), 'messaging.kafka.offset': offset };
 }
 
@@ -107,7 +110,9 @@ export function inSendSpan<T extends RecordMetadata | readonly RecordMetadata[]>
   // The caller gets a new promise, so that a failure which nobody handles is still reported as unhandled.
   return sent.then(
     (written) => {
-      span.setAttributes('offset' in written ? placeOf(written) : { 'messaging.batch.message_count': written.length });
+      span.setAttributes(
+        'offset' in written ? positionAttributes(written) : { 'messaging.batch.message_count': written.length },
+      );
       span.end();
       return written;
     },
@@ -133,7 +138,7 @@ function startProcessSpan(
   const links = origins.flatMap((origin) => api.trace.getSpanContext(origin) ?? []).map((context) => ({ context }));
   const attributes = {
     ...attributesOf('process', topic),
-    ...(isSingle ? placeOf(first) : { 'messaging.batch.message_count': records.length }),
+    ...(isSingle ? positionAttributes(first) : { 'messaging.batch.message_count': records.length }),
   };
   const parent = (isSingle ? origins[0] : undefined) ?? api.ROOT_CONTEXT;
   const options = { kind: api.SpanKind.CONSUMER, attributes, links };

@@ -27,13 +27,13 @@ export function toError(thrown: unknown): Error {
 export const messageOf = (thrown: unknown): string => toError(thrown).message;
 
 /** A status must fit in a record, and drivers may include a whole statement in their messages. */
-const MOST_TRACE = 20_000;
+const MAX_TRACE_LENGTH = 20_000;
 
 /** Formats the `trace` field of a status: the stack traces of the error and its causes. */
 export function traceOf(error: Error): string {
   const own = error.stack ?? `${error.name}: ${error.message}`;
   const whole = error.cause instanceof Error ? `${own}\nCaused by: ${traceOf(error.cause)}` : own;
-  return whole.slice(0, MOST_TRACE);
+  return whole.slice(0, MAX_TRACE_LENGTH);
 }
 
 /** Returns the error and its causes with their text rewritten by `reword`. */

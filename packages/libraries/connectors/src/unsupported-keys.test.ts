@@ -6,7 +6,7 @@ import { formatOf } from './objects/s3-keys.js';
 function isAccepted(connector: string, name: string, value: string, others: ConnectorConfig = {}): boolean {
   const { config: keys = [], unsupportedKeys = [] } = connectors[`${connector}Connector`] ?? {};
   const config = { ...others, [name]: value };
-  const key = keys.find((one) => one.name === name);
+  const key = keys.find((key) => key.name === name);
   if (key !== undefined) return key.validate?.(value, config) === undefined;
   const isNamed = (pattern: string) => new RegExp(`^${pattern.replaceAll('.', '\\.').replace('*', '.*')}$`).test(name);
   const group = unsupportedKeys.find(({ names }) => names.some(isNamed));

@@ -14,8 +14,8 @@ type Condition = (value: string, config: ConnectorConfig) => boolean;
 
 /** `names` is a space-separated list. A value is accepted if it matches the pattern or meets the condition. */
 function reject(names: string, remedy: string, ...exceptions: readonly (RegExp | Condition)[]): UnsupportedKeys {
-  const harmless = exceptions.find((one) => one instanceof RegExp);
-  const isHarmlessWith = exceptions.find((one) => typeof one === 'function');
+  const harmless = exceptions.find((exception) => exception instanceof RegExp);
+  const isHarmlessWith = exceptions.find((exception) => typeof exception === 'function');
   return { names: names.split(' '), remedy, ...(harmless && { harmless }), ...(isHarmlessWith && { isHarmlessWith }) };
 }
 

@@ -30,7 +30,7 @@ export function parseSchema(type: SchemaType, source: SchemaSource, isNew = true
     return language.parse(source, isNew);
   } catch (error) {
     // A text with thousands of nesting levels overflows the stack, and is also reported as invalid.
-    const why = error instanceof Error ? error.message : String(error);
-    throw registryError('invalidSchema', `Invalid ${type} schema: ${why}`);
+    const reason = error instanceof Error ? error.message : String(error);
+    throw registryError('invalidSchema', `Invalid ${type} schema: ${reason}`);
   }
 }

@@ -75,7 +75,7 @@ export class MockProcessorContext<KOut, VOut> implements ProcessorContext<KOut, 
   /** Returns the forwarded records in order. With a name, returns only those that this child would receive. */
   forwarded(childName?: string): readonly CapturedForward<KOut, VOut>[] {
     return this.#forwards.filter(
-      (one) => childName === undefined || one.childName === undefined || one.childName === childName,
+      (forward) => childName === undefined || forward.childName === undefined || forward.childName === childName,
     );
   }
 

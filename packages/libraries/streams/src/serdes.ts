@@ -166,17 +166,17 @@ function windowed<K>(
   inner: Serde<K>,
   tail: number,
   make: (inner: Serde<K>) => Serde<Windowed<K>>,
-  made: Serde<Windowed<K>>,
+  windowedSerde: Serde<Windowed<K>>,
 ): Serde<Windowed<K>> {
   const known = defaults.get(inner);
-  if (known === undefined) return made;
+  if (known === undefined) return windowedSerde;
   const former = (bytes: Buffer) => {
     const at = split(bytes, tail);
     const key = known.former(bytes.subarray(0, at));
     return key && Buffer.concat([key, bytes.subarray(at)]);
   };
-  defaults.set(made, { outside: make(known.outside as Serde<K>), former });
-  return made;
+  defaults.set(windowedSerde, { outside: make(known.outside as Serde<K>), former });
+  return windowedSerde;
 }
 
 function split(value: Buffer, tail: number): number {

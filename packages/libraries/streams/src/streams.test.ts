@@ -318,7 +318,7 @@ test('iterates over stores in reverse order', async () => {
   grouped.windowedBy(SessionWindows.ofInactivityGapWithNoGrace(10)).count({ name: 'sessions', retentionMs: 1_000 });
   const driver = new TopologyTestDriver(builder.build());
   const input = driver.createInputTopic('in');
-  for (const [at, key] of ['a', 'b', 'c', 'a'].entries()) input.pipeInput(key, 'v', at * 20);
+  for (const [index, key] of ['a', 'b', 'c', 'a'].entries()) input.pipeInput(key, 'v', index * 20);
   const counts = driver.getKeyValueStore<string, number>('counts');
   const keysOf = async (entries: AsyncIterable<[string, number]>) => (await listOf(entries)).map(([key]) => key);
   expect(await keysOf(counts.reverseRange('a', 'b'))).toEqual(['b', 'a']);
@@ -490,8 +490,8 @@ test('a cached table emits only the latest update of each key at the next commit
     const early = out.readKeyValuesToList();
     const stored = driver.getKeyValueStore<string, number>('counts').get('a');
     driver.commit();
-    const ofCount = driver.createOutputTopic('of-count', long).readKeyValuesToMap();
-    return { early, late: out.readKeyValuesToList(), stored, ofCount: Object.fromEntries(ofCount) };
+    const countRecords = driver.createOutputTopic('of-count', long).readKeyValuesToMap();
+    return { early, late: out.readKeyValuesToList(), stored, ofCount: Object.fromEntries(countRecords) };
   };
   const newest = [
     ['b', 1],

@@ -140,9 +140,9 @@ export class TopologyTestDriver {
   }
 
   #outputOf(topic: string): OutputRecord[] {
-    const made = this.#outputs.get(topic) ?? [];
-    this.#outputs.set(topic, made);
-    return made;
+    const created = this.#outputs.get(topic) ?? [];
+    this.#outputs.set(topic, created);
+    return created;
   }
 }
 

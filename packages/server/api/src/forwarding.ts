@@ -52,8 +52,12 @@ export async function callBroker<S extends ServiceDefinition, Res>(
 
 /** Returns call options with the request's timeout, capped by the caller's deadline. */
 export function timed({ timeoutMs }: { readonly timeoutMs: number }, context: CallContext): ControllerCallOptions {
-  const asked = timeoutMs > 0 ? timeoutMs : DEFAULT_TIMEOUT_MS;
-  return { timeoutMs: Math.min(asked, context.timeoutMs ?? asked), signal: context.signal, onBehalfOf: context.caller };
+  const requested = timeoutMs > 0 ? timeoutMs : DEFAULT_TIMEOUT_MS;
+  return {
+    timeoutMs: Math.min(requested, context.timeoutMs ?? requested),
+    signal: context.signal,
+    onBehalfOf: context.caller,
+  };
 }
 
 /** Like `timed`, for requests that have no timeout field. */

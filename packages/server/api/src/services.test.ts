@@ -31,12 +31,12 @@ function metadata(
   return network.connector.channel('node:1').client(v1.MetadataServiceDefinition);
 }
 
-const ask = (change: Partial<v1.GetMetadataRequest>) => v1.GetMetadataRequest.create(change);
+const metadataRequest = (change: Partial<v1.GetMetadataRequest>) => v1.GetMetadataRequest.create(change);
 
 describe('metadata', () => {
   test('returns metadata for all topics, for selected topics, or for brokers only', async () => {
     const client = metadata();
-    const all = await client.getMetadata(ask({}));
+    const all = await client.getMetadata(metadataRequest({}));
     expect(all).toMatchObject({ clusterId: 'cluster', controllerId: 1, metadataOffset: source.image.offset });
     expect(all.topics.map(({ name, partitions }) => [name, partitions.length])).toEqual([
       ['a', 1],
@@ -47,13 +47,13 @@ describe('metadata', () => {
       [2, true],
     ]);
 
-    const some = await client.getMetadata(ask({ topics: ['b', 'nothing', '..', 'b'] }));
+    const some = await client.getMetadata(metadataRequest({ topics: ['b', 'nothing', '..', 'b'] }));
     expect(some.topics.map(({ name, error }) => [name, error?.code ?? 0])).toEqual([
       ['b', 0],
       ['nothing', ErrorCode.UNKNOWN_TOPIC_OR_PARTITION],
       ['..', ErrorCode.INVALID_TOPIC_EXCEPTION],
     ]);
-    expect((await client.getMetadata(ask({ brokersOnly: true, topics: ['b'] }))).topics).toEqual([]);
+    expect((await client.getMetadata(metadataRequest({ brokersOnly: true, topics: ['b'] }))).topics).toEqual([]);
   });
 
   test('describes the cluster', async () => {
@@ -66,24 +66,26 @@ describe('metadata', () => {
   });
 
   test('auto-creates a requested topic, and responds once this node has its metadata', async () => {
-    const asked: string[][] = [];
+    const requested: string[][] = [];
     const client = metadata(async ({ names }) => {
-      asked.push(names);
-      const refused = { code: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, message: 'not allowed', currentLeader: undefined };
+      requested.push(names);
+      const rejected = { code: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, message: 'not allowed', currentLeader: undefined };
       const result = { topicId: '', partitions: 1, replicationFactor: 1 };
-      const results = names.map((name) => ({ ...result, name, error: name === 'no' ? refused : undefined }));
+      const results = names.map((name) => ({ ...result, name, error: name === 'no' ? rejected : undefined }));
       return { results, metadataOffset: source.image.offset + 2 };
     });
-    const answer = client.getMetadata(ask({ topics: ['a', 'new', 'no', '/'], allowAutoTopicCreation: true }));
-    let isAnswered = false;
-    answer.then(
-      () => (isAnswered = true),
+    const response = client.getMetadata(
+      metadataRequest({ topics: ['a', 'new', 'no', '/'], allowAutoTopicCreation: true }),
+    );
+    let hasResponded = false;
+    response.then(
+      () => (hasResponded = true),
       () => {},
     );
     await network.settle();
-    expect([asked, isAnswered]).toEqual([[['new', 'no']], false]);
+    expect([requested, hasResponded]).toEqual([[['new', 'no']], false]);
     source.write(...topic('new', 1));
-    expect((await answer).topics).toMatchObject([
+    expect((await response).topics).toMatchObject([
       { name: 'a', error: undefined },
       { name: 'new', partitions: [{ leader: 1 }], error: undefined },
       { name: 'no', error: { code: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, message: 'not allowed' } },
@@ -93,17 +95,21 @@ describe('metadata', () => {
 
   test('reports why a topic could not be auto-created', async () => {
     const client = metadata(() => Promise.reject(new BarnabasError('NOT_CONTROLLER', 'no controller leads')));
-    const { topics } = await client.getMetadata(ask({ topics: ['a', 'new'], allowAutoTopicCreation: true }));
+    const { topics } = await client.getMetadata(
+      metadataRequest({ topics: ['a', 'new'], allowAutoTopicCreation: true }),
+    );
     expect(topics.map(({ error }) => error?.code ?? 0)).toEqual([0, ErrorCode.NOT_CONTROLLER]);
   });
 
   test('rejects a metadata request for too many topics, or on a node without metadata', async () => {
     const client = metadata();
     const topics = Array.from({ length: 10_001 }, (_, index) => `t${index}`);
-    await expect(client.getMetadata(ask({ topics }))).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
+    await expect(client.getMetadata(metadataRequest({ topics }))).rejects.toMatchObject({
+      errorName: 'INVALID_REQUEST',
+    });
     source.image = new ScriptedSource().image;
     const notYet = { errorName: 'BROKER_NOT_AVAILABLE', retriable: true };
-    await expect(client.getMetadata(ask({}))).rejects.toMatchObject(notYet);
+    await expect(client.getMetadata(metadataRequest({}))).rejects.toMatchObject(notYet);
     await expect(client.describeCluster({})).rejects.toMatchObject(notYet);
     const watch = client.watchMetadata({ topics: [] });
     const closed = new Promise((resolve) => watch.handle({ onMessage() {}, onClose: resolve }));
@@ -137,31 +143,31 @@ describe('administration', () => {
         createTopics: async () => ({ results: [], metadataOffset: source.image.offset + 2 }),
       },
     });
-    const answer = client.createTopics(v1.CreateTopicsRequest.create({}));
-    let isAnswered = false;
-    answer.then(
-      () => (isAnswered = true),
+    const response = client.createTopics(v1.CreateTopicsRequest.create({}));
+    let hasResponded = false;
+    response.then(
+      () => (hasResponded = true),
       () => {},
     );
     await network.settle();
-    expect(isAnswered).toBe(false);
+    expect(hasResponded).toBe(false);
     source.write(...topic('new', 1));
-    await answer;
+    await response;
   });
 
   test("passes the caller's timeout on to the controller", async () => {
-    const asked: (number | undefined)[] = [];
+    const requested: (number | undefined)[] = [];
     const deleteTopics = async (_request: v1.DeleteTopicsRequest, options?: { timeoutMs?: number }) => {
-      asked.push(options?.timeoutMs);
+      requested.push(options?.timeoutMs);
       return { results: [], metadataOffset: 0 };
     };
     const client = admin('node:1', { controller: { ...noController, deleteTopics } });
     await client.deleteTopics({ names: [], timeoutMs: 70 });
     await client.deleteTopics({ names: [], timeoutMs: 0 });
     await client.deleteTopics({ names: [], timeoutMs: 90_000 }, { timeoutMs: 100 });
-    expect(asked[0]).toBe(70);
-    expect(asked[1]).toBeLessThanOrEqual(30_000);
-    expect(asked[2]).toBeLessThanOrEqual(100);
+    expect(requested[0]).toBe(70);
+    expect(requested[1]).toBeLessThanOrEqual(30_000);
+    expect(requested[2]).toBeLessThanOrEqual(100);
   });
 
   test('a gateway fetches static broker settings from an available broker', async () => {
@@ -171,8 +177,8 @@ describe('administration', () => {
     expect(results[0]?.entries).toMatchObject([
       { key: 'retention.ms', value: '5', source: ConfigSource.STATIC_BROKER_CONFIG },
     ]);
-    const one = await gateway.describeConfigs(describing(ConfigResourceType.BROKER, '1', 'log.retention.ms'));
-    expect(one.results[0]?.entries).toMatchObject([{ value: '5', source: ConfigSource.STATIC_BROKER_CONFIG }]);
+    const response = await gateway.describeConfigs(describing(ConfigResourceType.BROKER, '1', 'log.retention.ms'));
+    expect(response.results[0]?.entries).toMatchObject([{ value: '5', source: ConfigSource.STATIC_BROKER_CONFIG }]);
   });
 
   test('reads the cluster-wide broker defaults from the metadata log', async () => {
@@ -260,22 +266,22 @@ describe('forwarding to the controller', () => {
   ] as const)(
     'returns the controller’s response to %s after this node has applied the change',
     async (method, message) => {
-      const asked: unknown[] = [];
+      const requested: unknown[] = [];
       const change = async (given: unknown, options?: { timeoutMs?: number }) => {
-        asked.push(given, options?.timeoutMs);
+        requested.push(given, options?.timeoutMs);
         return { results: [], stuck: [], remainingPartitions: 0, metadataOffset: source.image.offset + 2 };
       };
       const client = admin('node:1', { controller: { ...noController, [method]: change } });
-      const answer = (client[method] as (given: unknown) => Promise<unknown>)(message);
-      let isAnswered = false;
-      answer.then(
-        () => (isAnswered = true),
+      const response = (client[method] as (given: unknown) => Promise<unknown>)(message);
+      let hasResponded = false;
+      response.then(
+        () => (hasResponded = true),
         () => {},
       );
       await network.settle();
-      expect([asked, isAnswered]).toEqual([[message, 70], false]);
+      expect([requested, hasResponded]).toEqual([[message, 70], false]);
       source.write(...topic('new', 1));
-      await answer;
+      await response;
     },
   );
 
@@ -287,14 +293,14 @@ describe('forwarding to the controller', () => {
     ['describeQuorum', {}, 30_000],
     ['describeFeatures', {}, 30_000],
   ] as const)('returns the controller’s response to %s immediately', async (method, message, limitMs) => {
-    const asked: unknown[] = [];
-    const answer = async (given: unknown, options?: { timeoutMs?: number }) => {
-      asked.push(given, options?.timeoutMs);
+    const requested: unknown[] = [];
+    const response = async (given: unknown, options?: { timeoutMs?: number }) => {
+      requested.push(given, options?.timeoutMs);
       return {};
     };
-    const client = admin('node:1', { controller: { ...noController, [method]: answer } });
+    const client = admin('node:1', { controller: { ...noController, [method]: response } });
     await (client[method] as (given: unknown) => Promise<unknown>)(message);
-    expect(asked).toEqual([message, limitMs]);
+    expect(requested).toEqual([message, limitMs]);
   });
 });
 

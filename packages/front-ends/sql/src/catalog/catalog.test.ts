@@ -22,20 +22,24 @@ const settings = {
 const PRICES = { name: 'Prices', columns: [column('day', true), column('price'), column('Shop', true)], isKeyed: true };
 // The key of a stream is not unique.
 const ORDERS = { name: 'orders', columns: [column('id', true)], isKeyed: false };
-const who = { user: 'ann', database: 'any', version: '' };
+const session = { user: 'ann', database: 'any', version: '' };
 
-async function ask(text: string, given: readonly unknown[] = [], tables = [PRICES, ORDERS]): Promise<readonly Row[]> {
+async function runQuery(
+  text: string,
+  given: readonly unknown[] = [],
+  tables = [PRICES, ORDERS],
+): Promise<readonly Row[]> {
   const parameters = given.map((value) => ({ value, type: { kind: 'NULL' as const } }));
   try {
     const [parsed] = parseStatements(text, parameters);
     if (parsed?.statement.kind !== 'select') throw new Error('no query');
-    const catalog = new Catalog({ tables, ...who, settings: settings.all });
+    const catalog = new Catalog({ tables, ...session, settings: settings.all });
     const query = new FiniteQuery(parsed.statement.select, {
       catalog: () => undefined,
       schemas: undefined,
       maxBytes: 5_000_000,
       naming: 'postgres',
-      connection: { ...who, settings, catalog, nowMs: 0 },
+      connection: { ...session, settings, catalog, nowMs: 0 },
       records: () => {
         throw new Error('this asks topics');
       },
@@ -54,25 +58,25 @@ test('exposes the primary key of a table through its index, as drivers expect', 
         information_schema._pg_expandarray(i.indkey) AS pair
       FROM pg_catalog.pg_index i JOIN pg_catalog.pg_class c ON c.oid = i.indexrelid WHERE i.indisprimary) k
     JOIN pg_catalog.pg_attribute a ON a.attrelid = k.indrelid WHERE a.attnum = (k.pair).x ORDER BY 2`;
-  expect(await ask(byIndex)).toEqual([
+  expect(await runQuery(byIndex)).toEqual([
     ['day', 1, 'Prices_pkey'],
     ['Shop', 2, 'Prices_pkey'],
   ]);
   const byConstraint = `SELECT conname, unnest(conkey) AS number, generate_subscripts(conkey, 1) AS place
     FROM pg_constraint WHERE contype = 'p' AND conrelid = 'public."Prices"'::regclass`;
-  expect(await ask(byConstraint)).toEqual([
+  expect(await runQuery(byConstraint)).toEqual([
     ['Prices_pkey', 1, 1],
     ['Prices_pkey', 3, 2],
   ]);
   const standard = `SELECT k.column_name FROM information_schema.table_constraints t
     JOIN information_schema.key_column_usage k ON k.constraint_name = t.constraint_name
     WHERE t.constraint_type = 'PRIMARY KEY' ORDER BY k.ordinal_position`;
-  expect(await ask(standard)).toEqual([['day'], ['Shop']]);
-  expect(await ask('SELECT pg_get_indexdef(indexrelid), pg_get_indexdef(indexrelid, 2, true) FROM pg_index')).toEqual([
-    ['CREATE UNIQUE INDEX "Prices_pkey" ON public."Prices" USING btree (day, "Shop")', '"Shop"'],
-  ]);
+  expect(await runQuery(standard)).toEqual([['day'], ['Shop']]);
   expect(
-    await ask("SELECT relname, relkind, relhasindex FROM pg_class WHERE relkind IN ('r', 'i') ORDER BY 1"),
+    await runQuery('SELECT pg_get_indexdef(indexrelid), pg_get_indexdef(indexrelid, 2, true) FROM pg_index'),
+  ).toEqual([['CREATE UNIQUE INDEX "Prices_pkey" ON public."Prices" USING btree (day, "Shop")', '"Shop"']]);
+  expect(
+    await runQuery("SELECT relname, relkind, relhasindex FROM pg_class WHERE relkind IN ('r', 'i') ORDER BY 1"),
   ).toEqual([
     ['Prices', 'r', true],
     ['Prices_pkey', 'i', false],
@@ -82,13 +86,15 @@ test('exposes the primary key of a table through its index, as drivers expect', 
 
 test('quotes identifiers where necessary, and parses them back', async () => {
   expect(
-    await ask(`SELECT quote_ident('web-logs'), format('%I.%s', 'A', 'b'), (parse_ident('public."A.b"'))[2]`),
+    await runQuery(`SELECT quote_ident('web-logs'), format('%I.%s', 'A', 'b'), (parse_ident('public."A.b"'))[2]`),
   ).toEqual([['"web-logs"', '"A".b', 'A.b']]);
-  expect(await ask(`SELECT trim(BOTH '"' FROM '"a"'), trim('  b '), btrim('xcx', 'x')`)).toEqual([['a', 'b', 'c']]);
+  expect(await runQuery(`SELECT trim(BOTH '"' FROM '"a"'), trim('  b '), btrim('xcx', 'x')`)).toEqual([
+    ['a', 'b', 'c'],
+  ]);
   const inPath = `SELECT table_name FROM information_schema.tables WHERE table_schema IN (
     SELECT s[i] FROM generate_series(1, array_upper(string_to_array(current_setting('search_path'), ','), 1)) AS i,
       string_to_array(current_setting('search_path'), ',') s) ORDER BY 1`;
-  expect(await ask(inPath)).toEqual([['Prices'], ['orders']]);
+  expect(await runQuery(inPath)).toEqual([['Prices'], ['orders']]);
 });
 
 test('supports correlated and recursive WITH queries', async () => {
@@ -97,42 +103,42 @@ test('supports correlated and recursive WITH queries', async () => {
         UNION ALL SELECT b.typelem, up.depth + 1 FROM pg_type b, up WHERE up.oid = b.oid AND b.typelem <> 0)
       SELECT oid::regtype::text FROM up ORDER BY depth DESC LIMIT 1) AS element
     FROM pg_type t WHERE t.oid = ANY ($1::oid[]) ORDER BY 1`;
-  expect(await ask(types, ['{1016,1009}'])).toEqual([
+  expect(await runQuery(types, ['{1016,1009}'])).toEqual([
     ['_int8', 'bigint'],
     ['_text', 'text'],
   ]);
 });
 
 test('exposes settings and keywords as catalog tables', async () => {
-  expect(await ask("SELECT setting FROM pg_settings WHERE name = 'TimeZone' AND source <> 'default'")).toEqual([
+  expect(await runQuery("SELECT setting FROM pg_settings WHERE name = 'TimeZone' AND source <> 'default'")).toEqual([
     ['UTC'],
   ]);
-  expect(await ask("SELECT count(*) FROM pg_catalog.pg_get_keywords() WHERE word <> ALL ('{emit}'::text[])")).toEqual([
-    [5],
-  ]);
+  expect(
+    await runQuery("SELECT count(*) FROM pg_catalog.pg_get_keywords() WHERE word <> ALL ('{emit}'::text[])"),
+  ).toEqual([[5]]);
 });
 
 test('treats a date as a whole day, and infers the unit of a numeric timestamp from its magnitude', async () => {
   const day = Date.UTC(2024, 0, 31);
   expect(
-    await ask("SELECT '2024-01-31 10:00'::date, '2024-01-31 10:00'::timestamp::date, now()::date = current_date"),
+    await runQuery("SELECT '2024-01-31 10:00'::date, '2024-01-31 10:00'::timestamp::date, now()::date = current_date"),
   ).toEqual([[day, day, true]]);
-  expect(await ask('SELECT 1706659200::timestamp, 1706659200000::timestamp')).toEqual([[day, day]]);
+  expect(await runQuery('SELECT 1706659200::timestamp, 1706659200000::timestamp')).toEqual([[day, day]]);
 });
 
 test('evaluates constants the same way with and without FROM, at full precision', async () => {
-  expect(await ask('SELECT 7.0/2, 7/2, greatest(1, NULL, 3), round(2.345, 2), round(-2.5), 9007199254740993')).toEqual([
-    [3.5, 3, 3, 2.35, -3, 9007199254740993n],
-  ]);
-  expect(await ask("SELECT 9007199254740993 + 1, -9007199254740993, '9007199254740993'::bigint * 2")).toEqual([
+  expect(
+    await runQuery('SELECT 7.0/2, 7/2, greatest(1, NULL, 3), round(2.345, 2), round(-2.5), 9007199254740993'),
+  ).toEqual([[3.5, 3, 3, 2.35, -3, 9007199254740993n]]);
+  expect(await runQuery("SELECT 9007199254740993 + 1, -9007199254740993, '9007199254740993'::bigint * 2")).toEqual([
     [9007199254740994n, -9007199254740993n, 18014398509481986n],
   ]);
-  expect(await ask('SELECT 9007199254740993 = 9007199254740992, 9007199254740993 > 9007199254740992')).toEqual([
+  expect(await runQuery('SELECT 9007199254740993 = 9007199254740992, 9007199254740993 > 9007199254740992')).toEqual([
     [false, true],
   ]);
-  expect(await ask('SELECT DISTINCT 9007199254740993')).toEqual([[9007199254740993n]]);
+  expect(await runQuery('SELECT DISTINCT 9007199254740993')).toEqual([[9007199254740993n]]);
   // An undefined result is NULL, as it is with FROM.
-  expect(await ask('SELECT 9223372036854775807 + 1, 1 / 0')).toEqual([[null, null]]);
+  expect(await runQuery('SELECT 9223372036854775807 + 1, 1 / 0')).toEqual([[null, null]]);
 });
 
 const CLICKS = [
@@ -148,19 +154,19 @@ const WORDS = (
 
 test('runs a random token sequence or rejects it with a BarnabasError', async () => {
   const random = new SeededRandom(5);
-  let asked = 0;
+  let requested = 0;
   for (let round = 0; round < runs(2_000); round++) {
     const text = Array.from({ length: random.below(16) }, () => WORDS[random.below(WORDS.length)]).join(' ');
-    await ask(`SELECT ${text}`, [], CLICKS).then(
-      () => (asked += 1),
+    await runQuery(`SELECT ${text}`, [], CLICKS).then(
+      () => (requested += 1),
       (error: unknown) => expect(error).toBeInstanceOf(BarnabasError),
     );
   }
-  expect(asked).toBeGreaterThan(runs(5, 0));
+  expect(requested).toBeGreaterThan(runs(5, 0));
 });
 
 test('a catalog query cannot monopolize the process', async () => {
-  const many = Array.from({ length: 12 }, (_, at) => `pg_type t${at}`).join(', ');
+  const many = Array.from({ length: 12 }, (_, index) => `pg_type t${index}`).join(', ');
   const slow = [
     `SELECT count(*) FROM ${many}`,
     "SELECT repeat FROM (SELECT 'aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa' AS repeat) x WHERE repeat ~ '(?=a)(a+)+$'",
@@ -168,7 +174,7 @@ test('a catalog query cannot monopolize the process', async () => {
     'SELECT count(*) FROM generate_series(1, 1000000000)',
     `SELECT ${'('.repeat(5_000)}1${')'.repeat(5_000)}`,
   ];
-  for (const text of slow) await expect(ask(text)).rejects.toBeInstanceOf(BarnabasError);
+  for (const text of slow) await expect(runQuery(text)).rejects.toBeInstanceOf(BarnabasError);
 });
 
 test('joins, groups and subqueries return the same results as PostgreSQL', async () => {
@@ -203,5 +209,6 @@ test('joins, groups and subqueries return the same results as PostgreSQL', async
     'SELECT n.nspname FROM pg_namespace n WHERE NOT EXISTS (SELECT 1 FROM pg_class WHERE relnamespace = n.oid) ORDER BY 1':
       [['information_schema'], ['pg_catalog']],
   };
-  for (const [text, rows] of Object.entries(results)) expect([text, await ask(text, [], CLICKS)]).toEqual([text, rows]);
+  for (const [text, rows] of Object.entries(results))
+    expect([text, await runQuery(text, [], CLICKS)]).toEqual([text, rows]);
 });

@@ -56,7 +56,7 @@ export interface CatalogParts {
 }
 
 /** A name that no topic can have. */
-const ofKey = (table: string): string => `${table}\0`;
+const keyNameOf = (table: string): string => `${table}\0`;
 
 export class Catalog {
   readonly tables: readonly CatalogTable[];
@@ -73,11 +73,11 @@ export class Catalog {
     this.isAsked = parts.isAsked ?? true;
     ({ tables: this.tables, user: this.user, database: this.database, settings: this.settings } = parts);
     const keyed = this.tables.filter(({ isKeyed, columns }) => isKeyed === true && columns.some(({ isKey }) => isKey));
-    this.oids = oidsOf([...this.tables.map(({ name }) => name), ...keyed.map(({ name }) => ofKey(name))]);
+    this.oids = oidsOf([...this.tables.map(({ name }) => name), ...keyed.map(({ name }) => keyNameOf(name))]);
     this.keys = keyed.map(({ name, columns }) => {
-      const places = columns.flatMap(({ isKey }, at) => (isKey ? [at + 1] : []));
+      const places = columns.flatMap(({ isKey }, index) => (isKey ? [index + 1] : []));
       return {
-        oid: this.oids.get(ofKey(name)) ?? 0,
+        oid: this.oids.get(keyNameOf(name)) ?? 0,
         name: `${name}_pkey`,
         table: name,
         places,
@@ -87,7 +87,7 @@ export class Catalog {
   }
 
   keyOf(oid: number): PrimaryKey | undefined {
-    return this.keys.find((one) => one.oid === oid);
+    return this.keys.find((key) => key.oid === oid);
   }
 
   /** `clicks`, `public.clicks` or `"Clicks"`. */

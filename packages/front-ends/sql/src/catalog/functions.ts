@@ -122,8 +122,8 @@ const FUNCTIONS: ReadonlyMap<string, ConnectionFunction> = new Map(
     PARSE_IDENT: {
       type: listOf(VARCHAR),
       call: ([value]) =>
-        (String(value).match(/"(?:[^"]|"")*"|[^.]+/g) ?? []).map((one) =>
-          one.startsWith('"') ? one.slice(1, -1).replaceAll('""', '"') : one.toLowerCase(),
+        (String(value).match(/"(?:[^"]|"")*"|[^.]+/g) ?? []).map((item) =>
+          item.startsWith('"') ? item.slice(1, -1).replaceAll('""', '"') : item.toLowerCase(),
         ),
     },
     QUOTE_LITERAL: text(([value]) => `'${String(value).replaceAll("'", "''")}'`),

@@ -3,7 +3,7 @@ import { SqlError } from '../errors.js';
 import type { Column, Row } from '../expressions/scope.js';
 import { ListedRows } from '../rows/rows.js';
 import type { Connection } from './connection.js';
-import { isPlace, placeOf, storedTable } from './tables.js';
+import { isQualifiedMatch, schemaOfTable, storedTable } from './tables.js';
 
 export class StoredRows extends ListedRows {
   constructor(
@@ -23,7 +23,7 @@ export function systemRows(
   at: number,
   connection: Connection | undefined,
 ): StoredRows | undefined {
-  const place = placeOf(schema, name.toLowerCase());
+  const place = schemaOfTable(schema, name.toLowerCase());
   if (place === undefined || connection === undefined) return undefined;
   const table = storedTable(place, connection.catalog);
   if (table !== undefined) {
@@ -33,6 +33,6 @@ export function systemRows(
       false,
     );
   }
-  if (!isPlace(place)) throw new SqlError(`table ${place} does not exist`, at, 'relation');
+  if (!isQualifiedMatch(place)) throw new SqlError(`table ${place} does not exist`, at, 'relation');
   return new StoredRows([], [], true);
 }

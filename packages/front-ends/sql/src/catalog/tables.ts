@@ -38,13 +38,13 @@ const CATEGORIES: Readonly<Record<string, string>> = {
   date: 'D',
 };
 
-type Maker = (catalog: Catalog) => Iterable<Readonly<Record<string, unknown>>>;
+type RowFactory = (catalog: Catalog) => Iterable<Readonly<Record<string, unknown>>>;
 interface Definition {
   readonly columns: Readonly<Record<string, SqlType>>;
-  readonly rows: Maker;
+  readonly rows: RowFactory;
 }
 
-const define = (columns: Definition['columns'], rows: Maker): Definition => ({ columns, rows });
+const define = (columns: Definition['columns'], rows: RowFactory): Definition => ({ columns, rows });
 
 const TABLES: Readonly<Record<string, Definition>> = {
   'pg_catalog.pg_namespace': define({ oid: OID, nspname: NAME, nspowner: OID, nspacl: arrayOf(TEXT) }, () => [
@@ -274,7 +274,7 @@ const TABLES: Readonly<Record<string, Definition>> = {
     },
     ({ tables, oids }) =>
       tables.flatMap(({ name, columns }) =>
-        columns.map(({ name: column, type: of, isKey }, at) => {
+        columns.map(({ name: column, type: of, isKey }, index) => {
           const type = numbersOf(of);
           return {
             attrelid: oids.get(name),
@@ -282,7 +282,7 @@ const TABLES: Readonly<Record<string, Definition>> = {
             atttypid: type.oid,
             attstattarget: -1,
             attlen: type.size,
-            attnum: at + 1,
+            attnum: index + 1,
             attndims: type.name.startsWith('_') ? 1 : 0,
             atttypmod: -1,
             attbyval: false,
@@ -514,7 +514,7 @@ const TABLES: Readonly<Record<string, Definition>> = {
     },
     ({ keys, database }) =>
       keys.flatMap(({ name, table, columns }) =>
-        columns.map((column, at) => ({
+        columns.map((column, index) => ({
           constraint_catalog: database,
           constraint_schema: 'public',
           constraint_name: name,
@@ -522,7 +522,7 @@ const TABLES: Readonly<Record<string, Definition>> = {
           table_schema: 'public',
           table_name: table,
           column_name: column,
-          ordinal_position: at + 1,
+          ordinal_position: index + 1,
         })),
       ),
   ),
@@ -549,14 +549,14 @@ const TABLES: Readonly<Record<string, Definition>> = {
     },
     ({ tables, database }) =>
       tables.flatMap(({ name: table, columns }) =>
-        columns.map(({ name, type: of, isKey }, at) => {
+        columns.map(({ name, type: of, isKey }, index) => {
           const type = numbersOf(of);
           return {
             table_catalog: database,
             table_schema: 'public',
             table_name: table,
             column_name: name,
-            ordinal_position: at + 1,
+            ordinal_position: index + 1,
             is_nullable: isKey ? 'NO' : 'YES',
             udt_catalog: database,
             data_type: type.name.startsWith('_') ? 'ARRAY' : shownName(type.name),
@@ -593,7 +593,7 @@ const EMPTY_INFORMATION = new Set(
  * Returns a system table's qualified name, or undefined if the name refers to a topic. Unqualified names are looked up
  * in pg_catalog.
  */
-export function placeOf(schema: string | undefined, name: string): string | undefined {
+export function schemaOfTable(schema: string | undefined, name: string): string | undefined {
   const place = `${schema ?? 'pg_catalog'}.${name}`;
   if (Object.hasOwn(TABLES, place)) return place;
   if (schema === 'information_schema') return place;
@@ -604,7 +604,7 @@ export function placeOf(schema: string | undefined, name: string): string | unde
 /** Whether a function returns one of the catalog's tables. */
 export const isTable = (name: string): boolean => Object.hasOwn(TABLES, `pg_catalog.${name.toLowerCase()}`);
 
-/** Returns the table for a name from `placeOf`. Undefined means that it is always empty and accepts any column name. */
+/** Returns the table for a name from `schemaOfTable`. Undefined means that it is always empty and accepts any column name. */
 export function storedTable(place: string, catalog: Catalog): StoredTable | undefined {
   const definition = TABLES[place];
   if (definition === undefined) return undefined;
@@ -614,7 +614,7 @@ export function storedTable(place: string, catalog: Catalog): StoredTable | unde
 }
 
 /** Whether a qualified name refers to a table that also exists in PostgreSQL. */
-export const isPlace = (place: string): boolean => {
+export const isQualifiedMatch = (place: string): boolean => {
   const [schema, name = ''] = place.split('.');
   return Object.hasOwn(TABLES, place) || (schema === 'pg_catalog' ? EMPTY : EMPTY_INFORMATION).has(name);
 };

@@ -40,7 +40,10 @@ export const SCALAR_TYPES: readonly PostgresTypeNumbers[] = [
 const arrayOf = ({ name, arrayOid }: PostgresTypeNumbers): PostgresTypeNumbers => type(`_${name}`, arrayOid, 0, -1);
 
 /** Every scalar type and its array type. */
-export const POSTGRES_TYPES: readonly PostgresTypeNumbers[] = SCALAR_TYPES.flatMap((one) => [one, arrayOf(one)]);
+export const POSTGRES_TYPES: readonly PostgresTypeNumbers[] = SCALAR_TYPES.flatMap((numbers) => [
+  numbers,
+  arrayOf(numbers),
+]);
 
 /** Display names, where they differ from the catalog names. */
 const SHOWN_NAMES: Readonly<Record<string, string>> = {
@@ -64,12 +67,12 @@ export const elementOf = (oid: number): PostgresTypeNumbers | undefined =>
 /** Looks up a name such as `int8`, `bigint` or `pg_catalog.int8`. */
 export function typeNamed(text: string): PostgresTypeNumbers | undefined {
   const name = text.toLowerCase().replace(/^pg_catalog\./, '');
-  return POSTGRES_TYPES.find((one) => one.name === (CATALOG_NAMES.get(name) ?? name));
+  return POSTGRES_TYPES.find((numbers) => numbers.name === (CATALOG_NAMES.get(name) ?? name));
 }
 
 /** Returns the name as FORMAT_TYPE displays it. */
 export function typeName(oid: number): string {
-  const found = POSTGRES_TYPES.find((one) => one.oid === oid);
+  const found = POSTGRES_TYPES.find((numbers) => numbers.oid === oid);
   if (found === undefined) return oid === 0 ? '-' : '???';
   const element = elementOf(oid);
   return element === undefined ? shownName(found.name) : `${typeName(element.oid)}[]`;

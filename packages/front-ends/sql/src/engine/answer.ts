@@ -19,6 +19,6 @@ export const message = (text: string, written?: number): Answer => ({
 /** Builds a result for display, with string and integer columns. */
 export function* tableOf(names: readonly string[], rows: readonly Row[]): Generator<Answer, void> {
   const type = (at: number) => (rows.length > 0 && rows.every((row) => typeof row[at] === 'number') ? BIGINT : VARCHAR);
-  yield { kind: 'columns', columns: names.map((name, at) => ({ name, type: type(at) })) };
+  yield { kind: 'columns', columns: names.map((name, index) => ({ name, type: type(index) })) };
   for (const row of rows) yield { kind: 'row', row, isGone: false };
 }

@@ -29,18 +29,18 @@ function changeOf(statement: Statement): readonly [action: string, name: string]
 export function audited(
   { statement }: ParsedStatement,
   caller: Caller,
-  answers: AsyncGenerator<Answer, void>,
+  responses: AsyncGenerator<Answer, void>,
 ): AsyncGenerator<Answer, void> {
   const change = changeOf(statement);
-  return change === undefined || caller.audit === undefined ? answers : reported(change, caller, answers);
+  return change === undefined || caller.audit === undefined ? responses : withAuditEvent(change, caller, responses);
 }
 
-async function* reported(
+async function* withAuditEvent(
   change: readonly [action: string, name: string],
   caller: Caller,
-  answers: AsyncGenerator<Answer, void>,
+  responses: AsyncGenerator<Answer, void>,
 ): AsyncGenerator<Answer, void> {
-  const first = await answers.next().catch((error: unknown) => {
+  const first = await responses.next().catch((error: unknown) => {
     const known = toCallerError(error, '');
     // The authorizer has recorded its own denials.
     const isRecorded =
@@ -52,5 +52,5 @@ async function* reported(
   caller.audit?.(...change);
   if (first.done === true) return;
   yield first.value;
-  yield* answers;
+  yield* responses;
 }

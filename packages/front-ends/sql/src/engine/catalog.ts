@@ -1,6 +1,6 @@
 /** Resolves the names in a query. */
 import { BarnabasError } from '@barnabas/protocol';
-import { placeOf } from '../catalog/tables.js';
+import { schemaOfTable } from '../catalog/tables.js';
 import { namedSources } from '../language/ast.js';
 import type { Query } from '../language/ast.js';
 import type { SchemaDecoder } from '../planning/formats.js';
@@ -30,12 +30,12 @@ export async function catalogOf(
     ),
   );
   for (const name of names) {
-    if (relations.has(keyOf(name)) || placeOf(undefined, keyOf(name)) !== undefined) continue;
+    if (relations.has(keyOf(name)) || schemaOfTable(undefined, keyOf(name)) !== undefined) continue;
     const [topic] = await caller.client
       .admin()
       .describeTopics([name])
       .catch((error: unknown) => {
-        if (error instanceof BarnabasError && NOT_THERE.has(error.errorName)) return [];
+        if (error instanceof BarnabasError && NOT_FOUND_ERRORS.has(error.errorName)) return [];
         throw error;
       });
     if (topic === undefined) continue;
@@ -55,7 +55,7 @@ export async function catalogOf(
   return (name) => relations.get(keyOf(name));
 }
 
-const NOT_THERE: ReadonlySet<BarnabasError['errorName']> = new Set([
+const NOT_FOUND_ERRORS: ReadonlySet<BarnabasError['errorName']> = new Set([
   'UNKNOWN_TOPIC_OR_PARTITION',
   'TOPIC_AUTHORIZATION_FAILED',
   'INVALID_TOPIC_EXCEPTION',

@@ -50,13 +50,13 @@ export function constantQuery(
         throw new Error('a constant query must not read a topic');
       },
     });
-    return { columns: query.columns, rows: () => told(query, text) };
+    return { columns: query.columns, rows: () => resultsOf(query, text) };
   } catch (error) {
     throw toCallerError(error, text);
   }
 }
 
-async function* told(query: FiniteQuery, text: string): AsyncGenerator<Row, void> {
+async function* resultsOf(query: FiniteQuery, text: string): AsyncGenerator<Row, void> {
   try {
     yield* query.rows();
   } catch (error) {

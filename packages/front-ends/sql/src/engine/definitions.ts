@@ -52,7 +52,7 @@ export interface Definition {
 /** The statement that would define the relation without a query. */
 export function statementOf({ name, kind, topic, columns, valueFormat, keyFormat }: Relation): string {
   const key = kind === 'TABLE' ? ' PRIMARY KEY' : ' KEY';
-  const list = columns.map((one) => `${quotedName(one.name)} ${typeText(one.type)}${one.isKey ? key : ''}`);
+  const list = columns.map((column) => `${quotedName(column.name)} ${typeText(column.type)}${column.isKey ? key : ''}`);
   return `CREATE ${kind} ${quotedName(name)} (${list.join(', ')}) WITH (topic='${topic}', format='${valueFormat}', key_format='${keyFormat}')`;
 }
 

@@ -39,7 +39,7 @@ import { runSelect } from './select.js';
 import type { StatementParts } from './statement-parts.js';
 import { SystemCatalog } from './system-catalog.js';
 import { topicRecords } from './topic-records.js';
-import { create, drop, insert, tellTypes } from './statements.js';
+import { create, drop, insert, inferParameterTypes } from './statements.js';
 
 export interface SqlEngineParts extends Omit<QueryRunnerParts, 'schemas'> {
   readonly router: ClusterRouter;
@@ -68,7 +68,7 @@ export interface ExecuteOptions {
 const WITH_ROWS: ReadonlySet<Statement['kind']> = new Set(['select', 'show', 'describe', 'explain']);
 const MAX_TEXT = 1_000_000;
 /** Retry interval if the topic cannot be read. */
-const LOOK_MS = 5_000;
+const CHECK_INTERVAL_MS = 5_000;
 const FOLLOW_MS = 20;
 /** How long a statement that stops a query waits for it. */
 const FORGET_MS = 5_000;
@@ -79,7 +79,7 @@ export class SqlEngine {
   readonly #runner: QueryRunner;
   readonly #system: SystemCatalog;
   readonly #lags: QueryLags;
-  #looking: Timer | undefined;
+  #checkTimer: Timer | undefined;
   #following: Timer | undefined;
   #stopListening: (() => void) | undefined;
 
@@ -96,11 +96,11 @@ export class SqlEngine {
   /** Starts tracking the persistent queries, once any node has created the topic. */
   start(): void {
     if (!this.#parts.runsQueries) return;
-    const look = (): void => {
+    const check = (): void => {
       this.#follow();
-      this.#looking = this.#parts.timers.after(LOOK_MS, look);
+      this.#checkTimer = this.#parts.timers.after(CHECK_INTERVAL_MS, check);
     };
-    look();
+    check();
     this.#stopListening = this.#parts.router.onChange(() => this.#followSoon());
   }
 
@@ -131,10 +131,10 @@ export class SqlEngine {
           'INVALID_REQUEST',
           'The SQL text contains no statement. Send a statement such as SHOW STREAMS.',
         );
-      for (const one of statements) {
-        yield* audited(one, caller, this.#run(one, caller, options));
-        yield* one.notices.map((notice) => message(notice));
-        if (isPersistent(one.statement) && options.connection?.settings.zone !== undefined)
+      for (const statement of statements) {
+        yield* audited(statement, caller, this.#run(statement, caller, options));
+        yield* statement.notices.map((notice) => message(notice));
+        if (isPersistent(statement.statement) && options.connection?.settings.zone !== undefined)
           yield message(
             'a persistent query runs in UTC, not in the time zone of the session; use AT TIME ZONE for another zone',
           );
@@ -162,16 +162,16 @@ export class SqlEngine {
     try {
       const [parsed] = parseStatements(text, parameters, this.#parts.nowMs(), connection?.settings.zone);
       if (parsed?.statement.kind === 'insert') {
-        tellTypes(parsed.statement, await this.#visible(caller));
+        inferParameterTypes(parsed.statement, await this.#visible(caller));
         return undefined;
       }
       if (parsed === undefined || !WITH_ROWS.has(parsed.statement.kind)) return undefined;
-      for await (const answer of this.#run(parsed, caller, {
+      for await (const response of this.#run(parsed, caller, {
         fromBeginning: false,
         parameters,
         ...(connection !== undefined && { connection }),
       })) {
-        if (answer.kind === 'columns') return answer.columns;
+        if (response.kind === 'columns') return response.columns;
       }
       return undefined;
     } catch (error) {
@@ -181,7 +181,7 @@ export class SqlEngine {
 
   /** Queries have `timeoutMs` to commit. Uncommitted records are read again. */
   async close(timeoutMs?: number): Promise<void> {
-    this.#looking?.cancel();
+    this.#checkTimer?.cancel();
     this.#following?.cancel();
     this.#stopListening?.();
     await Promise.all([this.#runner.close(timeoutMs), this.#state.close()]);
@@ -209,10 +209,10 @@ export class SqlEngine {
         const { maxQueryBytes: maxBytes, nowMs } = this.#parts;
         const { fromBeginning } = options;
         const info = options.connection ?? ownConnection(caller);
-        const asked = { query: statement.select, definitions, caller, schemas, info };
-        const connection = { ...info, catalog: await this.#system.read(asked), nowMs: nowMs() };
-        const ofPostgres = connection.catalog.isAsked ? 'catalog' : 'postgres';
-        const naming = options.connection === undefined ? 'unique' : ofPostgres;
+        const requested = { query: statement.select, definitions, caller, schemas, info };
+        const connection = { ...info, catalog: await this.#system.read(requested), nowMs: nowMs() };
+        const postgresNaming = connection.catalog.isAsked ? 'catalog' : 'postgres';
+        const naming = options.connection === undefined ? 'unique' : postgresNaming;
         // Measured first: a query that catches up during the SELECT has still left its result incomplete.
         const read = statement.select.emit === 'CHANGES' ? [] : namedSources(statement.select).map(({ name }) => name);
         const notices = await this.#lags.notices(read, definitions);
@@ -261,10 +261,10 @@ export class SqlEngine {
    */
   async #forget(before: Definition | undefined): Promise<void> {
     if (before?.query === undefined) return;
-    const isOver = await this.#state
+    const isFinished = await this.#state
       .read((state) => state.named(before.relation.name)?.query?.id !== before.query?.id)
       .catch(() => false);
-    if (!isOver) return;
+    if (!isFinished) return;
     const { timers } = this.#parts;
     await new Promise<void>((resolve) => {
       const timer = timers.after(FORGET_MS, resolve);
@@ -280,11 +280,11 @@ export class SqlEngine {
     const all = await this.#state.read((state) => state.all);
     if (all.length === 0) return all;
     const topics = new Set((await client.admin().listTopics({ internal: true })).map(({ name }) => name));
-    const isLegitimate = (one: Definition): boolean =>
-      one.into !== undefined ||
-      one.principal === principal ||
-      mayUseName(one, one.relation.name, one.relation.topic, this.#parts.ownership);
-    return all.filter((one) => topics.has(one.relation.topic) && isLegitimate(one));
+    const isLegitimate = (definition: Definition): boolean =>
+      definition.into !== undefined ||
+      definition.principal === principal ||
+      mayUseName(definition, definition.relation.name, definition.relation.topic, this.#parts.ownership);
+    return all.filter((definition) => topics.has(definition.relation.topic) && isLegitimate(definition));
   }
 
   async *#show(
@@ -299,14 +299,14 @@ export class SqlEngine {
       let steps: readonly string[];
       if (select.emit === 'CHANGES') {
         const builder = new StreamsBuilder();
-        plan(select, { builder, catalog, schemas, isKept: false }).output.foreach(() => undefined);
+        plan(select, { builder, catalog, schemas, isPersistent: false }).output.foreach(() => undefined);
         steps = builder.build().describe().toString().trimEnd().split('\n');
       } else {
         const { maxQueryBytes: maxBytes } = this.#parts;
         // Validates the query.
         const info = ownConnection(caller);
-        const asked = { query: select, definitions, caller, schemas, info };
-        const connection = { ...info, catalog: await this.#system.read(asked), nowMs: this.#parts.nowMs() };
+        const requested = { query: select, definitions, caller, schemas, info };
+        const connection = { ...info, catalog: await this.#system.read(requested), nowMs: this.#parts.nowMs() };
         void new FiniteQuery(select, {
           catalog,
           schemas,
@@ -345,7 +345,7 @@ export class SqlEngine {
     if (statement.what === 'FUNCTIONS') {
       const rows = [
         ...[...AGGREGATES, ...COLLECTED].map(({ name, text }) => [name, 'value', text]),
-        ...FUNCTIONS.map((one) => [one.name, one.parameters, one.text]),
+        ...FUNCTIONS.map((definition) => [definition.name, definition.parameters, definition.text]),
       ];
       yield* tableOf(['function', 'takes', 'gives'], rows);
       return;
@@ -364,14 +364,16 @@ export class SqlEngine {
       );
       return;
     }
-    const queries = definitions.filter((one) => one.query !== undefined && showsSources(one, definitions));
-    const lags = await Promise.all(queries.map((one) => this.#lags.of(one, definitions)));
-    const rows = queries.map((definition, at) => {
+    const queries = definitions.filter(
+      (definition) => definition.query !== undefined && showsSources(definition, definitions),
+    );
+    const lags = await Promise.all(queries.map((query) => this.#lags.of(query, definitions)));
+    const rows = queries.map((definition, index) => {
       const { state, skipped, problem } = this.#runner.stateOf(definition);
       return [
         definition.relation.name,
         state,
-        lags[at]?.records ?? null,
+        lags[index]?.records ?? null,
         skipped,
         problem ?? '',
         definition.query === undefined ? '' : textOfQuery(definition.query),

@@ -15,12 +15,12 @@ import { NOT_FOR_OLDER_NODES, keyOf, recordOf, statementOf } from './definitions
 import type { Definition, Definitions } from './definitions.js';
 import { assertMayUseName } from './ownership.js';
 import { WithProperties } from './properties.js';
-import { find, missing, mustBeAllowed, mustBeUnchanged, replicasOf } from './statement-parts.js';
+import { find, missing, assertAllowed, assertUnchanged, replicasOf } from './statement-parts.js';
 import type { Of, StatementParts } from './statement-parts.js';
 import { derivedSchema, register, versionFor } from './value-schemas.js';
 
 /** How long windows are retained after their last update. */
-const WINDOWS_KEPT_MS = 7 * 86_400_000;
+const WINDOW_RETENTION_MS = 7 * 86_400_000;
 
 /** Defines a stream or table that a query populates until it is dropped. */
 export async function queried(statement: Of<'create'>, parts: StatementParts): Promise<Definition> {
@@ -29,27 +29,27 @@ export async function queried(statement: Of<'create'>, parts: StatementParts): P
   const given = new WithProperties(properties);
   const planned = checked(select, parts);
   const topic = given.text('topic') ?? name;
-  await mustNotReadItself(planned, topic, parts, at);
-  const most = Math.max(...planned.sources.map(({ partitions }) => partitions));
-  const made = relationOf(planned, {
+  await assertNoCycle(planned, topic, parts, at);
+  const maxPartitions = Math.max(...planned.sources.map(({ partitions }) => partitions));
+  const created = relationOf(planned, {
     kind,
     name,
     topic,
     at,
-    partitions: given.count('partitions') ?? most,
+    partitions: given.count('partitions') ?? maxPartitions,
     valueFormat: given.oneOf('format', VALUE_FORMATS) ?? 'json',
     keyFormat: given.oneOf('key_format', KEY_FORMATS) ?? 'text',
   });
-  const timestamp = given.timestampOf(made.columns);
+  const timestamp = given.timestampOf(created.columns);
   const { client } = parts.caller;
-  const schema = made.valueFormat === 'schema' ? await derivedSchema(made, client, at) : undefined;
+  const schema = created.valueFormat === 'schema' ? await derivedSchema(created, client, at) : undefined;
   const partitions = await sinkTopic(
-    made,
+    created,
     given,
     parts.caller,
     selectsOf(select).some(({ window }) => window !== undefined),
   );
-  const schemaVersion = schema === undefined ? undefined : await register(made, schema, client);
+  const schemaVersion = schema === undefined ? undefined : await register(created, schema, client);
   const text = schema === undefined ? parts.text.slice(select.at - at) : parts.text;
   const query = {
     ...(kind === 'TABLE' ? { select: NOT_FOR_OLDER_NODES, batched: text } : { select: text }),
@@ -59,7 +59,7 @@ export async function queried(statement: Of<'create'>, parts: StatementParts): P
     reads: planned.sources.map((source) => keyOf(source.name)),
   } as const;
   return {
-    relation: { ...made, partitions, schemaVersion, timestamp },
+    relation: { ...created, partitions, schemaVersion, timestamp },
     statement: parts.text,
     ...creatorOf(parts.caller),
     query,
@@ -73,13 +73,13 @@ function checked(query: Query, parts: StatementParts): Planned {
   if (query.limit !== undefined || query.offset > 0)
     throw new SqlError('LIMIT and OFFSET are not supported in persistent queries', query.at);
   const catalog = (one: string): Relation | undefined => find(parts, one)?.relation;
-  const planned = plan(query, { builder: new StreamsBuilder(), catalog, schemas: parts.schemas, isKept: true });
+  const planned = plan(query, { builder: new StreamsBuilder(), catalog, schemas: parts.schemas, isPersistent: true });
   for (const { topic } of planned.sources) parts.caller.require('READ', topic);
   return planned;
 }
 
 /** A query that reads its own output would loop forever. */
-async function mustNotReadItself(
+async function assertNoCycle(
   { sources }: Planned,
   topic: string,
   { change }: StatementParts,
@@ -87,11 +87,11 @@ async function mustNotReadItself(
 ): Promise<void> {
   const read = await change((state) => {
     const topics = new Set(sources.map((source) => source.topic));
-    for (const one of topics) {
+    for (const topic of topics) {
       // A set's iterator also visits elements added during iteration.
       for (const { relation, query } of state.all) {
-        if (relation.topic !== one) continue;
-        for (const name of query?.reads ?? []) topics.add(state.relation(name)?.topic ?? one);
+        if (relation.topic !== topic) continue;
+        for (const name of query?.reads ?? []) topics.add(state.relation(name)?.topic ?? topic);
       }
     }
     return { records: [], answer: topics };
@@ -115,7 +115,7 @@ export async function insertSelect(statement: Of<'insert-select'>, parts: Statem
   const planned = checked(select, parts);
   caller.require('WRITE', target.topic);
   rowsOf(planned, target, statement);
-  await mustNotReadItself(planned, target.topic, parts, at);
+  await assertNoCycle(planned, target.topic, parts, at);
   const query = {
     select: parts.text,
     id: parts.newId(),
@@ -127,7 +127,7 @@ export async function insertSelect(statement: Of<'insert-select'>, parts: Statem
   const wanted = given.text('query_id');
   if (wanted !== undefined) assertMayUseName(creatorOf(caller), wanted, target.topic, parts.ownership);
   const name = await parts.change((state) => {
-    mustBeUnchanged([into, ...query.reads], parts, state);
+    assertUnchanged([into, ...query.reads], parts, state);
     const free = wanted ?? freeName(`insert_into_${keyOf(into)}`, state);
     if (state.named(free) !== undefined)
       throw new SqlError(`${free} already exists; set query_id to give the query another name`, at);
@@ -152,13 +152,13 @@ async function sinkTopic(
     kind === 'STREAM'
       ? {}
       : isWindowed
-        ? { 'cleanup.policy': 'compact,delete', 'retention.ms': String(WINDOWS_KEPT_MS) }
+        ? { 'cleanup.policy': 'compact,delete', 'retention.ms': String(WINDOW_RETENTION_MS) }
         : { 'cleanup.policy': 'compact', 'key.index.enable': 'true' };
   try {
-    const [made] = await caller.client
+    const [created] = await caller.client
       .admin()
       .createTopics([{ name: topic, partitions, ...replicasOf(given), configs }]);
-    return made?.partitions ?? partitions;
+    return created?.partitions ?? partitions;
   } catch (error) {
     if (!(error instanceof BarnabasError) || error.errorName !== 'TOPIC_ALREADY_EXISTS') throw error;
     caller.require('WRITE', topic);
@@ -180,7 +180,7 @@ export async function setPaused(
   parts: StatementParts,
 ): Promise<string> {
   const known = findQuery(parts, name, at);
-  mustBeAllowed(parts, known);
+  assertAllowed(parts, known);
   await parts.change((state) => {
     const now = state.named(name);
     if (now?.query === undefined) throw missing(name, at);
@@ -193,7 +193,7 @@ export async function setPaused(
 /** Stops a query. The stream or table that it created is left unchanged. */
 export async function terminate({ name, at }: Of<'terminate'>, parts: StatementParts): Promise<string> {
   const { relation, into } = findQuery(parts, name, at);
-  mustBeAllowed(parts, findQuery(parts, name, at));
+  assertAllowed(parts, findQuery(parts, name, at));
   await parts.change((state) => {
     const now = state.named(name);
     if (now?.query === undefined) return { records: [], answer: undefined };

@@ -34,7 +34,7 @@ export function mayUseName(creator: Creator, name: string, topic: string, owners
   if (ownership === undefined || isAnonymous(creator)) return true;
   const mayWrite = (one: string): boolean => ownership.permits(creator, 'WRITE', one);
   const reserved = ownership.prefixesOf(name).map((prefix) => prefix + name.slice(prefix.length));
-  const hidden = ownership.topicsNamed(name).filter((one) => one !== topic);
+  const hidden = ownership.topicsNamed(name).filter((item) => item !== topic);
   return (reserved.length === 0 || reserved.some(mayWrite)) && hidden.every(mayWrite);
 }
 

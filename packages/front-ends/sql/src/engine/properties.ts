@@ -12,7 +12,7 @@ const NAMES: Readonly<Record<string, string>> = {
   replicas: 'the replication factor, if the topic is created',
   from: 'where the query starts: earliest or latest',
 };
-const OF_INSERT: Readonly<Record<string, string>> = {
+const INSERT_PROPERTIES: Readonly<Record<string, string>> = {
   query_id: 'the query name for PAUSE and TERMINATE',
   from: 'where the query starts: earliest or latest',
 };
@@ -23,7 +23,7 @@ export class WithProperties {
   readonly #given = new Map<string, { readonly value: string; readonly at: number }>();
 
   constructor(properties: Properties, of: 'create' | 'insert' = 'create') {
-    const names = of === 'create' ? NAMES : OF_INSERT;
+    const names = of === 'create' ? NAMES : INSERT_PROPERTIES;
     for (const [name, given] of properties) {
       const known = ALIASES[name] ?? name;
       if (!Object.hasOwn(names, known)) {
@@ -58,7 +58,7 @@ export class WithProperties {
   timestampOf(columns: readonly NamedType[]): string | undefined {
     const name = this.text('timestamp');
     if (name === undefined) return undefined;
-    const column = columns.find((one) => one.name.toLowerCase() === name.toLowerCase());
+    const column = columns.find((column) => column.name.toLowerCase() === name.toLowerCase());
     if (column?.type.kind === 'TIMESTAMP') return column.name;
     throw new SqlError(
       `the timestamp property must name a column of type TIMESTAMP, but ${name} is ${column?.type.kind ?? 'not a column'}`,

@@ -45,23 +45,23 @@ export class QueryLags {
     const queries = new Set<Definition>();
     // A set's iterator also visits elements added during iteration.
     for (const name of read) {
-      for (const one of all.filter(({ relation, into }) => (into ?? keyOf(relation.name)) === name)) {
-        if (one.query !== undefined) queries.add(one);
-        for (const source of one.query?.reads ?? []) read.add(source);
+      for (const definition of all.filter(({ relation, into }) => (into ?? keyOf(relation.name)) === name)) {
+        if (definition.query !== undefined) queries.add(definition);
+        for (const source of definition.query?.reads ?? []) read.add(source);
       }
     }
     const now = this.nowMs();
     for (const [id, at] of this.#upToDateAt) if (Math.abs(now - at) > RECHECK_MS) this.#upToDateAt.delete(id);
-    const notices = [...queries].map(async (one) => {
-      const isPaused = one.query?.isPaused === true;
-      if (!isPaused && this.#upToDateAt.has(applicationOf(one))) return [];
-      const { records = 0, isCatchingUp = false } = (await this.of(one, all)) ?? {};
+    const notices = [...queries].map(async (definition) => {
+      const isPaused = definition.query?.isPaused === true;
+      if (!isPaused && this.#upToDateAt.has(applicationOf(definition))) return [];
+      const { records = 0, isCatchingUp = false } = (await this.of(definition, all)) ?? {};
       if (records > 0 && (isCatchingUp || isPaused)) {
-        const behind = `${records} ${records === 1 ? 'record' : 'records'} behind`;
-        const state = isPaused ? `paused and ${behind}` : `still catching up (${behind})`;
-        return [`the result may be incomplete: query ${one.relation.name} is ${state}; see SHOW QUERIES`];
+        const lagText = `${records} ${records === 1 ? 'record' : 'records'} behind`;
+        const state = isPaused ? `paused and ${lagText}` : `still catching up (${lagText})`;
+        return [`the result may be incomplete: query ${definition.relation.name} is ${state}; see SHOW QUERIES`];
       }
-      this.#upToDateAt.set(applicationOf(one), now);
+      this.#upToDateAt.set(applicationOf(definition), now);
       return [];
     });
     return (await Promise.all(notices)).flat();

@@ -8,7 +8,7 @@ import type { FieldType } from '@barnabas/schemas';
 import type { SchemaDecoder } from '../planning/formats.js';
 import type { RelationColumn, ValueFormat } from '../planning/relation.js';
 import { inOrder } from '../running/partition-records.js';
-import { isObject, wholeNumber } from '../values/convert.js';
+import { isObject, narrowInteger } from '../values/convert.js';
 import { BIGINT, BOOLEAN, BYTES, commonType, DOUBLE, JSON_TYPE, NULL, TIMESTAMP, VARCHAR } from '../values/types.js';
 import type { SqlType } from '../values/types.js';
 import type { Caller } from './caller.js';
@@ -44,10 +44,10 @@ export async function sampleColumns(
   const offsets = (spec: 'earliest' | 'latest') =>
     client.admin().listOffsets(places.map((place) => ({ ...place, spec })));
   const [starts, ends] = await Promise.all([offsets('earliest'), offsets('latest')]);
-  const read = places.map((place, at) => ({
+  const read = places.map((place, index) => ({
     ...place,
     stopsAtEnd: true,
-    from: Math.max(starts[at]?.offset ?? 0, (ends[at]?.offset ?? 0) - RECORDS),
+    from: Math.max(starts[index]?.offset ?? 0, (ends[index]?.offset ?? 0) - RECORDS),
   }));
   const inTime = AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]);
   const values: Buffer[] = [];
@@ -70,7 +70,7 @@ export async function sampleColumns(
   }
   const older = async function* (): AsyncGenerator<Buffer, void> {
     const averageBytes = values.reduce((sum, { length }) => sum + length, 1) / values.length;
-    const longer = read.filter(({ from }, at) => from > (starts[at]?.offset ?? 0));
+    const longer = read.filter(({ from }, index) => from > (starts[index]?.offset ?? 0));
     const count = Math.floor(Math.min(OLDER.records, OLDER.bytes / averageBytes) / longer.length);
     const earlier = longer.map((place) => ({
       ...place,
@@ -99,7 +99,9 @@ export async function sampleColumns(
     );
   }
   if (keys < records) return found;
-  const name = ['key', 'record_key'].find((one) => !found.columns.some((column) => column.name.toLowerCase() === one));
+  const name = ['key', 'record_key'].find(
+    (item) => !found.columns.some((column) => column.name.toLowerCase() === item),
+  );
   return { ...found, columns: [{ name: name ?? 'the_key', type: VARCHAR, isKey: true }, ...found.columns] };
 }
 
@@ -137,8 +139,8 @@ async function columnsOf(
     const objects = values.flatMap(read);
     const newest = values.slice(-NEWEST);
     // A stray non-object record does not make the topic text, nor do lines from before it switched to objects.
-    const isMost = objects.length * 2 > values.length || newest.flatMap(read).length === NEWEST;
-    if (!isMost || !objects.every(isObject)) continue;
+    const isMajority = objects.length * 2 > values.length || newest.flatMap(read).length === NEWEST;
+    if (!isMajority || !objects.every(isObject)) continue;
     const members = new Members();
     const readable = format === 'schema' ? values.filter((value) => read(value).length > 0) : [];
     for (const value of readable) members.declare(schemas.fields?.(value) ?? new Map());
@@ -181,7 +183,7 @@ class Members {
   }
 
   #observe(name: string, value: unknown): void {
-    if ([value].flat(Infinity).some((one) => typeof one === 'bigint')) this.#long.add(name);
+    if ([value].flat(Infinity).some((item) => typeof item === 'bigint')) this.#long.add(name);
     const type = typeOf(value);
     const isTooLong = typeof value === 'bigint' && type.kind === 'JSON' && this.#types.get(name)?.kind === 'BIGINT';
     if (!this.#declared.has(name) || isTooLong) this.#merge(name, type);
@@ -233,7 +235,7 @@ function typeOf(value: unknown): SqlType {
       return BOOLEAN;
     case 'bigint':
       // Beyond 64 bits, only JSON preserves all digits.
-      return wholeNumber(value) === undefined ? JSON_TYPE : BIGINT;
+      return narrowInteger(value) === undefined ? JSON_TYPE : BIGINT;
     case 'number':
       return Number.isSafeInteger(value) ? BIGINT : DOUBLE;
     case 'string':

@@ -11,7 +11,7 @@ import type { SchemaDecoder } from '../planning/formats.js';
 import type { Naming } from '../planning/items.js';
 import type { Catalog } from '../planning/relation.js';
 import { FiniteQuery } from '../rows/query.js';
-import { partitionsOf, take, turns } from '../running/feed.js';
+import { partitionsOf, take, createYielder } from '../running/feed.js';
 import { Keys, MemoryQuery } from '../running/memory-query.js';
 import type { Change } from '../running/memory-query.js';
 import { PartitionRecords, inOrder } from '../running/partition-records.js';
@@ -62,7 +62,7 @@ async function* changes(query: MemoryQuery, select: Query, parts: RunParts): Asy
   const reading = { log: parts.caller.log, signal: parts.caller.signal };
   let left = select.limit ?? Number.POSITIVE_INFINITY;
   /** Keys of the table rows sent to the caller. Only those can be reported as deleted. */
-  const told = new Keys(parts.maxBytes);
+  const emittedKeys = new Keys(parts.maxBytes);
   let isSkipReported = false;
   const shown = function* (found: readonly Change[]): Generator<Answer, void> {
     // The count follows when the query ends, but most push queries are cancelled instead.
@@ -74,7 +74,7 @@ async function* changes(query: MemoryQuery, select: Query, parts: RunParts): Asy
     }
     for (const change of found) {
       if (left === 0) return;
-      if (planned.kind === 'TABLE' && !told.isNews(change)) continue;
+      if (planned.kind === 'TABLE' && !emittedKeys.isEffective(change)) continue;
       left -= 1;
       yield {
         kind: 'row',
@@ -83,7 +83,7 @@ async function* changes(query: MemoryQuery, select: Query, parts: RunParts): Asy
       };
     }
   };
-  const pause = turns();
+  const pause = createYielder();
   /** The offset at which each partition continues after its existing records. */
   const next = new Map<string, number>();
   // Tables are always loaded, because new records join with them. Streams are replayed only on request.
@@ -101,32 +101,32 @@ async function* changes(query: MemoryQuery, select: Query, parts: RunParts): Asy
     }
   }
   // One promise for all partitions. Otherwise waiters on an idle partition would accumulate while others are active.
-  let news = deferred<void>();
+  let updated = deferred<void>();
   const followed = planned.sources.flatMap((source) =>
     partitionsOf(source).map(({ topic, partition }) => {
       const from = next.get(`${topic} ${partition ?? 0}`) ?? (past.includes(source) ? 'earliest' : 'latest');
-      return new PartitionRecords(reading, { topic, partition, from, stopsAtEnd: false }, () => news.resolve());
+      return new PartitionRecords(reading, { topic, partition, from, stopsAtEnd: false }, () => updated.resolve());
     }),
   );
   try {
     for (;;) {
-      await news.promise;
-      news = deferred<void>();
-      for (const one of followed) {
-        for (let { head } = one; head !== undefined; { head } = one) {
-          one.take();
+      await updated.promise;
+      updated = deferred<void>();
+      for (const records of followed) {
+        for (let { head } = records; head !== undefined; { head } = records) {
+          records.take();
           yield* shown(await take(query, head, parts.schemas));
           if (left === 0) return;
           await pause();
         }
-        if (!one.isOver) continue;
+        if (!records.isFinished) continue;
         // A following stream ends only on an error or when its caller cancels.
-        await one.ready();
+        await records.ready();
         return;
       }
     }
   } finally {
-    for (const one of followed) one.close();
+    for (const records of followed) records.close();
   }
 }
 

@@ -33,24 +33,24 @@ export const find = (parts: Pick<StatementParts, 'definitions'>, name: string): 
   parts.definitions.find(({ relation, into }) => into === undefined && keyOf(relation.name) === keyOf(name));
 
 /** A caller that changes what a query does must have the right to write to the query's topic. */
-export function mustBeAllowed({ caller }: StatementParts, { relation, query, principal }: Definition): void {
+export function assertAllowed({ caller }: StatementParts, { relation, query, principal }: Definition): void {
   if (query !== undefined || caller.principal !== principal) caller.require('WRITE', relation.topic);
 }
 
 /**
  * Rejects redefining a name that a query uses, because the query's permissions were checked only when it was created.
  */
-export function mustBeUnused(parts: StatementParts, state: Definitions, name: string): void {
+export function assertUnused(parts: StatementParts, state: Definitions, name: string): void {
   const user = state.all.find(({ query, into }) => query?.reads.includes(keyOf(name)) === true || into === keyOf(name));
   if (user === undefined) return;
   const isShown = parts.definitions.some(({ relation }) => keyOf(relation.name) === keyOf(user.relation.name));
   const shown = isShown ? user.relation.name : 'a query that you are not authorized to see';
-  const [does, end] = [user.into === keyOf(name) ? 'written' : 'read', user.into === undefined ? 'drop' : 'TERMINATE'];
-  throw new BarnabasError('INVALID_REQUEST', `${name} is ${does} by ${shown}, which you must ${end} first`);
+  const [verb, end] = [user.into === keyOf(name) ? 'written' : 'read', user.into === undefined ? 'drop' : 'TERMINATE'];
+  throw new BarnabasError('INVALID_REQUEST', `${name} is ${verb} by ${shown}, which you must ${end} first`);
 }
 
 /** Ensures that the definitions used to validate a statement have not changed since. */
-export function mustBeUnchanged(names: readonly string[], parts: StatementParts, state: Definitions): void {
+export function assertUnchanged(names: readonly string[], parts: StatementParts, state: Definitions): void {
   for (const name of names) {
     if (state.relation(name)?.topic === find(parts, name)?.relation.topic) continue;
     throw new BarnabasError('INVALID_REQUEST', `${name} was modified concurrently. Retry the statement.`);

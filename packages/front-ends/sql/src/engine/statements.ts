@@ -15,7 +15,7 @@ import { queried } from './kept-queries.js';
 import { assertMayUseName, mayUseName } from './ownership.js';
 import { WithProperties } from './properties.js';
 import { sampleColumns } from './sampling.js';
-import { find, missing, mustBeAllowed, mustBeUnchanged, mustBeUnused, replicasOf } from './statement-parts.js';
+import { find, missing, assertAllowed, assertUnchanged, assertUnused, replicasOf } from './statement-parts.js';
 import type { Of, StatementParts } from './statement-parts.js';
 import { encoderOf, versionFor } from './value-schemas.js';
 
@@ -30,25 +30,25 @@ export async function create(statement: Of<'create'>, parts: StatementParts): Pr
       'INVALID_REQUEST',
       `${name} already exists. Use CREATE OR REPLACE to change it or DROP to remove it.`,
     );
-  const mustBeFree = (state: Definitions): void => {
+  const assertNameFree = (state: Definitions): void => {
     const before = state.named(name);
     if (before === undefined) return;
     // A definition that holds a name against the rules yields to a user who is entitled to it, unless a query reads it.
     if (!mayUseName(before, name, before.relation.topic, parts.ownership) && before.query === undefined) {
-      return mustBeUnused(parts, state, name);
+      return assertUnused(parts, state, name);
     }
     // REPLACE cannot overwrite a definition that the caller may not see.
     if (!replaces || known === undefined) throw taken();
-    mustBeAllowed(parts, before);
+    assertAllowed(parts, before);
     // Queries that read it had their permissions checked only when they were created.
-    mustBeUnused(parts, state, name);
+    assertUnused(parts, state, name);
   };
   // Check before creating the topic, and again when writing the definition.
-  await parts.change((state) => ({ records: [], answer: mustBeFree(state) }));
+  await parts.change((state) => ({ records: [], answer: assertNameFree(state) }));
   const definition = select === undefined ? await defined(statement, parts) : await queried(statement, parts);
   await parts.change((state) => {
-    mustBeFree(state);
-    mustBeUnchanged(definition.query?.reads ?? [], parts, state);
+    assertNameFree(state);
+    assertUnchanged(definition.query?.reads ?? [], parts, state);
     return { records: [recordOf(definition)], answer: undefined };
   });
   const { topic } = definition.relation;
@@ -127,8 +127,8 @@ async function partitionsOf(
       at,
     );
   const configs = { 'cleanup.policy': kind === 'TABLE' ? 'compact' : 'delete' };
-  const [made] = await admin.createTopics([{ name: topic, partitions, ...replicasOf(given), configs }]);
-  return made?.partitions ?? partitions;
+  const [created] = await admin.createTopics([{ name: topic, partitions, ...replicasOf(given), configs }]);
+  return created?.partitions ?? partitions;
 }
 
 export async function drop(
@@ -142,9 +142,9 @@ export async function drop(
       ? missing(name, at)
       : new SqlError(`${name} is a ${known.relation.kind}, not a ${of}`, at);
   }
-  mustBeAllowed(parts, known);
+  assertAllowed(parts, known);
   await parts.change((state) => {
-    mustBeUnused(parts, state, name);
+    assertUnused(parts, state, name);
     return { records: state.named(name) === undefined ? [] : [{ key: keyOf(name), value: null }], answer: undefined };
   });
   await parts.hasEnded();
@@ -157,10 +157,10 @@ export async function drop(
 export async function insert({ into, columns, rows, at }: Of<'insert'>, parts: StatementParts): Promise<string> {
   const relation = find(parts, into)?.relation;
   if (relation === undefined) throw missing(into, at);
-  const places = placesOf(relation, columns, at);
-  const keyPlaces = relation.columns.flatMap(({ isKey }, place) => (isKey ? [place] : []));
+  const places = columnIndexes(relation, columns, at);
+  const keyIndexes = relation.columns.flatMap(({ isKey }, place) => (isKey ? [place] : []));
   const key = keySerde(
-    keyPlaces.map((place) => relation.columns[place] as RelationColumn),
+    keyIndexes.map((place) => relation.columns[place] as RelationColumn),
     relation.keyFormat,
   );
   const read = rows.map((given) => {
@@ -172,8 +172,8 @@ export async function insert({ into, columns, rows, at }: Of<'insert'>, parts: S
       const { type } = relation.columns[place] as RelationColumn;
       row[place] = literal(expression, type);
     });
-    const keyValues = keyPlaces.map((place) => row[place]);
-    const hasKey = keyValues.some((one) => one !== null);
+    const keyValues = keyIndexes.map((place) => row[place]);
+    const hasKey = keyValues.some((keyValue) => keyValue !== null);
     if (relation.kind === 'TABLE' && !hasKey)
       throw new SqlError('a row inserted into a table must have a key', given[0]?.at ?? at);
     return { row, key: hasKey ? Buffer.from(key.serialize(keyValues)) : null };
@@ -185,8 +185,11 @@ export async function insert({ into, columns, rows, at }: Of<'insert'>, parts: S
     try {
       return { topic: relation.topic, key: keyBytes, value: Buffer.from(value.serialize(row)) };
     } catch (error) {
-      const why = error instanceof Error ? error.message : String(error);
-      throw new SqlError(`the row does not match the schema of ${relation.name}: ${why}`, rows[index]?.[0]?.at ?? at);
+      const reason = error instanceof Error ? error.message : String(error);
+      throw new SqlError(
+        `the row does not match the schema of ${relation.name}: ${reason}`,
+        rows[index]?.[0]?.at ?? at,
+      );
     }
   });
   const producer = client.producer();
@@ -195,7 +198,7 @@ export async function insert({ into, columns, rows, at }: Of<'insert'>, parts: S
 }
 
 /** Returns the indexes of the columns that the values are for. */
-function placesOf(relation: Relation, columns: readonly string[], at: number): readonly number[] {
+function columnIndexes(relation: Relation, columns: readonly string[], at: number): readonly number[] {
   if (columns.length === 0) return relation.columns.map((_, place) => place);
   return columns.map((name) => {
     const place = relation.columns.findIndex((column) => column.name.toLowerCase() === name.toLowerCase());
@@ -205,10 +208,13 @@ function placesOf(relation: Relation, columns: readonly string[], at: number): r
 }
 
 /** Gives the parameters in VALUES the types of their columns. */
-export function tellTypes({ into, columns, rows, at }: Of<'insert'>, definitions: readonly Definition[]): void {
+export function inferParameterTypes(
+  { into, columns, rows, at }: Of<'insert'>,
+  definitions: readonly Definition[],
+): void {
   const relation = find({ definitions }, into)?.relation;
   if (relation === undefined) throw missing(into, at);
-  const places = placesOf(relation, columns, at);
+  const places = columnIndexes(relation, columns, at);
   for (const row of rows) {
     row.forEach((expression, index) => {
       const type = relation.columns[places[index] ?? -1]?.type;

@@ -4,7 +4,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import { Catalog } from '../catalog/catalog.js';
 import type { CatalogColumn, CatalogTable } from '../catalog/catalog.js';
 import type { ConnectionInfo } from '../catalog/connection.js';
-import { placeOf } from '../catalog/tables.js';
+import { schemaOfTable } from '../catalog/tables.js';
 import { namedSources, nodesIn } from '../language/ast.js';
 import type { Query } from '../language/ast.js';
 import type { SchemaDecoder } from '../planning/formats.js';
@@ -15,7 +15,7 @@ import { catalogOf } from './catalog.js';
 import type { Definition } from './definitions.js';
 import { wantedTables } from './wanted-tables.js';
 
-const SAMPLED_AT_ONCE = 8;
+const SAMPLING_CONCURRENCY = 8;
 /** How long inferred columns are cached, because client programs request them repeatedly. */
 const REMEMBERED_MS = 30_000;
 const WITH_COLUMNS = new Set(['pg_catalog.pg_attribute', 'information_schema.columns']);
@@ -39,11 +39,11 @@ export class SystemCatalog {
   constructor(private readonly nowMs: () => number) {}
 
   /** Includes columns only if they are requested, because for most topics they must be inferred from records. */
-  async read(asked: SystemQuery): Promise<Catalog> {
-    const { query, info, caller, definitions } = asked;
+  async read(requested: SystemQuery): Promise<Catalog> {
+    const { query, info, caller, definitions } = requested;
     const { user, database } = info;
     const common = { user, database, settings: info.settings.all };
-    const places = namedSources(query).map(({ schema, name }) => placeOf(schema, name.toLowerCase()));
+    const places = namedSources(query).map(({ schema, name }) => schemaOfTable(schema, name.toLowerCase()));
     const nodes = nodesIn(query);
     if (places.every((place) => place === undefined) && !nodes.some(namesTable))
       return new Catalog({ tables: [], isAsked: false, ...common });
@@ -67,13 +67,13 @@ export class SystemCatalog {
     const sample = async (): Promise<void> => {
       for (const name of next) {
         caller.signal.throwIfAborted();
-        await this.#columnsOf(name, asked).then(
+        await this.#columnsOf(name, requested).then(
           (columns) => found.set(name, columns),
           (error: Error) => failures.push(`${name}: ${error.message}`),
         );
       }
     };
-    await Promise.all(Array.from({ length: SAMPLED_AT_ONCE }, sample));
+    await Promise.all(Array.from({ length: SAMPLING_CONCURRENCY }, sample));
     return new Catalog({
       tables: tables.map((table) => ({ ...table, columns: found.get(table.name) ?? table.columns })),
       notices: failures

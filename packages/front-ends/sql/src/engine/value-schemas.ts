@@ -57,13 +57,13 @@ export async function encoderOf(relation: Relation, client: BarnabasClient): Pro
   const valueOf = schema.type === 'JSON' ? toJson : toValue;
   const fields = avroRecord(schema)?.fields;
   const names = columns.map(({ name, isKey }) => {
-    const field = fields?.find((one) => one.toLowerCase() === name.toLowerCase());
+    const field = fields?.find((field) => field.toLowerCase() === name.toLowerCase());
     // A schema from another source need not repeat the key in the value.
     return field ?? (isKey ? undefined : name);
   });
   return (row: Row) => {
-    const members = columns.flatMap(({ type }, at): [string, unknown][] => {
-      const [name, value] = [names[at], row[at] ?? null];
+    const members = columns.flatMap(({ type }, index): [string, unknown][] => {
+      const [name, value] = [names[index], row[index] ?? null];
       return name === undefined || value === null ? [] : [[name, valueOf(value, type)]];
     });
     return encode(Object.fromEntries(members));

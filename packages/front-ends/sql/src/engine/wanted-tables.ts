@@ -16,20 +16,20 @@ function constantOf(expression: Expression): unknown {
 function among(constants: readonly unknown[]): readonly Test[] {
   if (constants.includes(undefined)) return [];
   const plain = (text: unknown) => String(text).replaceAll('"', '').toLowerCase();
-  const texts = new Set(constants.flatMap((one) => [plain(one), plain(one).replace(/^public\./, '')]));
+  const texts = new Set(constants.flatMap((constant) => [plain(constant), plain(constant).replace(/^public\./, '')]));
   return [(name, oid) => texts.has(name.toLowerCase()) || texts.has(String(oid))];
 }
 
 function testsOf(condition: Expression, isTable: (column: Expression) => boolean): readonly Test[] {
   const tests: Test[] = [];
   const waiting = [condition];
-  for (let one = waiting.pop(); one !== undefined; one = waiting.pop()) {
-    if (one.kind === 'binary' && one.operator === 'AND') waiting.push(one.left, one.right);
-    else if (one.kind === 'binary' && one.operator === '=' && isTable(one.left))
-      tests.push(...among([constantOf(one.right)]));
-    else if (one.kind === 'in' && isTable(one.of)) tests.push(...among(one.among.map(constantOf)));
-    else if (one.kind === 'like' && isTable(one.of) && one.pattern.kind === 'literal') {
-      const matches = compileLike(String(one.pattern.value), one.escape);
+  for (let expression = waiting.pop(); expression !== undefined; expression = waiting.pop()) {
+    if (expression.kind === 'binary' && expression.operator === 'AND') waiting.push(expression.left, expression.right);
+    else if (expression.kind === 'binary' && expression.operator === '=' && isTable(expression.left))
+      tests.push(...among([constantOf(expression.right)]));
+    else if (expression.kind === 'in' && isTable(expression.of)) tests.push(...among(expression.among.map(constantOf)));
+    else if (expression.kind === 'like' && isTable(expression.of) && expression.pattern.kind === 'literal') {
+      const matches = compileLike(String(expression.pattern.value), expression.escape);
       tests.push((name) => matches(name));
     }
   }
@@ -46,9 +46,10 @@ export function wantedTables(query: Query): Test {
     return sources.length === 1 && query.from.select !== undefined ? wantedTables(query.from.select) : () => true;
   // With two tables in a row, a name may belong to the one whose columns are not read.
   if (classes.length > 1 || query.where === undefined) return () => true;
-  const isTable = (one: Expression): boolean =>
-    one.kind === 'column' &&
-    (NAME_COLUMNS.test(one.name) || (/^oid$/i.test(one.name) && classes.some(({ alias }) => alias === one.source)));
+  const isTable = (expression: Expression): boolean =>
+    expression.kind === 'column' &&
+    (NAME_COLUMNS.test(expression.name) ||
+      (/^oid$/i.test(expression.name) && classes.some(({ alias }) => alias === expression.source)));
   const tests = testsOf(query.where, isTable);
   return (name, oid) => tests.every((test) => test(name, oid));
 }

@@ -5,7 +5,7 @@
 import { SqlError } from '../errors.js';
 import type { Call } from '../language/ast.js';
 import { stringifyJson } from '@barnabas/protocol';
-import { finiteNumber, toJson, wholeNumber } from '../values/convert.js';
+import { finiteNumber, toJson, narrowInteger } from '../values/convert.js';
 import { BIGINT, BOOLEAN, BYTES, DOUBLE, isNumeric, NUMERIC, typeText, variantOf } from '../values/types.js';
 import type { SqlType } from '../values/types.js';
 import { collectedAggregate } from './collected-aggregates.js';
@@ -61,8 +61,8 @@ const withListedBatch = (aggregate: WithoutBatch, type: SqlType): Aggregate => {
 };
 
 type Make = (type: SqlType, at: number) => Aggregate;
-const itself = (state: unknown): unknown => state;
-type Whole = number | bigint;
+const identity = (state: unknown): unknown => state;
+type Integer = number | bigint;
 
 const count: Make = () =>
   withOwnBatch({
@@ -72,14 +72,14 @@ const count: Make = () =>
     add: (state: number) => state + 1,
     remove: (state: number) => state - 1,
     merge: (a: number, b: number) => a + b,
-    give: itself,
+    give: identity,
   });
 
 /** An integer sum that overflows 64 bits is NULL. */
-const plus = (a: Whole | null, b: Whole | null): Whole | null =>
+const plus = (a: Integer | null, b: Integer | null): Integer | null =>
   a === null || b === null
     ? null
-    : (wholeNumber(
+    : (narrowInteger(
         typeof a === 'number' && typeof b === 'number' && Number.isSafeInteger(a + b) ? a + b : BigInt(a) + BigInt(b),
       ) ?? null);
 
@@ -92,7 +92,7 @@ const pair = (kind: SqlType): SqlType => ({
   ],
 });
 interface Sum {
-  readonly sum: Whole | null;
+  readonly sum: Integer | null;
   readonly count: number;
 }
 
@@ -106,14 +106,14 @@ const sum: Make = (type, at) => {
   if (!isNumeric(type) && type.kind !== 'JSON' && type.kind !== 'NULL')
     throw new SqlError(`cannot sum values of type ${typeText(type)}`, at);
   const kind = type.kind === 'INTEGER' || type.kind === 'BIGINT' ? BIGINT : DOUBLE;
-  const add = (a: Whole | null, b: Whole | null): Whole | null =>
+  const add = (a: Integer | null, b: Integer | null): Integer | null =>
     kind === DOUBLE ? Number(a) + Number(b) : plus(a, b);
-  const negative = (value: unknown): Whole => (typeof value === 'bigint' ? -value : -Number(value));
+  const negative = (value: unknown): Integer => (typeof value === 'bigint' ? -value : -Number(value));
   const aggregate: WithoutBatch = {
     result: variantOf(type) === 'numeric' || variantOf(type) === 'interval' ? type : kind,
     state: pair(kind),
     empty: { sum: 0, count: 0 },
-    add: (state: Sum, value) => ({ sum: add(state.sum, value as Whole), count: state.count + 1 }),
+    add: (state: Sum, value) => ({ sum: add(state.sum, value as Integer), count: state.count + 1 }),
     remove: (state: Sum, value) => ({ sum: add(state.sum, negative(value)), count: state.count - 1 }),
     merge: (a: Sum, b: Sum) => ({ sum: add(a.sum, b.sum), count: a.count + b.count }),
     give: (state: Sum) => (state.count === 0 ? null : state.sum),
@@ -127,9 +127,9 @@ const sum: Make = (type, at) => {
 };
 
 const average: Make = (type, at) => {
-  const isWhole = type.kind === 'INTEGER' || type.kind === 'BIGINT';
-  const of = sum(isWhole ? DOUBLE : type, at);
-  const result = isWhole || variantOf(type) === 'numeric' ? NUMERIC : DOUBLE;
+  const isInteger = type.kind === 'INTEGER' || type.kind === 'BIGINT';
+  const of = sum(isInteger ? DOUBLE : type, at);
+  const result = isInteger || variantOf(type) === 'numeric' ? NUMERIC : DOUBLE;
   return { ...of, result, give: (state: Sum) => (state.count === 0 ? null : Number(state.sum) / state.count) };
 };
 
@@ -151,13 +151,13 @@ const extreme =
       if (order === undefined) return isOrderedNumber(b) || Number.isNaN(a) ? b : a;
       return order * sign < 0 ? b : a;
     };
-    const aggregate = { result: type, state: type, empty: null, add: better, merge: better, give: itself };
+    const aggregate = { result: type, state: type, empty: null, add: better, merge: better, give: identity };
     if (type.kind === 'DOUBLE') return withListedBatch(aggregate, type);
     return IN_ORDER.has(type.kind) ? withOwnBatch(aggregate) : aggregate;
   };
 
 /** Maximum elements per group, because each update rewrites them all. */
-export const MOST_ELEMENTS = 1_000;
+export const MAX_ELEMENTS = 1_000;
 
 const listed =
   (isSet: boolean): Make =>
@@ -165,11 +165,11 @@ const listed =
     const array: SqlType = { kind: 'ARRAY', element: type };
     const name = (value: unknown): string => stringifyJson(toJson(value, type));
     const add = (items: readonly unknown[], value: unknown): readonly unknown[] =>
-      items.length >= MOST_ELEMENTS || (isSet && items.some((item) => name(item) === name(value)))
+      items.length >= MAX_ELEMENTS || (isSet && items.some((item) => name(item) === name(value)))
         ? items
         : [...items, value];
     const merge = (a: readonly unknown[], b: readonly unknown[]): readonly unknown[] => b.reduce(add, a);
-    return withOwnBatch({ result: array, state: array, empty: [], add, merge, give: itself } as WithoutBatch);
+    return withOwnBatch({ result: array, state: array, empty: [], add, merge, give: identity } as WithoutBatch);
   };
 
 const distinct: Make = (type) =>
@@ -182,14 +182,14 @@ const distinct: Make = (type) =>
     give: distinctCount,
   });
 
-const ofTruths =
+const booleanAggregate =
   (both: (a: boolean, b: boolean) => boolean): Make =>
   (type, at) => {
     if (type.kind !== 'BOOLEAN' && type.kind !== 'NULL')
       throw new SqlError(`expected BOOLEAN, got ${typeText(type)}`, at);
     const add = (a: unknown, b: unknown): unknown =>
       a === null || b === null ? (a ?? b) : both(a === true, b === true);
-    return withOwnBatch({ result: BOOLEAN, state: BOOLEAN, empty: null, add, merge: add, give: itself });
+    return withOwnBatch({ result: BOOLEAN, state: BOOLEAN, empty: null, add, merge: add, give: identity });
   };
 
 const first: Make = (type) =>
@@ -197,7 +197,7 @@ const first: Make = (type) =>
     result: type,
     state: type,
     empty: null,
-    give: itself,
+    give: identity,
     add: (state: unknown, value) => state ?? value,
     merge: (a: unknown, b: unknown) => a ?? b,
   });
@@ -207,7 +207,7 @@ const last: Make = (type) =>
     result: type,
     state: type,
     empty: null,
-    give: itself,
+    give: identity,
     add: (_state: unknown, value) => value,
     merge: (a: unknown, b: unknown) => b ?? a,
   });
@@ -222,14 +222,14 @@ export const AGGREGATES: readonly { readonly name: string; readonly text: string
   { name: 'AVG', text: 'The mean. Values that are not finite numbers are ignored.', make: average },
   { name: 'MIN', text: 'The minimum value.', make: extreme(1) },
   { name: 'MAX', text: 'The maximum value.', make: extreme(-1) },
-  { name: 'BOOL_AND', text: 'Whether all values are true.', make: ofTruths((a, b) => a && b) },
-  { name: 'BOOL_OR', text: 'Whether any value is true.', make: ofTruths((a, b) => a || b) },
+  { name: 'BOOL_AND', text: 'Whether all values are true.', make: booleanAggregate((a, b) => a && b) },
+  { name: 'BOOL_OR', text: 'Whether any value is true.', make: booleanAggregate((a, b) => a || b) },
   { name: 'FIRST', text: 'The first value.', make: first },
   { name: 'LAST', text: 'The last value.', make: last },
   { name: 'COLLECT_LIST', text: 'Up to 1,000 values as an array.', make: listed(false) },
   { name: 'COLLECT_SET', text: 'Up to 1,000 distinct values as an array.', make: listed(true) },
 ];
-const BY_NAME = new Map(AGGREGATES.map((one) => [one.name, one.make]));
+const BY_NAME = new Map(AGGREGATES.map((item) => [item.name, item.make]));
 const ALIASES: Readonly<Record<string, string>> = {
   EARLIEST_BY_OFFSET: 'FIRST',
   LATEST_BY_OFFSET: 'LAST',
@@ -248,6 +248,6 @@ export function aggregateOf(call: Call, type: SqlType): Aggregate {
   const known = ALIASES[name] ?? name;
   const make = isDistinct ? (known === 'COUNT' ? distinct : undefined) : BY_NAME.get(known);
   if (make !== undefined) return make(type, at);
-  const why = isDistinct ? `${name} with DISTINCT` : name;
-  throw new SqlError(`${why} is not supported in streaming queries`, at);
+  const reason = isDistinct ? `${name} with DISTINCT` : name;
+  throw new SqlError(`${reason} is not supported in streaming queries`, at);
 }

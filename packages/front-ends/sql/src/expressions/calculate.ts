@@ -1,7 +1,7 @@
 /** Sums, differences, products and quotients of numbers and times. */
 import { SqlError } from '../errors.js';
 import type { BinaryOperator } from '../language/ast.js';
-import { timeWithin, wholeNumber } from '../values/convert.js';
+import { timeWithin, narrowInteger } from '../values/convert.js';
 import { addDays } from '../values/time-zones.js';
 import {
   BIGINT,
@@ -28,7 +28,7 @@ export function negative(compiled: Compiled, at: number): Compiled {
     evaluate: (row) => {
       const value = evaluate(row) as number | bigint | null;
       if (value === null || value === 0) return value;
-      return type.kind === 'DOUBLE' ? -value : (wholeNumber(-value) ?? null);
+      return type.kind === 'DOUBLE' ? -value : (narrowInteger(-value) ?? null);
     },
   };
 }
@@ -43,13 +43,13 @@ function number(compiled: Compiled, at: number): Compiled {
 export function calculate(operator: BinaryOperator, left: Compiled, right: Compiled, at: number): Compiled {
   if (left.type.kind === 'TIMESTAMP') return calculateTime(operator, left, right, at);
   if (right.type.kind === 'TIMESTAMP' && operator === '+') return calculateTime(operator, right, left, at);
-  const [a, b] = [number(beside(left, right, at), at), number(beside(right, left, at), at)];
+  const [a, b] = [number(coerceOperand(left, right, at), at), number(coerceOperand(right, left, at), at)];
   if (isInterval(a) || isInterval(b)) {
     const compute = DOUBLES[operator] as (a: number, b: number) => number;
-    const daysOf = (one: Compiled, row: Row): number =>
-      isInterval(one) ? (one.days?.(row) ?? 0) : /[*/]/.test(operator) ? Number(one.evaluate(row)) : 0;
+    const daysOf = (compiled: Compiled, row: Row): number =>
+      isInterval(compiled) ? (compiled.days?.(row) ?? 0) : /[*/]/.test(operator) ? Number(compiled.evaluate(row)) : 0;
     return {
-      ...strict([a, b], INTERVAL, ([one, other]) => wholeNumber(Math.round(compute(Number(one), Number(other))))),
+      ...strict([a, b], INTERVAL, ([one, other]) => narrowInteger(Math.round(compute(Number(one), Number(other))))),
       days: (row) => Math.trunc(compute(daysOf(a, row), daysOf(b, row))) || 0,
     };
   }
@@ -64,12 +64,12 @@ export function calculate(operator: BinaryOperator, left: Compiled, right: Compi
     });
   }
   return strict([a, b], variantOf(type) === 'int4' ? type : BIGINT, ([one, other]) =>
-    wholeResult(operator, one as number | bigint, other as number | bigint),
+    integerResult(operator, one as number | bigint, other as number | bigint),
   );
 }
 
 /** An untyped parameter takes the type of the other numeric operand. */
-const beside = (one: Compiled, other: Compiled, at: number): Compiled =>
+const coerceOperand = (one: Compiled, other: Compiled, at: number): Compiled =>
   isNumeric(other.type) ? placed(one, other.type, at) : one;
 
 const DAY_MS = 86_400_000;
@@ -110,7 +110,7 @@ const DOUBLES: Partial<Record<BinaryOperator, (a: number, b: number) => number>>
 };
 
 /** Integer division truncates, as in other databases: 7 / 2 is 3. */
-function wholeResult(operator: BinaryOperator, a: number | bigint, b: number | bigint): number | bigint | undefined {
+function integerResult(operator: BinaryOperator, a: number | bigint, b: number | bigint): number | bigint | undefined {
   if ((operator === '/' || operator === '%') && (b === 0 || b === 0n)) return undefined;
   if (typeof a === 'number' && typeof b === 'number') {
     const result = Math.trunc((DOUBLES[operator] as (a: number, b: number) => number)(a, b));
@@ -119,14 +119,14 @@ function wholeResult(operator: BinaryOperator, a: number | bigint, b: number | b
   const [one, other] = [BigInt(a), BigInt(b)];
   switch (operator) {
     case '+':
-      return wholeNumber(one + other);
+      return narrowInteger(one + other);
     case '-':
-      return wholeNumber(one - other);
+      return narrowInteger(one - other);
     case '*':
-      return wholeNumber(one * other);
+      return narrowInteger(one * other);
     case '/':
-      return wholeNumber(one / other);
+      return narrowInteger(one / other);
     default:
-      return wholeNumber(one % other);
+      return narrowInteger(one % other);
   }
 }

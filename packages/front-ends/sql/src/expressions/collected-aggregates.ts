@@ -24,11 +24,11 @@ export interface CollectedAggregate {
 
 const firstOf = (types: readonly SqlType[]): SqlType => types[0] ?? VARCHAR;
 
-function variance(rows: readonly Given[], isOfAll: boolean): number | null {
+function variance(rows: readonly Given[], isPopulation: boolean): number | null {
   // Subtract the first value, so that equal values differ by exactly zero.
   const numbers = rows.flatMap(([value]) => finiteNumber(value) ?? []);
   const values = numbers.map((value) => value - (numbers[0] ?? 0));
-  const count = values.length - (isOfAll ? 0 : 1);
+  const count = values.length - (isPopulation ? 0 : 1);
   if (count <= 0) return null;
   const mean = values.reduce((sum, value) => sum + value, 0) / values.length;
   return values.reduce((sum, value) => sum + (value - mean) ** 2, 0) / count;
@@ -93,9 +93,9 @@ export const COLLECTED: readonly CollectedAggregate[] = [
     result: () => VARCHAR,
     compute: (rows, types) =>
       rows
-        .map(([value, separator], at) => {
+        .map(([value, separator], index) => {
           const shown = cast(value, firstOf(types), VARCHAR) as string;
-          return at === 0 ? shown : `${String(separator ?? '')}${shown}`;
+          return index === 0 ? shown : `${String(separator ?? '')}${shown}`;
         })
         .join(''),
   },
@@ -134,6 +134,6 @@ export const COLLECTED: readonly CollectedAggregate[] = [
 ];
 
 const ALIASES: Readonly<Record<string, string>> = { VARIANCE: 'VAR_SAMP', STDDEV: 'STDDEV_SAMP' };
-const BY_NAME = new Map(COLLECTED.map((one) => [one.name, one]));
+const BY_NAME = new Map(COLLECTED.map((aggregate) => [aggregate.name, aggregate]));
 
 export const collectedAggregate = (name: string): CollectedAggregate | undefined => BY_NAME.get(ALIASES[name] ?? name);

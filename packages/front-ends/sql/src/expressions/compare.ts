@@ -19,21 +19,21 @@ const COMPARISONS: Readonly<Record<Comparison, (order: number) => boolean>> = {
 export const isComparison = (operator: string): operator is Comparison => Object.hasOwn(COMPARISONS, operator);
 
 export function compare(operator: Comparison, left: Compiled, right: Compiled, at: number): Compiled {
-  const [a, b, type] = alike(left, right, at);
+  const [a, b, type] = coerceOperands(left, right, at);
   const isEquality = operator === '=' || operator === '<>';
   if (!isEquality && (type.kind === 'MAP' || type.kind === 'STRUCT')) {
     throw new SqlError(`values of type ${typeText(type)} cannot be ordered`, at);
   }
-  const holds = COMPARISONS[operator];
+  const predicate = COMPARISONS[operator];
   return strict([a, b], BOOLEAN, ([one, other]) => {
     // A JSON string and a JSON number are unequal and unordered.
     const order = orderOf(one, other) ?? (isEquality ? Number.NaN : undefined);
-    return order === undefined ? undefined : holds(order);
+    return order === undefined ? undefined : predicate(order);
   });
 }
 
 /** Coerces both operands to their comparison type. A literal takes the type of the other operand. */
-export function alike(one: Compiled, other: Compiled, at: number): readonly [Compiled, Compiled, SqlType] {
+export function coerceOperands(one: Compiled, other: Compiled, at: number): readonly [Compiled, Compiled, SqlType] {
   const [left, right] = [quoted(asName(one, other), other.type, at), quoted(asName(other, one), one.type, at)];
   const [a, b] = [left.type, right.type];
   // A string compared with a timestamp is a timestamp: ordered_at > '2026-01-01'.
@@ -73,7 +73,7 @@ export function quoted(compiled: Compiled, type: SqlType, at: number): Compiled 
 }
 
 export function isAmong(of: Compiled, among: readonly Compiled[], at: number): Compiled {
-  const equalities = among.map((one) => compare('=', of, one, at));
+  const equalities = among.map((compiled) => compare('=', of, compiled, at));
   return {
     type: BOOLEAN,
     evaluate: (row) => {

@@ -50,7 +50,9 @@ function compileOwn(expression: Expression, scope: Scope): Compiled {
     case 'in': {
       const { of, among } = expression;
       if (of.kind !== 'array' || !of.isRow) return isAmong(inner(of), among.map(inner), at);
-      const equal = among.map((one): Expression => ({ kind: 'binary', operator: '=', left: of, right: one, at }));
+      const equal = among.map(
+        (expression): Expression => ({ kind: 'binary', operator: '=', left: of, right: expression, at }),
+      );
       return both(equal, 'OR', scope);
     }
     case 'quantified': {
@@ -190,10 +192,10 @@ function rowEqualities({ operator, left, right, at }: Binary): readonly Expressi
   const { items } = right;
   if (items.length !== left.items.length)
     throw new SqlError('the compared rows must have the same number of values', at);
-  return left.items.map((one, place) => ({
+  return left.items.map((item, place) => ({
     kind: 'binary',
     operator: '=',
-    left: one,
+    left: item,
     right: items[place] as Expression,
     at,
   }));
@@ -249,7 +251,7 @@ function both(parts: readonly Expression[], operator: 'AND' | 'OR', scope: Scope
 
 function array(items: readonly Compiled[], isRow: boolean, at: number): Compiled {
   if (isRow) {
-    const values = items.map((one) => as(one, JSON_TYPE, at));
+    const values = items.map((item) => as(item, JSON_TYPE, at));
     return {
       type: { kind: 'ARRAY', element: JSON_TYPE },
       evaluate: (row) => values.map(({ evaluate }) => evaluate(row)),
@@ -293,16 +295,16 @@ function like(of: Compiled, pattern: Compiled, escape?: string): Compiled {
 
 function choice({ branches, otherwise, at }: Extract<Expression, { kind: 'case' }>, scope: Scope): Compiled {
   const conditions = branches.map(({ when }) => condition(when, scope));
-  const results = [...branches.map(({ then }) => then), ...(otherwise === undefined ? [] : [otherwise])].map((one) =>
-    compile(one, scope),
+  const results = [...branches.map(({ then }) => then), ...(otherwise === undefined ? [] : [otherwise])].map(
+    (expression) => compile(expression, scope),
   );
-  const alikeResults = unified(results, at);
-  const last = otherwise === undefined ? undefined : alikeResults.at(-1);
+  const unifiedResults = unified(results, at);
+  const last = otherwise === undefined ? undefined : unifiedResults.at(-1);
   return {
-    type: alikeResults[0]?.type ?? NULL,
+    type: unifiedResults[0]?.type ?? NULL,
     evaluate: (row) => {
       const chosen = conditions.findIndex(({ evaluate }) => evaluate(row) === true);
-      return (chosen === -1 ? last : alikeResults[chosen])?.evaluate(row) ?? null;
+      return (chosen === -1 ? last : unifiedResults[chosen])?.evaluate(row) ?? null;
     },
   };
 }
@@ -310,10 +312,10 @@ function choice({ branches, otherwise, at }: Extract<Expression, { kind: 'case' 
 function field(of: Compiled, name: string, at: number): Compiled {
   const { type, evaluate } = of;
   if (type.kind === 'STRUCT') {
-    const found = type.fields.find((one) => one.name.toLowerCase() === name.toLowerCase());
+    const found = type.fields.find((field) => field.name.toLowerCase() === name.toLowerCase());
     if (found === undefined) {
       throw new SqlError(
-        `field ${name} does not exist; the fields are ${type.fields.map((one) => one.name).join(', ')}`,
+        `field ${name} does not exist; the fields are ${type.fields.map((field) => field.name).join(', ')}`,
         at,
       );
     }

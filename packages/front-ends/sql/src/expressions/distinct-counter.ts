@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 const HASH_BYTES = 8;
 const REGISTERS = 4_096;
 const REGISTER_BITS = 12n;
-const MOST_HASHES = REGISTERS / HASH_BYTES;
+const MAX_HASHES = REGISTERS / HASH_BYTES;
 const BIAS = 0.7213 / (1 + 1.079 / REGISTERS);
 
 export const NO_VALUES = Buffer.alloc(0);
@@ -28,8 +28,8 @@ function addHash(state: Buffer, hash: Buffer): Buffer {
 }
 
 function hashesOf(state: Buffer): readonly Buffer[] {
-  return Array.from({ length: Math.min(MOST_HASHES, state.length / HASH_BYTES) }, (_, at) =>
-    state.subarray(at * HASH_BYTES, (at + 1) * HASH_BYTES),
+  return Array.from({ length: Math.min(MAX_HASHES, state.length / HASH_BYTES) }, (_, index) =>
+    state.subarray(index * HASH_BYTES, (index + 1) * HASH_BYTES),
   );
 }
 
@@ -52,7 +52,7 @@ function raised(registers: Buffer, hash: Buffer): Buffer {
 export function mergeCounts(a: Buffer, b: Buffer): Buffer {
   if (isExact(b)) return hashesOf(b).reduce(addHash, a);
   if (isExact(a)) return mergeCounts(b, a);
-  return Buffer.from(a.map((register, at) => Math.max(register, b[at] ?? 0)));
+  return Buffer.from(a.map((register, index) => Math.max(register, b[index] ?? 0)));
 }
 
 export function distinctCount(state: Buffer): number {

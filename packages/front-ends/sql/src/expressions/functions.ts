@@ -11,7 +11,7 @@ export const FUNCTIONS: readonly FunctionDefinition[] = [...TEXTS, ...NUMBERS, .
 
 const BY_NAME = new Map(
   [...FUNCTIONS, ...TEXT_OPERATORS, ...NUMBER_OPERATORS, ...TIME_FORMS, ...ARRAY_OPERATORS, ...CATALOG_SETS].map(
-    (one) => [one.name, one],
+    (definition) => [definition.name, definition],
   ),
 );
 /** Names in other databases. */

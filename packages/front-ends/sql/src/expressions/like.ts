@@ -6,17 +6,17 @@ export function compileLike(pattern: string, escape = '\\'): (text: string) => b
   /** null matches any single character. */
   const parts: (string | null)[][] = [[]];
   const characters = [...pattern];
-  for (let at = 0; at < characters.length; at++) {
-    const character = characters[at] as string;
+  for (let index = 0; index < characters.length; index++) {
+    const character = characters[index] as string;
     const current = parts.at(-1) as (string | null)[];
-    if (character === escape) current.push(characters[++at] ?? escape);
+    if (character === escape) current.push(characters[++index] ?? escape);
     else if (character === '%') parts.push([]);
     else current.push(character === '_' ? null : character);
   }
   const isAt = (text: readonly string[], part: readonly (string | null)[], at: number): boolean =>
     at >= 0 &&
     at + part.length <= text.length &&
-    part.every((one, offset) => one === null || one === text[at + offset]);
+    part.every((item, offset) => item === null || item === text[at + offset]);
   return (given) => {
     const text = [...given];
     const [first, ...rest] = parts as [(string | null)[], ...(string | null)[][]];

@@ -11,11 +11,11 @@ export function as(given: Compiled, type: SqlType, at: number): Compiled {
     given.type.kind === 'TIMESTAMP' && type.kind === 'TIMESTAMP' && isLocal(given.type) !== isLocal(type);
   if (given.isSet === true && (isShifted || typeText(given.type) !== typeText(type))) {
     const element = { value: null as unknown };
-    const one = as({ type: given.type, evaluate: () => element.value }, type, at);
+    const compiled = as({ type: given.type, evaluate: () => element.value }, type, at);
     const evaluate = (row: Row): unknown =>
       ((given.evaluate(row) as readonly unknown[] | null) ?? []).map((value) => {
         element.value = value;
-        return one.evaluate(row);
+        return compiled.evaluate(row);
       });
     return { type, isSet: true, evaluate };
   }
@@ -69,12 +69,12 @@ export function strict(
       isSet: true,
       evaluate: (row) => {
         const values = given.map(({ evaluate }) => evaluate(row));
-        const lists = values.map((value, at) =>
-          given[at]?.isSet === true ? (value as readonly unknown[] | null) : undefined,
+        const lists = values.map((value, index) =>
+          given[index]?.isSet === true ? (value as readonly unknown[] | null) : undefined,
         );
         const count = Math.max(...lists.map((list) => list?.length ?? 0));
         return Array.from({ length: count }, (_, place) =>
-          of(values.map((value, at) => (given[at]?.isSet === true ? (lists[at]?.[place] ?? null) : value))),
+          of(values.map((value, index) => (given[index]?.isSet === true ? (lists[index]?.[place] ?? null) : value))),
         );
       },
     };
@@ -97,8 +97,8 @@ export function strict(
 export function orderOf(a: unknown, b: unknown): number | undefined {
   if (a instanceof Uint8Array && b instanceof Uint8Array) return Buffer.compare(a, b);
   if (Array.isArray(a) && Array.isArray(b)) {
-    for (let at = 0; at < Math.min(a.length, b.length); at++) {
-      const [one, other] = [a[at] as unknown, b[at] as unknown];
+    for (let index = 0; index < Math.min(a.length, b.length); index++) {
+      const [one, other] = [a[index] as unknown, b[index] as unknown];
       // Within arrays, NULL equals NULL and sorts after all other values.
       const order =
         one === null || other === null ? Number(one === null) - Number(other === null) : orderOf(one, other);
@@ -134,10 +134,10 @@ function sorted(value: unknown): unknown {
 
 /** Coerces all operands to their common type. */
 export function unified(given: readonly Compiled[], at: number): readonly Compiled[] {
-  const type = given.reduce<SqlType>((common, { type: one }) => {
-    const both = commonType(common, one);
-    if (both === undefined) throw new SqlError(`${typeText(common)} and ${typeText(one)} have no common type`, at);
+  const type = given.reduce<SqlType>((common, { type }) => {
+    const both = commonType(common, type);
+    if (both === undefined) throw new SqlError(`${typeText(common)} and ${typeText(type)} have no common type`, at);
     return both;
   }, NULL);
-  return given.map((one) => as(one, type, at));
+  return given.map((compiled) => as(compiled, type, at));
 }

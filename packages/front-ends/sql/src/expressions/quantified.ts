@@ -3,7 +3,7 @@ import { SqlError } from '../errors.js';
 import type { Comparison } from '../language/ast.js';
 import { BOOLEAN, JSON_TYPE, NULL, typeText } from '../values/types.js';
 import type { SqlType } from '../values/types.js';
-import { alike, compare } from './compare.js';
+import { coerceOperands, compare } from './compare.js';
 import { keyOfValue, placed } from './operands.js';
 import type { Compiled, InnerQuery, Row } from './scope.js';
 
@@ -19,10 +19,10 @@ class Current {
 }
 
 /** Returns NULL if no value is decisive and any comparison is unknown. */
-function decided(values: Iterable<unknown>, isAll: boolean, holds: (value: unknown) => unknown): boolean | null {
+function decided(values: Iterable<unknown>, isAll: boolean, predicate: (value: unknown) => unknown): boolean | null {
   let isUnknown = false;
   for (const value of values) {
-    const is = holds(value);
+    const is = predicate(value);
     if (is === !isAll) return is;
     isUnknown ||= is === null;
   }
@@ -68,11 +68,11 @@ export function amongRows(
     throw new SqlError(`the subquery returns the wrong number of columns: expected ${width}, got ${types.length}`, at);
   const type: SqlType = width === 1 ? (types[0] ?? NULL) : { kind: 'ARRAY', element: JSON_TYPE };
   if (width === 1 && operator === (isAll ? '<>' : '=')) {
-    const isThere = lookUp(of, type, at);
+    const contains = lookUp(of, type, at);
     return {
       type: BOOLEAN,
       evaluate: (row) => {
-        const is = isThere(row, rows(row));
+        const is = contains(row, rows(row));
         return isAll && is !== null ? !is : is;
       },
     };
@@ -98,7 +98,7 @@ interface Values {
 /** Tests whether a value is among the rows. Their index is reused as long as the rows are the same. */
 function lookUp(of: Compiled, type: SqlType, at: number): (row: Row, rows: readonly Row[]) => boolean | null {
   const current = new Current(type);
-  const [one, other] = alike(of, current.compiled, at);
+  const [one, other] = coerceOperands(of, current.compiled, at);
   let known: Values | undefined;
   const valuesOf = (row: Row, rows: readonly Row[]): Values => {
     const keys = new Set<string>();

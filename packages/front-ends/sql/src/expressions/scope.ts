@@ -33,7 +33,7 @@ export interface Compiled {
 }
 
 /** The context available to a batch query's expressions, in addition to its own rows. */
-export interface Surroundings {
+export interface OuterContext {
   /** Resolves a column of an outer query. */
   column(expression: Extract<Expression, { kind: 'column' }>): Compiled | undefined;
   query(query: Query, scope: Scope): InnerQuery;
@@ -49,7 +49,7 @@ export interface InnerQuery {
 
 export interface Scope {
   readonly columns: readonly Column[];
-  readonly around?: Surroundings | undefined;
+  readonly around?: OuterContext | undefined;
   /** Sources that are always empty, and therefore accept any column name. */
   readonly open?: ReadonlySet<string>;
   /** Substitutes a whole expression, for example with a group's value. */
@@ -61,9 +61,9 @@ const same = (a: string, b: string): boolean => a.toLowerCase() === b.toLowerCas
 export function findColumn({ columns }: Scope, expression: Extract<Expression, { kind: 'column' }>): number {
   const { name, source, place, at } = expression;
   if (place !== undefined) return place;
-  const isMeant = (column: Column): boolean =>
+  const isMatch = (column: Column): boolean =>
     same(column.name, name) && (source === undefined || same(column.source, source));
-  const found = columns.flatMap((column, index) => (isMeant(column) ? [index] : []));
+  const found = columns.flatMap((column, index) => (isMatch(column) ? [index] : []));
   // Every source has the hidden columns. An unqualified name refers to the first source's.
   const [first] = found;
   if (first !== undefined && (found.length === 1 || columns[first]?.isHidden === true)) return first;
@@ -76,8 +76,8 @@ export function findColumn({ columns }: Scope, expression: Extract<Expression, {
   if (source !== undefined && !columns.some((column) => same(column.source, source))) {
     // The user may have written a dot to access a column's field.
     const isColumn = columns.some((column) => same(column.name, source));
-    const why = isColumn ? `to access a field, write ${source}->${name}` : 'it does not appear in FROM or JOIN';
-    throw new SqlError(`unknown table or alias ${source}; ${why}`, at, 'relation');
+    const reason = isColumn ? `to access a field, write ${source}->${name}` : 'it does not appear in FROM or JOIN';
+    throw new SqlError(`unknown table or alias ${source}; ${reason}`, at, 'relation');
   }
   throw new SqlError(`column ${name} does not exist; available columns: ${listed(columns, source)}`, at, 'column');
 }

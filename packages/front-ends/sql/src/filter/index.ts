@@ -125,14 +125,14 @@ class FilterCompiler {
     const accepts = (item: unknown) => sign === '=' || sign === '~' || NUMBER.test(value) || typeof item === 'string';
     const literal = this.#forAnyItem(path, this.#parse(sql), (one) => one.name === 'item', accepts).evaluate;
     const computed = quotes === 'none' && !isNumber && sign !== '~' ? this.#asSql(path, sign, value, at) : undefined;
-    const holds = (row: Row): unknown => {
+    const matches = (row: Row): unknown => {
       const other = computed?.evaluate(row) ?? null;
       return sign === '=' ? other === true || literal(row) : (other ?? literal(row));
     };
-    if (operator !== '<>') return { type: BOOLEAN, evaluate: holds };
+    if (operator !== '<>') return { type: BOOLEAN, evaluate: matches };
     // As in SQL, a missing field is not unequal to a quoted string. It is unequal to a shorthand value.
-    const isUnknown = (row: Row) => quotes === 'single' && valuesAt(row, path).every((one) => one === null);
-    return { type: BOOLEAN, evaluate: (row) => (isUnknown(row) ? null : holds(row) !== true) };
+    const isUnknown = (row: Row) => quotes === 'single' && valuesAt(row, path).every((item) => item === null);
+    return { type: BOOLEAN, evaluate: (row) => (isUnknown(row) ? null : matches(row) !== true) };
   }
 
   /** An unquoted value may also be another field or an expression, as in `total > price * 2`. */
@@ -140,7 +140,10 @@ class FilterCompiler {
     // 2026-03-04 is a date, not a subtraction.
     if (!/^[\p{L}_(]|\s[-+*/]\s/u.test(value)) return undefined;
     const isCall = /^\w+\(.*\)/s.test(value);
-    const scope: Scope = { columns: [], replace: (one) => (one.kind === 'column' ? columnOf(one) : undefined) };
+    const scope: Scope = {
+      columns: [],
+      replace: (expression) => (expression.kind === 'column' ? columnOf(expression) : undefined),
+    };
     try {
       return compile(this.#parse(`"${path.replaceAll('"', '""')}" ${operator} (${value})`), scope);
     } catch (error) {

@@ -35,14 +35,14 @@ export const NUMBER = /^-?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
 
 export function findShorthands(filter: string): readonly Shorthand[] {
   const found: Shorthand[] = [];
-  for (let at = 0; at < filter.length; ) {
-    at += matchAt(OPENING, filter, at)?.[0].length ?? 0;
-    const end = endOfCondition(filter, at);
-    const shorthand = shorthandOf(filter.slice(0, end).trimEnd(), at);
+  for (let index = 0; index < filter.length; ) {
+    index += matchAt(OPENING, filter, index)?.[0].length ?? 0;
+    const end = endOfCondition(filter, index);
+    const shorthand = shorthandOf(filter.slice(0, end).trimEnd(), index);
     if (shorthand !== undefined) found.push(shorthand);
     // What follows a closing parenthesis belongs to the same condition.
-    for (at = end; filter[at] === ')'; ) at = endOfCondition(filter, at + 1);
-    at += matchAt(CONNECTIVE, filter, at)?.[0].length ?? 0;
+    for (index = end; filter[index] === ')'; ) index = endOfCondition(filter, index + 1);
+    index += matchAt(CONNECTIVE, filter, index)?.[0].length ?? 0;
   }
   return found;
 }

@@ -123,7 +123,7 @@ test.each([
   ['CREATE TABLE a AS SELECT user FROM clicks WHERE at > now()', 'column 54', 'rowtime'],
   ['SELECT user FROM clicks LIMIT 1 OFFSET 1 EMIT CHANGES', 'the end', 'not supported with EMIT'],
   ['WITH RECURSIVE a AS (SELECT 1 FROM a) SELECT * FROM a', 'column 16', 'a query that does not read a'],
-])('explains the error in %s', async (sql, place, why) => {
+])('explains the error in %s', async (sql, place, reason) => {
   let error: unknown;
   try {
     await run(sql);
@@ -131,13 +131,13 @@ test.each([
     error = toCallerError(thrown, sql);
   }
   expect(String(error)).toContain(place);
-  expect(String(error)).toContain(why);
+  expect(String(error)).toContain(reason);
 });
 
 test('limits the expansion of WITH queries that reference each other', async () => {
-  const named = Array.from({ length: 40 }, (_, at) => {
-    const before = at === 0 ? 'clicks' : `n${at - 1}`;
-    return `n${at} AS (SELECT * FROM ${before} UNION ALL SELECT * FROM ${before})`;
+  const named = Array.from({ length: 40 }, (_, index) => {
+    const before = index === 0 ? 'clicks' : `n${index - 1}`;
+    return `n${index} AS (SELECT * FROM ${before} UNION ALL SELECT * FROM ${before})`;
   });
   expect(() => parseStatements(`WITH ${named.join(', ')} SELECT * FROM n39`)).toThrow('too many queries');
 });

@@ -61,7 +61,7 @@ const MONTHS_CALL = 'INTERVAL';
 function interval(text: string, at: number): Expression {
   const [, sign, ...clock] = CLOCK.exec(text) ?? [];
   if (sign !== undefined) {
-    const [hours, minutes, seconds] = clock.map((one) => Number(one ?? 0)) as [number, number, number];
+    const [hours, minutes, seconds] = clock.map((item) => Number(item ?? 0)) as [number, number, number];
     const ms = hours * 3_600_000 + minutes * 60_000 + Math.round((seconds || 0) * 1_000);
     return literal(sign === '-' ? -ms : ms, INTERVAL, at);
   }
@@ -70,7 +70,7 @@ function interval(text: string, at: number): Expression {
     PART.lastIndex = end;
     const [whole = '', count, unit = ''] = PART.exec(text) ?? [];
     const name = unit.toLowerCase();
-    const known = [name, name.replace(/s$/, '')].find((one) => Object.hasOwn(MS, one) || Object.hasOwn(MONTHS, one));
+    const known = [name, name.replace(/s$/, '')].find((item) => Object.hasOwn(MS, item) || Object.hasOwn(MONTHS, item));
     if (known === undefined)
       throw new SqlError(
         `${JSON.stringify(text)} is not a valid interval; write an interval such as '1 day 2 hours'`,
@@ -107,11 +107,11 @@ export function readTime(reader: TokenReader, readType: Read<SqlType>): Expressi
     if (word === 'CURRENT_TIMESTAMP') return time;
     return castTo({ type: word === 'CURRENT_DATE' ? DATE : UTC_TIMESTAMP, size: undefined }, time, at);
   }
-  const zones = ['WITH TIME ZONE', 'WITHOUT TIME ZONE'].map((one) => one.split(' '));
+  const zones = ['WITH TIME ZONE', 'WITHOUT TIME ZONE'].map((item) => item.split(' '));
   const zone =
-    word === 'TIMESTAMP' ? zones.find((words) => words.every((one, place) => isWordAt(reader, one, place + 1))) : [];
+    word === 'TIMESTAMP' ? zones.find((words) => words.every((word, place) => isWordAt(reader, word, place + 1))) : [];
   const isTyped = Object.hasOwn(TYPE_NAMES, word) || Object.hasOwn(CAST_TYPES, word) || word === 'INTERVAL';
-  if (!isTyped || !isText(reader.ahead(1 + (zone?.length ?? 0)))) return undefined;
+  if (!isTyped || !isText(reader.peek(1 + (zone?.length ?? 0)))) return undefined;
   if (word !== 'INTERVAL') {
     const of = (): Expression => ({ kind: 'literal', value: reader.skip().text, type: VARCHAR, at });
     return castTo(readCastType(reader, readType), of(), at);
@@ -123,8 +123,8 @@ export function readTime(reader: TokenReader, readType: Read<SqlType>): Expressi
   return interval(`${text} ${unit}`.trim(), at);
 }
 
-const isWordAt = (reader: TokenReader, word: string, ahead: number): boolean => {
-  const { kind, text } = reader.ahead(ahead);
+const isWordAt = (reader: TokenReader, word: string, lookahead: number): boolean => {
+  const { kind, text } = reader.peek(lookahead);
   return kind === 'word' && text.toUpperCase() === word;
 };
 
@@ -151,7 +151,7 @@ export function readCast(reader: TokenReader, of: Expression, at: number, readTy
 }
 
 function readCastType(reader: TokenReader, readType: Read<SqlType>): CastType {
-  if (reader.token.text.toLowerCase() === 'pg_catalog' && reader.ahead(1).text === '.') {
+  if (reader.token.text.toLowerCase() === 'pg_catalog' && reader.peek(1).text === '.') {
     reader.skip();
     reader.skip();
   }
@@ -172,7 +172,7 @@ function readCastType(reader: TokenReader, readType: Read<SqlType>): CastType {
   if (isLocal) type = UTC_TIMESTAMP;
   let size: number | undefined;
   if (isSized && reader.sign('(')) {
-    const sizes = reader.list(() => reader.wholeNumber('the number of digits'));
+    const sizes = reader.list(() => reader.readInteger('the number of digits'));
     reader.expectSign(')');
     size = type.kind === 'VARCHAR' ? sizes[0] : (sizes[1] ?? 0);
   }
@@ -291,7 +291,7 @@ export function readListed(
 ): Expression | undefined {
   const { at } = reader;
   const isList = reader.isWord('ANY') || reader.isWord('SOME') || reader.isWord('ALL');
-  if (!isList || reader.ahead(1).text !== '(') return undefined;
+  if (!isList || reader.peek(1).text !== '(') return undefined;
   const isAll = reader.skip().text.toUpperCase() === 'ALL';
   reader.expectSign('(');
   const among = readInnerQuery(reader) ?? readExpression(reader);
@@ -308,5 +308,5 @@ function itemsOf(list: Expression): readonly Expression[] | undefined {
   if (list.kind === 'array') return list.items;
   const text = list.kind === 'literal' && list.parameter === undefined ? list.value : undefined;
   const items = typeof text === 'string' ? arrayItems(text) : undefined;
-  return items?.map((one) => literal(one, one === null ? NULL : VARCHAR, list.at));
+  return items?.map((item) => literal(item, item === null ? NULL : VARCHAR, list.at));
 }

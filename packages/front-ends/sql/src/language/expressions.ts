@@ -29,7 +29,9 @@ function readLevel(reader: TokenReader, level: number): Expression {
   let left = next();
   for (let length = 1; ; length++) {
     const { at } = reader;
-    const operator = operators.find((one) => (/\w/.test(one) ? reader.words(one) : reader.sign(one)));
+    const operator = operators.find((operator) =>
+      /\w/.test(operator) ? reader.words(operator) : reader.sign(operator),
+    );
     if (operator === undefined) return left;
     checkChain(reader, length);
     left = calculated(operator, left, next(), at);
@@ -48,7 +50,7 @@ function readOperators(reader: TokenReader): Expression {
   let left = readLevel(reader, COMPARED);
   for (let length = 1; ; length++) {
     const { at } = reader;
-    const isNamed = reader.isWord('OPERATOR') && reader.ahead(1).text === '(';
+    const isNamed = reader.isWord('OPERATOR') && reader.peek(1).text === '(';
     if (isNamed) {
       reader.skip();
       reader.skip();
@@ -222,12 +224,12 @@ function readConstantMember(reader: TokenReader, given: Expression, at: number):
 /** Parses `->name` and `->'name'`. `->0` is the first element, the same as [1]. */
 function readMember(reader: TokenReader, of: Expression, at: number): Expression {
   const { kind } = reader.token;
-  if (kind === 'parameter' || reader.isSign('(') || (reader.isWord('CAST') && reader.ahead(1).text === '('))
+  if (kind === 'parameter' || reader.isSign('(') || (reader.isWord('CAST') && reader.peek(1).text === '('))
     return readConstantMember(reader, of, at);
-  const isNegative = reader.isSign('-') && reader.ahead(1).kind === 'number';
+  const isNegative = reader.isSign('-') && reader.peek(1).kind === 'number';
   if (kind === 'number' || isNegative) {
     if (isNegative) reader.skip();
-    const place = reader.wholeNumber('an index');
+    const place = reader.readInteger('an index');
     const index: Expression = { kind: 'literal', value: isNegative ? -place : place + 1, type: BIGINT, at };
     return { kind: 'index', of, index, at };
   }
@@ -269,7 +271,7 @@ function readPrimary(reader: TokenReader): Expression {
     reader.expectSign(')');
     return cast;
   }
-  if (reader.isWord('EXISTS') && reader.ahead(1).text === '(') {
+  if (reader.isWord('EXISTS') && reader.peek(1).text === '(') {
     reader.skip();
     reader.skip();
     const query = readInnerQuery(reader) ?? reader.fail('expected a SELECT after EXISTS');
@@ -281,7 +283,7 @@ function readPrimary(reader: TokenReader): Expression {
 
 /** ARRAY[…] and ARRAY(SELECT …). */
 function readArray(reader: TokenReader, at: number): Expression | undefined {
-  const open = reader.isWord('ARRAY') ? reader.ahead(1).text : '';
+  const open = reader.isWord('ARRAY') ? reader.peek(1).text : '';
   if (open !== '[' && open !== '(') return undefined;
   reader.skip();
   reader.skip();
@@ -329,18 +331,18 @@ export function readCall(reader: TokenReader, name: string, at: number): Call {
   const own = readOwnCall(reader, name, at, readExpression, () => readOperators(reader));
   if (own !== undefined) return own;
   const call = { ...PLAIN_CALL, name, given: [], at };
-  if (reader.sign(')')) return readBehindCall(reader, call);
+  if (reader.sign(')')) return readCallSuffixes(reader, call);
   if (reader.sign('*')) {
     reader.expectSign(')');
-    return readBehindCall(reader, { ...call, isStar: true });
+    return readCallSuffixes(reader, { ...call, isStar: true });
   }
   const isDistinct = reader.words('DISTINCT');
   if (!isDistinct) reader.words('ALL');
   const given = reader.list(() => readExpression(reader));
   const orderBy = readOrder(reader);
   reader.expectSign(')');
-  if (name.startsWith('PERCENTILE_')) return readBehindCall(reader, readWithinGroup(reader, { ...call, given }));
-  return readBehindCall(reader, { ...call, isDistinct, given, ...(orderBy.length > 0 && { orderBy }) });
+  if (name.startsWith('PERCENTILE_')) return readCallSuffixes(reader, readWithinGroup(reader, { ...call, given }));
+  return readCallSuffixes(reader, { ...call, isDistinct, given, ...(orderBy.length > 0 && { orderBy }) });
 }
 
 /** `WITHIN GROUP (ORDER BY x)` makes x the first argument of an aggregate that receives its values in that order. */
@@ -361,16 +363,16 @@ function readWithinGroup(reader: TokenReader, call: Call): Call {
 }
 
 /** FILTER (WHERE …) and OVER (…). */
-function readBehindCall(reader: TokenReader, call: Call): Call {
+function readCallSuffixes(reader: TokenReader, call: Call): Call {
   let found = call;
-  if (reader.isWord('FILTER') && reader.ahead(1).text === '(') {
+  if (reader.isWord('FILTER') && reader.peek(1).text === '(') {
     reader.skip();
     reader.skip();
     reader.expectWords('WHERE');
     found = { ...found, filter: readExpression(reader) };
     reader.expectSign(')');
   }
-  if (!reader.isWord('OVER') || reader.ahead(1).text !== '(') return found;
+  if (!reader.isWord('OVER') || reader.peek(1).text !== '(') return found;
   reader.skip();
   reader.skip();
   const partitionBy = reader.words('PARTITION', 'BY') ? reader.list(() => readExpression(reader)) : [];
@@ -416,19 +418,19 @@ export function readType(reader: TokenReader): SqlType {
   if (scalar !== undefined) {
     // The length in VARCHAR(255) is ignored.
     if (name === 'VARCHAR' && reader.sign('(')) {
-      reader.wholeNumber('a length');
+      reader.readInteger('a length');
       reader.expectSign(')');
     }
     return scalar;
   }
   if (name === 'ARRAY' || name === 'MAP' || name === 'STRUCT') return readNested(reader, name);
-  const why =
+  const reason =
     name === 'DECIMAL' || name === 'NUMERIC'
       ? 'use DOUBLE, or BIGINT in the smallest unit. The supported types are'
       : 'the supported types are';
   const types = ['BOOLEAN', 'INTEGER', 'BIGINT', 'DOUBLE', 'VARCHAR', 'BYTES', 'TIMESTAMP', 'JSON'];
   throw new SqlError(
-    `type ${name} is not supported; ${why} ${[...types, 'ARRAY<…>', 'MAP<…>', 'STRUCT<…>'].join(', ')}`,
+    `type ${name} is not supported; ${reason} ${[...types, 'ARRAY<…>', 'MAP<…>', 'STRUCT<…>'].join(', ')}`,
     at,
   );
 }

@@ -67,12 +67,12 @@ export function tokensOf(sql: string): readonly Token[] {
 
 function enclosed(sql: string, start: number, quote: string): { readonly text: string; readonly end: number } {
   let text = '';
-  for (let at = start + 1; ; ) {
-    const end = sql.indexOf(quote, at);
+  for (let index = start + 1; ; ) {
+    const end = sql.indexOf(quote, index);
     if (end === -1) throw new SqlError(`unterminated quoted text: the closing ${quote} is missing`, start);
-    text += sql.slice(at, end);
+    text += sql.slice(index, end);
     if (sql[end + 1] !== quote) return { text, end: end + 1 };
     text += quote;
-    at = end + 2;
+    index = end + 2;
   }
 }

@@ -21,21 +21,21 @@ export function parseStatements(
     const start = reader.at;
     const statement = readStatement(reader);
     if (!reader.isAtEnd && !reader.isSign(';')) reader.fail('expected ; or the end of the statement');
-    const isKept = isPersistent(statement);
-    if (isKept && reader.lastParameterAt >= start) {
+    const isPersistentQuery = isPersistent(statement);
+    if (isPersistentQuery && reader.lastParameterAt >= start) {
       throw new SqlError(
         'parameters are not supported in persistent queries; use literal values',
         reader.lastParameterAt,
       );
     }
-    if (isKept && reader.lastNowAt >= start) {
+    if (isPersistentQuery && reader.lastNowAt >= start) {
       throw new SqlError(
         'NOW() is not supported in persistent queries, where it would never change; use rowtime for the timestamp of a record',
         reader.lastNowAt,
       );
     }
     // A persistent query is stored as text, and runs without a session.
-    if (zone !== undefined && !isKept)
+    if (zone !== undefined && !isPersistentQuery)
       for (const node of nodesIn(statement)) if ('at' in node) Object.assign(node, { zone });
     statements.push({ statement, text: sql.slice(start, reader.endOfLast), notices: [...reader.notices] });
     reader.notices.clear();
@@ -43,7 +43,7 @@ export function parseStatements(
   return statements;
 }
 
-const BEGINNINGS = 'SELECT, CREATE, DROP, INSERT, SHOW, DESCRIBE, EXPLAIN, PAUSE, RESUME or TERMINATE';
+const STATEMENT_KEYWORDS = 'SELECT, CREATE, DROP, INSERT, SHOW, DESCRIBE, EXPLAIN, PAUSE, RESUME or TERMINATE';
 
 function readStatement(reader: TokenReader): Statement {
   const { at } = reader;
@@ -76,7 +76,7 @@ function readStatement(reader: TokenReader): Statement {
     if (change === 'TERMINATE') return { kind: 'terminate', name, at };
     return { kind: change === 'PAUSE' ? 'pause' : 'resume', name, at };
   }
-  return reader.fail(`a statement must begin with ${BEGINNINGS}`);
+  return reader.fail(`a statement must begin with ${STATEMENT_KEYWORDS}`);
 }
 
 function readKind(reader: TokenReader): RelationKind {

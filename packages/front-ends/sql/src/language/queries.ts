@@ -173,7 +173,7 @@ function readEnd(reader: TokenReader): Pick<Select, 'orderBy' | 'limit' | 'offse
 /** Client programs may add a cast: `LIMIT $1::INTEGER`. */
 function readCount(reader: TokenReader, what: string): number {
   const isEnclosed = reader.sign('(');
-  const count = reader.wholeNumber(what);
+  const count = reader.readInteger(what);
   while (reader.sign('::')) readType(reader);
   if (isEnclosed) reader.expectSign(')');
   return count;
@@ -217,7 +217,7 @@ function readItem(reader: TokenReader): SelectItem {
   const { at } = reader;
   if (reader.sign('*')) return { kind: 'star', source: undefined, at };
   // orders.*
-  if (reader.ahead(1).text === '.' && reader.ahead(2).text === '*' && reader.ahead(2).kind === 'sign') {
+  if (reader.peek(1).text === '.' && reader.peek(2).text === '*' && reader.peek(2).kind === 'sign') {
     const source = reader.anyName('a name');
     reader.skip();
     reader.skip();
@@ -235,7 +235,7 @@ function readSource(reader: TokenReader): Source {
     const select = enclosed(reader, () => readQuery(reader));
     return named(reader, { name: 'subquery', select, at });
   }
-  const { schema, name } = readPlace(reader);
+  const { schema, name } = readQualifiedName(reader);
   if (reader.isSign('(')) {
     const call = readCall(reader, name.toUpperCase(), at);
     return named(reader, { name, call, isNumbered: reader.words('WITH', 'ORDINALITY'), at });
@@ -252,7 +252,7 @@ function named(reader: TokenReader, source: Omit<Source, 'alias'>): Source {
 }
 
 /** The `public` schema contains all topics, streams and tables, and may be omitted. */
-function readPlace(reader: TokenReader): { readonly schema: string | undefined; readonly name: string } {
+function readQualifiedName(reader: TokenReader): { readonly schema: string | undefined; readonly name: string } {
   const what = 'a stream or table name';
   const first = reader.name(what);
   if (!isSchema(first) || !reader.sign('.')) return { schema: undefined, name: first };

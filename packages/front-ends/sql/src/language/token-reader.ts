@@ -102,7 +102,7 @@ export class TokenReader {
   }
 
   /** Peeks at a later token. */
-  ahead(count: number): Token {
+  peek(count: number): Token {
     return (this.#tokens[this.#next + count] ?? this.#tokens.at(-1)) as Token;
   }
 
@@ -144,8 +144,8 @@ export class TokenReader {
     if (!this.words(...words)) this.fail(`expected ${words.join(' ')}`);
   }
 
-  fail(why: string): never {
-    throw new SqlError(why, this.at);
+  fail(reason: string): never {
+    throw new SqlError(reason, this.at);
   }
 
   /** Reads a name as written. An unquoted name must not be a reserved word. */
@@ -184,7 +184,7 @@ export class TokenReader {
     return text;
   }
 
-  wholeNumber(what: string): number {
+  readInteger(what: string): number {
     const { kind, text } = this.token;
     const given = kind === 'parameter' ? this.parameter() : undefined;
     given?.onType?.(BIGINT);
@@ -241,7 +241,7 @@ export class TokenReader {
 
   /** `5 MINUTES`, in milliseconds. */
   duration(): number {
-    const count = this.wholeNumber('the number in a duration');
+    const count = this.readInteger('the number in a duration');
     const unit = this.token.kind === 'word' ? this.token.text.toUpperCase().replace(/S$/, '') : '';
     const size = UNITS[unit];
     if (size === undefined) this.fail('expected a duration unit: MILLISECONDS, SECONDS, MINUTES, HOURS or DAYS');

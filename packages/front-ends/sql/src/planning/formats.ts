@@ -4,7 +4,7 @@ import type { FieldType } from '@barnabas/schemas';
 import { Serdes } from '@barnabas/streams';
 import type { Serde } from '@barnabas/streams';
 import type { Row } from '../expressions/scope.js';
-import { cast, convert, isLossless, isObject, memberOf, parsed, toJson, wholeNumber } from '../values/convert.js';
+import { cast, convert, isLossless, isObject, memberOf, parsed, toJson, narrowInteger } from '../values/convert.js';
 import { typeText, VARCHAR } from '../values/types.js';
 import type { NamedType, SqlType } from '../values/types.js';
 import type { KeyFormat, Relation, RelationColumn } from './relation.js';
@@ -27,7 +27,9 @@ function converted(value: unknown, column: Omit<RelationColumn, 'isKey'>): unkno
 function kindOf(value: unknown): string {
   if (Array.isArray(value)) return 'an array';
   if (typeof value === 'bigint')
-    return wholeNumber(value) === undefined ? 'a number that exceeds 64 bits' : 'a number with too many digits for it';
+    return narrowInteger(value) === undefined
+      ? 'a number that exceeds 64 bits'
+      : 'a number with too many digits for it';
   if (typeof value === 'number' && !Number.isInteger(value)) return 'a number with a fraction';
   return typeof value === 'string' ? 'a string' : `a ${typeof value}`;
 }
@@ -35,10 +37,10 @@ function kindOf(value: unknown): string {
 /** Serializes rows as JSON arrays, between steps and in stores. */
 export function rowSerde(columns: readonly { readonly type: SqlType }[]): Serde<Row> {
   return {
-    serialize: (row) => Buffer.from(stringifyJson(columns.map(({ type }, at) => toJson(row[at], type)))),
+    serialize: (row) => Buffer.from(stringifyJson(columns.map(({ type }, index) => toJson(row[index], type)))),
     deserialize(bytes) {
       const values = parseJson(bytes.toString()) as readonly unknown[];
-      return columns.map(({ type }, at) => convert(values[at], type) ?? null);
+      return columns.map(({ type }, index) => convert(values[index], type) ?? null);
     },
   };
 }
@@ -57,7 +59,9 @@ export function keySerde(columns: readonly NamedType[], format: KeyFormat): Serd
     return {
       serialize: (values) =>
         Buffer.from(
-          stringifyJson(Object.fromEntries(columns.map(({ name, type }, at) => [name, toJson(values[at], type)]))),
+          stringifyJson(
+            Object.fromEntries(columns.map(({ name, type }, index) => [name, toJson(values[index], type)])),
+          ),
         ),
       deserialize(bytes) {
         const value = parsed(bytes.toString());
@@ -112,7 +116,7 @@ export interface SchemaDecoder {
 }
 
 export function valueReader({ columns, valueFormat }: Relation, schemas: SchemaDecoder | undefined): ValueReader {
-  const ofObject = (value: unknown, dated = value): readonly unknown[] => {
+  const rowFromObject = (value: unknown, dated = value): readonly unknown[] => {
     if (!isObject(value) || !isObject(dated)) throw new Error('the value is not a JSON object');
     return columns.map((column) => {
       if (column.isKey) return undefined;
@@ -121,7 +125,7 @@ export function valueReader({ columns, valueFormat }: Relation, schemas: SchemaD
   };
   switch (valueFormat) {
     case 'json':
-      return { read: (bytes) => ofObject(parsed(bytes.toString())) };
+      return { read: (bytes) => rowFromObject(parsed(bytes.toString())) };
     case 'text':
       return {
         read: (bytes) => columns.map((column) => (column.isKey ? undefined : converted(bytes.toString(), column))),
@@ -132,7 +136,7 @@ export function valueReader({ columns, valueFormat }: Relation, schemas: SchemaD
       return {
         ready: (bytes) => schemas.ready(bytes),
         read: (bytes) =>
-          ofObject(schemas.decode(bytes), isDated ? schemas.decode(bytes, { hasDates: true }) : undefined),
+          rowFromObject(schemas.decode(bytes), isDated ? schemas.decode(bytes, { hasDates: true }) : undefined),
       };
     }
   }
@@ -167,7 +171,7 @@ export function valueSerde(
       if (valueFormat === 'text')
         return Buffer.from(String(cast(row[text], columns[text]?.type ?? VARCHAR, VARCHAR) ?? ''));
       return Buffer.from(
-        stringifyJson(Object.fromEntries(columns.map(({ name, type }, at) => [name, toJson(row[at], type)]))),
+        stringifyJson(Object.fromEntries(columns.map(({ name, type }, index) => [name, toJson(row[index], type)]))),
       );
     },
     deserialize: () => {

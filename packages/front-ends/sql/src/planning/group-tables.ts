@@ -14,14 +14,14 @@ import { RowBatches, batchesOfRows } from './row-batches.js';
 import type { Batches } from './row-batches.js';
 
 /**
- * Builds a table of groups backed by state stores. With `isKept`, rows are written to a topic by key, so the key must
+ * Builds a table of groups backed by state stores. With `isPersistent`, rows are written to a topic by key, so the key must
  * not be entirely NULL. With `isBatched`, a stream's rows are batched before they are repartitioned.
  */
 export function tableOfGroups(
   flow: Flow,
   select: Select,
   grouping: Grouping,
-  { isKept, isBatched }: { readonly isKept: boolean; readonly isBatched: boolean },
+  { isPersistent, isBatched }: { readonly isPersistent: boolean; readonly isBatched: boolean },
 ): KTable<KeyValues | Windowed<KeyValues>, Row> {
   const { calls, inputs, keyLength, toInputs, empty, rowOf } = grouping;
   const { window, emit } = select;
@@ -30,7 +30,7 @@ export function tableOfGroups(
   const states = [...calls.map(({ aggregate }) => ({ type: aggregate.state })), { type: BIGINT }];
   const materialized = { key, value: rowSerde(states) };
   const hasKey = (given: Row): boolean =>
-    !isKept || keyLength === 0 || given.slice(0, keyLength).some((value) => value !== null);
+    !isPersistent || keyLength === 0 || given.slice(0, keyLength).some((value) => value !== null);
   let table: KTable<unknown, Row>;
   if (flow.kind === 'TABLE') {
     // A table's rows can be deleted, which may empty their groups.
@@ -67,7 +67,7 @@ export function tableOfGroups(
     if (window === undefined) table = grouped.aggregate(empty, add, materialized) as never;
     else if (window.kind === 'SESSION') {
       const merge = (_key: KeyValues, a: Row, b: Row): Row => [
-        ...calls.map(({ aggregate }, at) => aggregate.merge(a[at] as never, b[at] as never)),
+        ...calls.map(({ aggregate }, index) => aggregate.merge(a[index] as never, b[index] as never)),
         Number(a[calls.length]) + Number(b[calls.length]),
       ];
       table = grouped.windowedBy(sessionsOf(window, select)).aggregate(empty, add, merge, materialized) as never;

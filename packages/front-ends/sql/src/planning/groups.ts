@@ -31,7 +31,7 @@ export interface Grouping {
   readonly add: (key: KeyValues, inputs: Row, states: Row) => Row;
   readonly rowOf: (key: KeyValues, window: Window | undefined, states: Row) => Row;
   /** Without GROUP BY, empty input still yields one row, in which COUNT(*) is 0. */
-  readonly ofNothing: Row | undefined;
+  readonly emptyInputRow: Row | undefined;
   /** The GROUP BY columns, followed by the window. */
   readonly key: FlowKey;
   readonly calls: readonly AggregateCall[];
@@ -55,11 +55,11 @@ export const textOf = (expression: Expression, scope?: Scope): string =>
     if (typeof value === 'bigint') return `${value}n`;
     if (name === 'name' && typeof value === 'string') return value.toLowerCase();
     const isColumn = scope !== undefined && typeof value === 'object' && value !== null && 'kind' in value;
-    return (isColumn ? placeOf(value as Expression, scope) : undefined) ?? value;
+    return (isColumn ? columnIndexOf(value as Expression, scope) : undefined) ?? value;
   });
 
 /** Returns a column's index in the scope, or undefined for any other expression. */
-export function placeOf(expression: Expression, scope: Scope): number | undefined {
+export function columnIndexOf(expression: Expression, scope: Scope): number | undefined {
   if (expression.kind !== 'column') return undefined;
   try {
     return findColumn(scope, expression);
@@ -122,7 +122,7 @@ export function groupingOf(
   select: Select,
   by: readonly Expression[],
   computed: readonly Expression[],
-  read: ReadAggregate = keptAggregate,
+  read: ReadAggregate = persistentAggregate,
 ): Grouping {
   const groups = by.map((expression) => {
     const [aggregate] = aggregatesIn(expression);
@@ -140,14 +140,14 @@ export function groupingOf(
   const columns: readonly Column[] = [
     ...keyColumns.map((column) => ({ ...column, source: '' })),
     ...windowColumns,
-    ...calls.map(({ aggregate }, at) => ({ name: `aggregate ${at + 1}`, type: aggregate.result, source: '' })),
+    ...calls.map(({ aggregate }, index) => ({ name: `aggregate ${index + 1}`, type: aggregate.result, source: '' })),
   ];
   const firstCall = groups.length + windowColumns.length;
   const places = new Map([
-    ...groups.map(({ text }, at) => [text, at] as const),
-    ...calls.map(({ text }, at) => [text, firstCall + at] as const),
+    ...groups.map(({ text }, index) => [text, index] as const),
+    ...calls.map(({ text }, index) => [text, firstCall + index] as const),
   ]);
-  const isWhole = groups.length === 0 && window === undefined;
+  const isGlobalAggregate = groups.length === 0 && window === undefined;
   return {
     calls,
     inputs,
@@ -158,13 +158,15 @@ export function groupingOf(
     rowOf: (key, of, states) => [
       ...key,
       ...(of === undefined ? [] : [of.start, of.end]),
-      ...calls.map(({ aggregate }, at) => aggregate.give(states[at] as never)),
+      ...calls.map(({ aggregate }, index) => aggregate.give(states[index] as never)),
     ],
-    ofNothing: isWhole ? calls.map(({ aggregate }) => aggregate.give(aggregate.empty as never)) : undefined,
+    emptyInputRow: isGlobalAggregate
+      ? calls.map(({ aggregate }) => aggregate.give(aggregate.empty as never))
+      : undefined,
     key: {
       columns: [...keyColumns, ...windowColumns.slice(0, window?.kind === 'SESSION' ? 2 : 1)],
       serde: rowSerde(keyColumns),
-      at: groups.map((_, at) => at),
+      at: groups.map((_, index) => index),
     },
     scope: {
       around: flow.around,
@@ -173,9 +175,9 @@ export function groupingOf(
       replace: (expression) => {
         const at = places.get(textOf(expression, flow));
         if (at !== undefined) return { type: (columns[at] as Column).type, evaluate: (row) => row[at] };
-        const isOfRows = expression.kind === 'column' && !isWindowTime(expression, windowColumns);
+        const isRowColumn = expression.kind === 'column' && !isWindowTime(expression, windowColumns);
         // It may be a column of an outer query.
-        if (isOfRows && (flow.around === undefined || placeOf(expression, flow) !== undefined)) {
+        if (isRowColumn && (flow.around === undefined || columnIndexOf(expression, flow) !== undefined)) {
           throw notGrouped(expression);
         }
         return undefined;
@@ -192,8 +194,8 @@ export function changed(
   row: Row,
   states: Row,
 ): Row {
-  const next: unknown[] = calls.map(({ aggregate }, at) => {
-    const [state, value] = [states[at], row[first + at]];
+  const next: unknown[] = calls.map(({ aggregate }, index) => {
+    const [state, value] = [states[index], row[first + index]];
     return value === null ? state : aggregate[change]?.(state as never, value);
   });
   next.push(Number(states[calls.length]) + (change === 'add' ? 1 : -1));
@@ -208,8 +210,8 @@ export function checkGroups(flow: Flow, select: Select, { calls }: Grouping, com
   }
   if (flow.kind === 'STREAM') return;
   if (window !== undefined) throw new SqlError('WINDOW is supported only on streams, not on tables', window.at);
-  const lasting = calls.find(({ aggregate }) => aggregate.remove === undefined);
-  if (lasting !== undefined) throw aggregateOfTable(computed, lasting.text, flow);
+  const irreversible = calls.find(({ aggregate }) => aggregate.remove === undefined);
+  if (irreversible !== undefined) throw aggregateOfTable(computed, irreversible.text, flow);
 }
 
 const isWindowTime = ({ name, source }: Extract<Expression, { kind: 'column' }>, columns: readonly Column[]): boolean =>
@@ -219,9 +221,9 @@ const notGrouped = ({ name, at }: Extract<Expression, { kind: 'column' }>): SqlE
   new SqlError(`column ${name} must appear in GROUP BY or be used in an aggregate function such as LAST(${name})`, at);
 
 function aggregateOfTable(computed: readonly Expression[], text: string, scope: Scope): SqlError {
-  const call = computed.flatMap(aggregatesIn).find((one) => textOf(one, scope) === text);
-  const why = 'it cannot retract the old value when a row changes; use COUNT, SUM or AVG';
-  return new SqlError(`${call?.name ?? 'this'} is not supported on a table: ${why}`, call?.at ?? 0);
+  const call = computed.flatMap(aggregatesIn).find((item) => textOf(item, scope) === text);
+  const reason = 'it cannot retract the old value when a row changes; use COUNT, SUM or AVG';
+  return new SqlError(`${call?.name ?? 'this'} is not supported on a table: ${reason}`, call?.at ?? 0);
 }
 
 const nameOf = (expression: Expression): string => {
@@ -241,7 +243,7 @@ function callsOf(computed: readonly Expression[], scope: Scope, read: ReadAggreg
   return [...calls.values()];
 }
 
-const keptAggregate: ReadAggregate = (call, scope) => {
+const persistentAggregate: ReadAggregate = (call, scope) => {
   const { name, given, isStar, orderBy, at } = call;
   if (orderBy !== undefined) throw new SqlError(`${name} with ORDER BY is not supported in streaming queries`, at);
   if (!isStar && given.length !== 1) throw new SqlError(`${name} takes one argument`, at);

@@ -27,7 +27,7 @@ export interface Written {
  */
 export type Naming = 'unique' | 'any' | 'postgres' | 'catalog';
 
-const isOfPostgres = (naming: Naming): boolean => naming === 'postgres' || naming === 'catalog';
+const usesPostgresNaming = (naming: Naming): boolean => naming === 'postgres' || naming === 'catalog';
 
 /** Expands a select item, where * means all columns. Duplicate names are prefixed with their source's alias. */
 export function expressionsOf(
@@ -37,7 +37,7 @@ export function expressionsOf(
 ): readonly Written[] {
   if (item.kind === 'expression') {
     const { expression } = item;
-    const name = item.name ?? (isOfPostgres(naming) ? nameInPostgres(expression) : nameOf(expression));
+    const name = item.name ?? (usesPostgresNaming(naming) ? nameInPostgres(expression) : nameOf(expression));
     const isSmall = naming === 'catalog' && item.isQuoted !== true;
     return [{ expression, name: isSmall ? name.toLowerCase() : name }];
   }
@@ -58,11 +58,13 @@ export function expressionsOf(
   const isTwice = ({ name }: Column): boolean =>
     chosen.filter((column) => column.name.toLowerCase() === name.toLowerCase()).length > 1;
   return chosen.map((column) => {
-    const isDouble = columns.some((one) => one !== column && one.source === column.source && one.name === column.name);
+    const isDouble = columns.some(
+      (item) => item !== column && item.source === column.source && item.name === column.name,
+    );
     const place = isDouble ? { place: columns.indexOf(column) } : {};
     return {
       expression: { kind: 'column', source: column.source, name: column.name, at, ...place },
-      name: !isOfPostgres(naming) && isTwice(column) ? `${column.source}_${column.name}` : column.name,
+      name: !usesPostgresNaming(naming) && isTwice(column) ? `${column.source}_${column.name}` : column.name,
     };
   });
 }
@@ -81,7 +83,7 @@ function nameInPostgres(expression: Expression): string {
       const inner = nameInPostgres(expression.of);
       const isText = expression.of.kind === 'field' && expression.type.kind === 'VARCHAR';
       const type =
-        variantOf(expression.type)?.replace('utc', 'timestamptz') ?? (NAMES_OF_TYPES[expression.type.kind] || 'text');
+        variantOf(expression.type)?.replace('utc', 'timestamptz') ?? (TYPE_NAMES[expression.type.kind] || 'text');
       return inner === '?column?' && !isText ? type : inner;
     }
     case 'case':
@@ -99,7 +101,7 @@ const NAMES_IN_POSTGRES: Readonly<Record<string, string>> = {
   DATE_PART: 'extract',
   EPOCH: 'extract',
 };
-const NAMES_OF_TYPES: Readonly<Record<string, string>> = {
+const TYPE_NAMES: Readonly<Record<string, string>> = {
   BOOLEAN: 'bool',
   INTEGER: 'int4',
   BIGINT: 'int8',
@@ -141,16 +143,16 @@ export function named(
   compiled: (expression: Expression) => Compiled,
   naming: Naming = 'unique',
 ): readonly Item[] {
-  if (isOfPostgres(naming))
+  if (usesPostgresNaming(naming))
     return written.map(({ expression, name }) => ({ ...compiled(expression), name, expression }));
   const taken = new Set<string>();
-  return written.map(({ expression, name }, at) => {
-    let chosen = name === '' ? `column_${at + 1}` : name;
+  return written.map(({ expression, name }, index) => {
+    let chosen = name === '' ? `column_${index + 1}` : name;
     if (taken.has(chosen.toLowerCase())) {
       const isWritten = name !== '' && expression.kind !== 'call';
       if (isWritten && naming === 'unique')
         throw new SqlError(`column name ${name} is used more than once; rename one with AS`, expression.at);
-      if (!isWritten) chosen = `${chosen}_${at + 1}`;
+      if (!isWritten) chosen = `${chosen}_${index + 1}`;
     }
     taken.add(chosen.toLowerCase());
     return { ...compiled(expression), name: chosen, expression };

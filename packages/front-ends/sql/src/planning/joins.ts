@@ -151,11 +151,11 @@ function keyType({ key, columns }: TableFlow, at: number | undefined, on: Expres
   const [only, ...more] = key.at ?? [];
   if (at !== undefined && at === only && more.length === 0) return (columns[at] as Column).type;
   const names = key.columns.map(({ name }) => name).join(', ');
-  const why =
+  const reason =
     key.columns.length > 1
       ? `this table has the composite key (${names}), and only single-column keys are supported`
       : `join on ${names}`;
-  throw new SqlError(`a table must be joined on its primary key: ${why}`, on.at);
+  throw new SqlError(`a table must be joined on its primary key: ${reason}`, on.at);
 }
 
 function tables(left: TableFlow, right: TableFlow, { kind, on, at }: EqualityJoin): Flow {

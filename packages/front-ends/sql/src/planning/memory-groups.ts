@@ -62,8 +62,8 @@ export class MemoryGroups {
 /** Builds a distinct string for each combination of values, with a fast path for strings. */
 export function nameOf(inputs: Row, length: number): string {
   let name = '';
-  for (let at = 0; at < length; at++) {
-    const value = inputs[at];
+  for (let index = 0; index < length; index++) {
+    const value = inputs[index];
     if (typeof value === 'string') name += `${value.length}:${value}`;
     else name += `${typeof value} ${typeof value === 'object' ? stringifyJson(value) : String(value)},`;
   }

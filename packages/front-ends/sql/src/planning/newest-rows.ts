@@ -9,7 +9,7 @@ import type { KeyValues } from './formats.js';
 import { nameOf } from './memory-groups.js';
 
 /** Maximum buffered rows. Beyond this, rows are forwarded early. */
-const MOST_ROWS = 10_000;
+const MAX_ROWS = 10_000;
 
 type Change = StreamRecord<KeyValues, Row | null>;
 
@@ -24,7 +24,7 @@ export class NewestRows implements Processor<KeyValues, Row | null, KeyValues, R
   process(change: Change): void {
     const { key } = change;
     this.#waiting.set(nameOf(key, key.length), change);
-    if (this.#waiting.size >= MOST_ROWS) this.flush();
+    if (this.#waiting.size >= MAX_ROWS) this.flush();
   }
 
   flush(): boolean {

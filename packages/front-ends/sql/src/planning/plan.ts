@@ -25,7 +25,7 @@ export interface PlanParts {
   readonly catalog: Catalog;
   readonly schemas?: SchemaDecoder | undefined;
   /** Whether the result is stored in a topic by key, in which case every row needs one. */
-  readonly isKept: boolean;
+  readonly isPersistent: boolean;
   /** Whether a persistent query batches the rows of each group. Default false, as for older queries. */
   readonly isBatched?: boolean;
 }
@@ -50,7 +50,7 @@ export interface Planned {
 /** `sources` is shared with the other queries in the same topology. */
 export function planSelect(
   select: Select,
-  { isKept, isBatched = false }: Pick<PlanParts, 'isKept' | 'isBatched'>,
+  { isPersistent, isBatched = false }: Pick<PlanParts, 'isPersistent' | 'isBatched'>,
   sources: Sources,
 ): Planned {
   let flow = sources.flow(select.from);
@@ -65,7 +65,9 @@ export function planSelect(
     ...(select.having === undefined ? [] : [select.having]),
   ];
   const isGrouped =
-    select.isDistinct || select.groupBy.length > 0 || computed.some((one) => aggregatesIn(one).length > 0);
+    select.isDistinct ||
+    select.groupBy.length > 0 ||
+    computed.some((expression) => aggregatesIn(expression).length > 0);
   if (!isGrouped) {
     if (select.having !== undefined)
       throw new SqlError(
@@ -77,7 +79,7 @@ export function planSelect(
     if (select.emit === 'FINAL') throw new SqlError('EMIT FINAL requires a WINDOW', select.at);
   }
   const common = { sources: sources.relations };
-  if (isGrouped) return { ...grouped(flow, select, { written, order, computed, isKept, isBatched }), ...common };
+  if (isGrouped) return { ...grouped(flow, select, { written, order, computed, isPersistent, isBatched }), ...common };
   return { ...projected(flow, select, { written, order }), ...common };
 }
 
@@ -86,10 +88,10 @@ function filtered(flow: Flow, where: Expression): Flow {
   if (aggregate !== undefined)
     throw new SqlError('aggregate functions are not allowed in WHERE; use HAVING', aggregate.at);
   const { evaluate } = condition(where, flow);
-  const holds = (_key: KeyValues, row: Row): boolean => evaluate(row) === true;
+  const matches = (_key: KeyValues, row: Row): boolean => evaluate(row) === true;
   return flow.kind === 'STREAM'
-    ? { ...flow, stream: flow.stream.filter(holds) }
-    : { ...flow, table: flow.table.filter(holds) };
+    ? { ...flow, stream: flow.stream.filter(matches) }
+    : { ...flow, table: flow.table.filter(matches) };
 }
 
 interface Selected {
@@ -106,23 +108,27 @@ function grouped(
     written,
     order,
     computed,
-    isKept,
+    isPersistent,
     isBatched,
-  }: Selected & { readonly computed: readonly Expression[]; readonly isKept: boolean; readonly isBatched: boolean },
+  }: Selected & {
+    readonly computed: readonly Expression[];
+    readonly isPersistent: boolean;
+    readonly isBatched: boolean;
+  },
 ): Result {
   if (select.partitionBy[0] !== undefined)
     throw new SqlError(
       'PARTITION BY is not allowed in a grouped query, which is partitioned by its GROUP BY columns',
       select.partitionBy[0].at,
     );
-  const isStar = (one: Written): boolean =>
-    select.items.some((item) => item.kind === 'star' && item.at === one.expression.at);
+  const isStar = (written: Written): boolean =>
+    select.items.some((item) => item.kind === 'star' && item.at === written.expression.at);
   const star = select.isDistinct ? undefined : written.find(isStar);
   if (star !== undefined)
     throw new SqlError('* is not allowed in a grouped query; list the columns', star.expression.at);
   const by = select.isDistinct
     ? [...select.groupBy, ...written.map(({ expression }) => expression)]
-    : select.groupBy.map((one) => resolved(one, written));
+    : select.groupBy.map((expression) => resolved(expression, written));
   const grouping = groupingOf(flow, select, by, computed);
   checkGroups(flow, select, grouping, computed);
   const { scope, key } = grouping;
@@ -130,11 +136,11 @@ function grouped(
   const all = [...items, ...order.map((expression) => compile(expression, scope))];
   const having =
     select.having === undefined ? undefined : as(compile(select.having, scope), { kind: 'BOOLEAN' }, select.having.at);
-  const holds = (row: Row): boolean => having === undefined || having.evaluate(row) === true;
+  const matches = (row: Row): boolean => having === undefined || having.evaluate(row) === true;
   const project = (row: Row): Row => all.map(({ evaluate }) => evaluate(row));
   // A row's key consists of its GROUP BY values and its window.
-  const wanted = [...by, ...key.columns.slice(by.length).map(({ name }) => columnNamed(name))].map((one) =>
-    textOf(one, flow),
+  const wanted = [...by, ...key.columns.slice(by.length).map(({ name }) => columnNamed(name))].map((expression) =>
+    textOf(expression, flow),
   );
   const places = wanted.map((text) => items.findIndex(({ expression }) => textOf(expression, flow) === text));
   const common = {
@@ -149,18 +155,18 @@ function grouped(
     if (span === undefined) return of;
     return isSession ? [...of, span.start, span.end] : [...of, span.start];
   };
-  if (!isKept && flow.kind === 'STREAM' && !isSession && emit !== 'FINAL') {
+  if (!isPersistent && flow.kind === 'STREAM' && !isSession && emit !== 'FINAL') {
     const memory = new MemoryGroups(grouping, window === undefined ? undefined : windowsOf(window as never, select));
     const rowOf = ({ key: of, window: span, states }: MemoryGroup): Row | null => {
       const row = grouping.rowOf(of, span, states);
-      return holds(row) ? project(row) : null;
+      return matches(row) ? project(row) : null;
     };
     const changes = flow.stream.process(() => new GroupingProcessor(memory));
     const output = changes.map((of, changed) => [keyOf(of, changed.window), rowOf(changed)] as const);
     return { ...common, output, usedBytes: () => memory.bytes };
   }
-  const table = tableOfGroups(flow, select, grouping, { isKept, isBatched });
-  const kept = having === undefined ? table : table.filter((_key, row) => holds(row));
+  const table = tableOfGroups(flow, select, grouping, { isPersistent, isBatched });
+  const kept = having === undefined ? table : table.filter((_key, row) => matches(row));
   const output = kept
     .mapValues(project)
     .toStream((of) => (of instanceof Windowed ? keyOf(of.key as KeyValues, of.window) : of)) as KStream<
@@ -187,9 +193,9 @@ function projected(flow: Flow, select: Select, { written, order }: Selected): Re
   const all = [...items, ...order.map((expression) => compile(expression, flow))];
   const project = (row: Row): Row => all.map(({ evaluate }) => evaluate(row));
   const columns = columnsOf(items);
-  const placeOf = (at: number): number =>
+  const itemIndexAt = (at: number): number =>
     items.findIndex(({ expression }) => expression.kind === 'column' && isColumn(expression, flow, at));
-  const kept = flow.key.at?.map(placeOf);
+  const kept = flow.key.at?.map(itemIndexAt);
   if (flow.kind === 'TABLE') {
     if (select.partitionBy[0] !== undefined)
       throw new SqlError(
@@ -209,7 +215,7 @@ function projected(flow: Flow, select: Select, { written, order }: Selected): Re
   let serde = flow.key.serde;
   let key = kept === undefined || kept.includes(-1) ? [] : kept;
   if (select.partitionBy.length > 0) {
-    const by = select.partitionBy.map((one) => resolved(one, written));
+    const by = select.partitionBy.map((expression) => resolved(expression, written));
     const values = by.map((expression) => compile(expression, flow));
     key = by.map((expression) => {
       const place = items.findIndex((item) => textOf(item.expression) === textOf(expression));
@@ -218,7 +224,7 @@ function projected(flow: Flow, select: Select, { written, order }: Selected): Re
       return place;
     });
     serde = keySerde(
-      values.map(({ type }, at) => ({ name: items[key[at] ?? 0]?.name ?? '', type })),
+      values.map(({ type }, index) => ({ name: items[key[index] ?? 0]?.name ?? '', type })),
       'text',
     );
     stream = stream.selectKey((_key, row) => {

@@ -21,7 +21,7 @@ const FACTS: Relation = {
 };
 const BYTES = { key: Serdes.bytes, value: Serdes.bytes };
 
-class KeptTable {
+class PersistentTable {
   readonly rows = new Map<string, string>();
   changes = 0;
   readonly leftOut: string[] = [];
@@ -32,7 +32,7 @@ class KeptTable {
     if (parsed?.statement.kind !== 'select') throw new Error('no query');
     const builder = new StreamsBuilder();
     const catalog = () => FACTS;
-    plan(parsed.statement.select, { builder, catalog, isKept: true, isBatched }).output.foreach((key, row) => {
+    plan(parsed.statement.select, { builder, catalog, isPersistent: true, isBatched }).output.foreach((key, row) => {
       this.changes += 1;
       this.rows.set(stringifyJson(key), stringifyJson(row));
     });
@@ -81,23 +81,23 @@ test.each([
 ])('batched rows give the same result as individual rows: %s', (sql) => {
   fc.assert(
     fc.property(fc.array(fact, { maxLength: 60 }), (facts) => {
-      const [alone, together] = [new KeptTable(sql, false), new KeptTable(sql, true)];
+      const [unbatched, batched] = [new PersistentTable(sql, false), new PersistentTable(sql, true)];
       for (const { row, timestamp, isCommitted } of facts) {
-        alone.add(row, timestamp);
-        together.add(row, timestamp);
+        unbatched.add(row, timestamp);
+        batched.add(row, timestamp);
         if (!isCommitted) continue;
-        together.commit();
-        expect(together.rows).toEqual(alone.rows);
+        batched.commit();
+        expect(batched.rows).toEqual(unbatched.rows);
       }
-      together.commit();
-      expect(together.rows).toEqual(alone.rows);
+      batched.commit();
+      expect(batched.rows).toEqual(unbatched.rows);
     }),
     { seed: 11, numRuns: 60 },
   );
 });
 
 test('skips and reports a row without a grouping value', () => {
-  const table = new KeptTable('SELECT team, count(*) FROM facts GROUP BY team', true);
+  const table = new PersistentTable('SELECT team, count(*) FROM facts GROUP BY team', true);
   for (const team of ['a', null, null]) table.add({ team }, 0);
   table.commit();
   expect(Object.fromEntries(table.rows)).toEqual({ '["a"]': '["a",1]' });
@@ -106,7 +106,7 @@ test('skips and reports a row without a grouping value', () => {
 });
 
 test('updates a group once for all rows since the last commit', () => {
-  const table = new KeptTable('SELECT team, sum(whole), max(whole) FROM facts GROUP BY team', true);
+  const table = new PersistentTable('SELECT team, sum(whole), max(whole) FROM facts GROUP BY team', true);
   for (let whole = 1; whole <= 100; whole++) table.add({ team: whole % 2 === 0 ? 'even' : 'odd', whole }, 0);
   table.commit();
   expect([table.changes, Object.fromEntries(table.rows)]).toEqual([

@@ -19,10 +19,10 @@ import type { Grouping } from './groups.js';
 import { nameOf } from './memory-groups.js';
 
 /** Maximum buffered groups and rows. Beyond these, batches are forwarded early. */
-const MOST_GROUPS = 10_000;
-const MOST_ROWS = 100_000;
+const MAX_GROUPS = 10_000;
+const MAX_ROWS = 100_000;
 /** Maximum values in the lists of one record, at about 20 bytes each. */
-const MOST_LISTED = 8_000;
+const MAX_LISTED = 8_000;
 
 export interface Batches {
   readonly serde: Serde<Row>;
@@ -49,8 +49,8 @@ export function batchesOfRows(
     types: inputs.map(({ type }) => type),
     serde: rowSerde([...parts, { type: BIGINT }]),
     merge: (_key, batch, states) => [
-      ...parts.map(({ merge }, at) =>
-        batch[at] === null ? states[at] : merge(states[at] as never, batch[at] as never),
+      ...parts.map(({ merge }, index) =>
+        batch[index] === null ? states[index] : merge(states[index] as never, batch[index] as never),
       ),
       Number(states[parts.length]) + Number(batch[parts.length]),
     ],
@@ -71,14 +71,14 @@ export class RowBatches implements Processor<KeyValues, Row, KeyValues, Row> {
   #rows = 0;
   #earliest = Number.POSITIVE_INFINITY;
   #latest = Number.NEGATIVE_INFINITY;
-  readonly #mostRows: number;
+  readonly #maxRows: number;
   /** Columns whose values may fail to serialize. Only the affected row is then skipped. */
   readonly #doubtful: readonly number[];
 
   constructor(private readonly batches: Batches) {
     const lists = batches.parts.filter(({ isList }) => isList).length;
-    this.#mostRows = lists === 0 ? MOST_ROWS : Math.ceil(MOST_LISTED / lists);
-    this.#doubtful = batches.types.flatMap((type, at) => (isPlain(type) ? [] : [at]));
+    this.#maxRows = lists === 0 ? MAX_ROWS : Math.ceil(MAX_LISTED / lists);
+    this.#doubtful = batches.types.flatMap((type, index) => (isPlain(type) ? [] : [index]));
   }
 
   init(context: ProcessorContext<KeyValues, Row>): void {
@@ -89,7 +89,7 @@ export class RowBatches implements Processor<KeyValues, Row, KeyValues, Row> {
     const { parts, keyLength, types } = this.batches;
     const { value: row, timestamp } = record;
     for (const at of this.#doubtful) toJson(row[at], types[at] as SqlType);
-    this.#makeRoom(timestamp);
+    this.#flushIfFull(timestamp);
     const name = this.#windowOf(timestamp) + nameOf(row, keyLength);
     let group = this.#waiting.get(name);
     if (group === undefined) {
@@ -97,15 +97,15 @@ export class RowBatches implements Processor<KeyValues, Row, KeyValues, Row> {
       group = { key: row.slice(0, keyLength), values, rows: 0, last: record, timestamp };
       this.#waiting.set(name, group);
     }
-    for (let at = 0; at < parts.length; at++) {
-      const value = row[keyLength + at];
-      if (value !== null) group.values[at] = (parts[at] as Batch).add(group.values[at] as never, value);
+    for (let index = 0; index < parts.length; index++) {
+      const value = row[keyLength + index];
+      if (value !== null) group.values[index] = (parts[index] as Batch).add(group.values[index] as never, value);
     }
     group.rows += 1;
     group.last = record;
     group.timestamp = Math.max(group.timestamp, timestamp);
     this.#rows += 1;
-    if (group.rows >= this.#mostRows) {
+    if (group.rows >= this.#maxRows) {
       this.#waiting.delete(name);
       this.#send(group);
     }
@@ -122,11 +122,11 @@ export class RowBatches implements Processor<KeyValues, Row, KeyValues, Row> {
     return true;
   }
 
-  #makeRoom(timestamp: number): void {
+  #flushIfFull(timestamp: number): void {
     const { windows } = this.batches;
     const spanMs = Math.max(this.#latest, timestamp) - Math.min(this.#earliest, timestamp);
     const isTooLong = windows !== undefined && spanMs > windows.graceMs;
-    if (isTooLong || this.#waiting.size >= MOST_GROUPS || this.#rows >= MOST_ROWS) this.flush();
+    if (isTooLong || this.#waiting.size >= MAX_GROUPS || this.#rows >= MAX_ROWS) this.flush();
     this.#earliest = Math.min(this.#earliest, timestamp);
     this.#latest = Math.max(this.#latest, timestamp);
   }

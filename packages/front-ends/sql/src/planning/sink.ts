@@ -24,11 +24,11 @@ export interface SinkOptions {
 export function relationOf({ kind, columns, key }: Planned, options: SinkOptions): Relation {
   const { name, topic, valueFormat, keyFormat, partitions, at } = options;
   if (kind !== options.kind) {
-    const why =
+    const reason =
       kind === 'TABLE'
         ? 'its rows are updated, so the result is a TABLE'
         : 'it returns a row for each record, so the result is a STREAM; use GROUP BY to produce a table';
-    throw new SqlError(`this query does not produce a ${options.kind}: ${why}`, at);
+    throw new SqlError(`this query does not produce a ${options.kind}: ${reason}`, at);
   }
   if (kind === 'TABLE' && key === undefined) {
     throw new SqlError(
@@ -36,13 +36,13 @@ export function relationOf({ kind, columns, key }: Planned, options: SinkOptions
       at,
     );
   }
-  const made = columns.map(
+  const created = columns.map(
     ({ name: called, type }, place): RelationColumn => ({ name: called, type, isKey: key?.includes(place) === true }),
   );
-  if (valueFormat === 'text' && made.filter(({ isKey }) => !isKey).length !== 1) {
+  if (valueFormat === 'text' && created.filter(({ isKey }) => !isKey).length !== 1) {
     throw new SqlError('the text format requires exactly one column besides the key; use the json format', at);
   }
-  return { name, kind, topic, columns: made, valueFormat, keyFormat, timestamp: undefined, partitions };
+  return { name, kind, topic, columns: created, valueFormat, keyFormat, timestamp: undefined, partitions };
 }
 
 /** Maps a query's columns to an existing stream's, by name or in the order of the listed columns. */
@@ -64,7 +64,7 @@ export function rowsOf(
     const place = columns.findIndex((column) => column.name.toLowerCase() === name.toLowerCase());
     const column = columns[place];
     if (column === undefined) {
-      const known = columns.map((one) => one.name).join(', ');
+      const known = columns.map((column) => column.name).join(', ');
       throw new SqlError(
         `the stream has no column ${name}; use AS to name the value after one of its columns: ${known}`,
         at,
@@ -114,7 +114,7 @@ export function writeTo(
   const order = places.map((at) => (key as readonly number[]).indexOf(at));
   const keyOf = (of: KeyValues | null, row: Row | null): KeyValues | null => {
     const values = row === null || kind === 'TABLE' ? order.map((at) => of?.[at] ?? null) : places.map((at) => row[at]);
-    return values.every((one) => one === null) ? null : values;
+    return values.every((value) => value === null) ? null : values;
   };
   const keyed = output.map((of, row) => [keyOf(of, row) as KeyValues, row]) as KStream<KeyValues, Row>;
   keyed.to(topic, { key: serde, value });

@@ -31,9 +31,9 @@ export class Sources {
   flow(source: Source): Flow {
     const { name, alias, at } = source;
     if (!isNamedSource(source)) {
-      const why = source.rows === undefined ? 'a subquery is not supported here' : 'FROM is missing';
+      const reason = source.rows === undefined ? 'a subquery is not supported here' : 'FROM is missing';
       throw new SqlError(
-        `${why}: a streaming query must read a stream or table, which you can create with CREATE … AS`,
+        `${reason}: a streaming query must read a stream or table, which you can create with CREATE … AS`,
         at,
       );
     }
@@ -96,8 +96,8 @@ export function rowOf(
 ): unknown[] {
   const row = value === null ? columns.map(() => null) : [...reader.read(value)];
   let next = 0;
-  columns.forEach(({ isKey }, at) => {
-    if (isKey) row[at] = key?.[next++] ?? null;
+  columns.forEach(({ isKey }, index) => {
+    if (isKey) row[index] = key?.[next++] ?? null;
   });
   return row;
 }

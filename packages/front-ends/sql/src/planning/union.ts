@@ -40,19 +40,19 @@ function merged(union: Union, parts: PlanParts, sources: Sources): Planned {
         'ORDER BY, LIMIT and OFFSET are not supported in the branches of a streaming UNION ALL',
         part.at,
       );
-    const one = planWith(part, parts, sources);
-    if (one.kind === 'TABLE')
+    const planned = planWith(part, parts, sources);
+    if (planned.kind === 'TABLE')
       throw new SqlError('a streaming UNION ALL can combine only streams, but this query produces a table', part.at);
-    return one;
+    return planned;
   });
   const { columns, converters } = unionColumns(
-    planned.map((one, at) => ({ columns: one.columns, at: union.parts[at]?.at ?? union.at })),
+    planned.map((planned, index) => ({ columns: planned.columns, at: union.parts[index]?.at ?? union.at })),
   );
   // The union is keyed only if all parts have the same key columns. Other keys are passed through as bytes.
   const [first] = planned as [Planned];
   const isKeyed = planned.every(({ key }) => key?.join() === first.key?.join()) && (first.key?.length ?? 0) > 0;
-  const outputs = planned.map(({ output, keySerde }, at) => {
-    const toRow = converters[at] as (row: Row) => Row;
+  const outputs = planned.map(({ output, keySerde }, index) => {
+    const toRow = converters[index] as (row: Row) => Row;
     const toKey = (key: KeyValues | null): KeyValues | null =>
       isKeyed || key === null ? key : [Buffer.from(keySerde.serialize(key))];
     return output.map((key, row) => [toKey(key) as KeyValues, row === null ? null : toRow(row)]);

@@ -35,16 +35,16 @@ export const readAggregate =
 /** The state is a list of rows, each with the aggregate's arguments followed by its sort keys. */
 function collected(call: Call, scope: Scope, memory: Memory): ReturnType<ReadAggregate> {
   const { given, filter, orderBy = [], isDistinct, name, at } = call;
-  const values = given.map((one) => compile(one, scope));
+  const values = given.map((expression) => compile(expression, scope));
   const keys = orderBy.map(({ by }) => compile(by, scope));
-  const isKept = filter && compile(filter, scope);
+  const filterCondition = filter && compile(filter, scope);
   const own = collectedAggregate(name);
   const types = values.map(({ type }) => type);
   const takesNull = own?.takesNull === true;
   const value: Compiled = {
     type: JSON_TYPE,
     evaluate: (row) => {
-      if (isKept !== undefined && isKept.evaluate(row) !== true) return null;
+      if (filterCondition !== undefined && filterCondition.evaluate(row) !== true) return null;
       const found = values.map(({ evaluate }) => evaluate(row));
       if (!takesNull && found[0] === null) return null;
       return [...found, ...keys.map(({ evaluate }) => evaluate(row))];

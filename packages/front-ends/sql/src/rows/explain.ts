@@ -6,7 +6,7 @@ const INNER = '  ';
 
 export function explained(query: Query): readonly string[] {
   if (!isUnion(query)) return select(query);
-  const parts = query.parts.flatMap((part, at) => [`query ${at + 1}`, ...indented(explained(part))]);
+  const parts = query.parts.flatMap((part, index) => [`query ${index + 1}`, ...indented(explained(part))]);
   const doubles = query.distinctParts > 0 ? [`remove duplicates from the first ${query.distinctParts} queries`] : [];
   const compared =
     query.comparison === undefined ? [] : [`${query.comparison}: compare the first query with the second`];
@@ -31,23 +31,23 @@ function select(query: Select): readonly string[] {
   ];
 }
 
-function source({ name, alias, select: inner, rows, call, recursion }: Source, does: string): readonly string[] {
-  if (rows !== undefined) return [`${does} ${rows.length} rows of VALUES`];
-  if (call !== undefined) return [`${does} the result of ${call.name}`];
+function source({ name, alias, select: inner, rows, call, recursion }: Source, operation: string): readonly string[] {
+  if (rows !== undefined) return [`${operation} ${rows.length} rows of VALUES`];
+  if (call !== undefined) return [`${operation} the result of ${call.name}`];
   if (recursion !== undefined) {
     const steps = [...explained(recursion.base), 'repeat', ...indented(explained(recursion.step))];
-    return [`${does} recursive query ${alias}`, ...indented(steps)];
+    return [`${operation} recursive query ${alias}`, ...indented(steps)];
   }
-  if (inner !== undefined) return [`${does} subquery ${alias}`, ...indented(explained(inner))];
-  return [`${does} a snapshot of ${name}`];
+  if (inner !== undefined) return [`${operation} subquery ${alias}`, ...indented(explained(inner))];
+  return [`${operation} a snapshot of ${name}`];
 }
 
 const join = ({ kind, source: joined }: Join): readonly string[] => source(joined, `${kind} JOIN, in memory:`);
 
 function end({ orderBy, offset, limit }: Pick<Select, 'orderBy' | 'offset' | 'limit'>): readonly string[] {
-  const most = limit === undefined ? '' : `, keeping the top ${offset + limit}`;
+  const limitText = limit === undefined ? '' : `, keeping the top ${offset + limit}`;
   return [
-    ...(orderBy.length === 0 ? [] : [`sort${most}`]),
+    ...(orderBy.length === 0 ? [] : [`sort${limitText}`]),
     ...(offset === 0 ? [] : [`skip ${offset} ${offset === 1 ? 'row' : 'rows'}`]),
     ...(limit === undefined ? [] : [`limit to ${limit} ${limit === 1 ? 'row' : 'rows'}`]),
   ];

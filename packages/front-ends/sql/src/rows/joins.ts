@@ -1,13 +1,13 @@
 /** Joins in a batch query. The left side is streamed row by row, and the right side is held in memory. */
 import { SqlError } from '../errors.js';
-import { alike } from '../expressions/compare.js';
+import { coerceOperands } from '../expressions/compare.js';
 import { compile, condition } from '../expressions/compile.js';
 import { keyOfValue } from '../expressions/operands.js';
 import type { Column, Compiled, Row, Scope } from '../expressions/scope.js';
 import type { Expression, Join } from '../language/ast.js';
-import { partsOf, placeOf } from '../planning/groups.js';
+import { partsOf, columnIndexOf } from '../planning/groups.js';
 import { BOOLEAN } from '../values/types.js';
-import type { Turns } from './memory.js';
+import type { Yielder } from './memory.js';
 import { listOf } from './rows.js';
 import type { Rows } from './rows.js';
 
@@ -26,13 +26,13 @@ export interface JoinParts {
   readonly keys: readonly Key[];
   /** The remaining conditions, evaluated on joined rows. */
   readonly on: readonly Compiled[];
-  readonly turns: Turns;
+  readonly yielder: Yielder;
 }
 
 interface Index {
   readonly rows: readonly Row[];
   /** Undefined if the join has no keys. */
-  readonly places: ReadonlyMap<string, readonly number[]> | undefined;
+  readonly rowIndexes: ReadonlyMap<string, readonly number[]> | undefined;
 }
 
 /** Returns undefined if any value is NULL, which equals nothing. */
@@ -59,23 +59,23 @@ export class JoinStep {
 
   /** Indexes the right side's current rows. */
   index(): Index {
-    const { right, keys, turns } = this.parts;
+    const { right, keys, yielder } = this.parts;
     const rows = listOf(right.now());
     if (this.#known?.rows === rows) return this.#known;
-    turns.count(rows.length);
+    yielder.count(rows.length);
     let places: Map<string, number[]> | undefined;
     if (keys.length > 0) {
       places = new Map();
-      const ofRight = keys.map((key) => key.right);
-      for (const [at, row] of rows.entries()) {
-        const name = nameOf(ofRight, row);
+      const rightKeys = keys.map((key) => key.right);
+      for (const [index, row] of rows.entries()) {
+        const name = nameOf(rightKeys, row);
         if (name === undefined) continue;
-        const there = places.get(name);
-        if (there === undefined) places.set(name, [at]);
-        else there.push(at);
+        const existing = places.get(name);
+        if (existing === undefined) places.set(name, [index]);
+        else existing.push(index);
       }
     }
-    this.#known = { rows, places };
+    this.#known = { rows, rowIndexes: places };
     return this.#known;
   }
 }
@@ -92,16 +92,16 @@ export class JoinRun {
 
   /** Yields the row joined with each of its matches. */
   *joined(left: Row): Generator<Row, void> {
-    const { kind, right, isLateral, on, turns } = this.step.parts;
+    const { kind, right, isLateral, on, yielder } = this.step.parts;
     const index = isLateral ? this.step.index() : (this.#index ??= this.step.index());
-    const { rows, places } = index;
-    const name = places === undefined ? undefined : nameOf(this.#left, left);
-    const found = places === undefined ? rows.keys() : name === undefined ? [] : (places.get(name) ?? []);
+    const { rows, rowIndexes } = index;
+    const name = rowIndexes === undefined ? undefined : nameOf(this.#left, left);
+    const found = rowIndexes === undefined ? rows.keys() : name === undefined ? [] : (rowIndexes.get(name) ?? []);
     const marks = kind === 'RIGHT' || kind === 'FULL';
     let hasMet = false;
     for (const at of found) {
       const both = [...left, ...(rows[at] as Row)];
-      turns.count(1, both.length);
+      yielder.count(1, both.length);
       if (!on.every(({ evaluate }) => evaluate(both) === true)) continue;
       hasMet = true;
       if (marks) this.#met.add(at);
@@ -116,7 +116,7 @@ export class JoinRun {
     if (kind !== 'RIGHT' && kind !== 'FULL') return;
     const nothing = Array.from({ length: leftWidth }, () => null);
     const { rows } = (this.#index ??= this.step.index());
-    for (const [at, row] of rows.entries()) if (!this.#met.has(at)) yield [...nothing, ...row];
+    for (const [index, row] of rows.entries()) if (!this.#met.has(index)) yield [...nothing, ...row];
   }
 }
 
@@ -141,7 +141,7 @@ function sideOf(expression: Expression, scope: Scope, leftWidth: number, hasAll:
   const hasQuery =
     expression.kind === 'subquery' || (expression.kind === 'quantified' && !('kind' in expression.among));
   if (hasQuery) return 'both';
-  const place = placeOf(expression, scope);
+  const place = columnIndexOf(expression, scope);
   if (place !== undefined) return place < leftWidth ? 'left' : 'right';
   if (expression.kind === 'column') return hasAll ? 'none' : 'both';
   const sides = new Set(partsOf(expression).map((part) => sideOf(part, scope, leftWidth, hasAll)));
@@ -166,7 +166,7 @@ export function keysIn(
     const other = sides[1 - at];
     if (at === -1 || (other !== 'left' && other !== 'none')) continue;
     const [own, given] = at === 0 ? [one.left, one.right] : [one.right, one.left];
-    const [a, b] = alike(compile(given, both), compile(own, right), one.at);
+    const [a, b] = coerceOperands(compile(given, both), compile(own, right), one.at);
     found.set(one, { left: a, right: b });
   }
   return found;
@@ -180,7 +180,7 @@ export function conditionsOf(
 ): readonly Expression[] {
   const named = using.map((name): Expression => {
     const [one, other] = [left, right].map((columns): Expression => {
-      const column = columns.find((each) => each.name.toLowerCase() === name.toLowerCase());
+      const column = columns.find((column) => column.name.toLowerCase() === name.toLowerCase());
       if (column === undefined) throw new SqlError(`column ${name} must exist on both sides of the join`, at, 'column');
       return { kind: 'column', source: column.source, name, at };
     }) as [Expression, Expression];
@@ -190,7 +190,7 @@ export function conditionsOf(
 }
 
 export const compiledConditions = (conditions: readonly Expression[], scope: Scope): readonly Compiled[] =>
-  conditions.map((one) => condition(one, scope));
+  conditions.map((expression) => condition(expression, scope));
 
 /**
  * WITHIN limits how much earlier or later the right row may be. `left` and `right` are the indexes of each side's

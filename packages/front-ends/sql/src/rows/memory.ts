@@ -33,26 +33,26 @@ export function sizeOf(value: unknown): number {
 
 /** Tracks the rows already seen, for DISTINCT and UNION. */
 export class Doubles {
-  readonly #there = new Set<string>();
+  readonly #present = new Set<string>();
 
   constructor(private readonly memory: Memory) {}
 
   isNew(row: Row, width = row.length): boolean {
     const name = nameOf(row, width);
-    if (this.#there.has(name)) return false;
-    this.#there.add(name);
+    if (this.#present.has(name)) return false;
+    this.#present.add(name);
     this.memory.take(2 * name.length + 64);
     return true;
   }
 }
 
 /** Work that runs longer than this yields to the event loop. */
-const TURN_MS = 5;
+const TIME_SLICE_MS = 5;
 /** Maximum rows examined per row of the first source, about one second of work. Wide rows count several times. */
-const MOST_ROWS = 2_000_000;
-const COLUMNS_OF_ONE = 8;
+const MAX_ROWS = 2_000_000;
+const COLUMNS_PER_ROW_UNIT = 8;
 
-export class Turns {
+export class Yielder {
   #since = performance.now();
   #rows = 0;
 
@@ -61,8 +61,8 @@ export class Turns {
 
   /** Counts the rows examined before the next pause. */
   count(rows: number, columns = 0): void {
-    this.#rows += rows * (1 + Math.floor(columns / COLUMNS_OF_ONE));
-    if (this.#rows <= MOST_ROWS) return;
+    this.#rows += rows * (1 + Math.floor(columns / COLUMNS_PER_ROW_UNIT));
+    if (this.#rows <= MAX_ROWS) return;
     this.#rows = 0;
     throw new BarnabasError(
       'POLICY_VIOLATION',
@@ -72,7 +72,7 @@ export class Turns {
 
   /** Call between rows. Yields to the event loop if the time slice is used up. */
   pause(): Promise<void> | undefined {
-    if (performance.now() - this.#since < TURN_MS) return undefined;
+    if (performance.now() - this.#since < TIME_SLICE_MS) return undefined;
     this.signal?.throwIfAborted();
     return new Promise<void>((resolve) => setImmediate(resolve)).then(() => {
       this.#since = performance.now();

@@ -9,7 +9,7 @@ import { compile } from '../expressions/compile.js';
 import { as } from '../expressions/operands.js';
 import type { Compiled, Row, Scope } from '../expressions/scope.js';
 import type { Expression, Select } from '../language/ast.js';
-import { aggregatesIn, graceOf, groupingOf, partsOf, placeOf, windowsOf } from '../planning/groups.js';
+import { aggregatesIn, graceOf, groupingOf, partsOf, columnIndexOf, windowsOf } from '../planning/groups.js';
 import type { Grouping } from '../planning/groups.js';
 import { columnsOf, expressionsOf, named, resolved } from '../planning/items.js';
 import type { Item, Naming, PlannedColumn, Written } from '../planning/items.js';
@@ -56,14 +56,14 @@ export class Output {
       ...order,
       ...(having === undefined ? [] : [having]),
     ];
-    const hasAggregates = computed.some((one) => aggregatesIn(one).length > 0);
+    const hasAggregates = computed.some((expression) => aggregatesIn(expression).length > 0);
     if (window !== undefined && groupBy.length === 0 && !hasAggregates)
       throw new SqlError('WINDOW requires an aggregate function, such as COUNT(*)', window.at);
     if (select.emit === 'FINAL' && window === undefined)
       throw new SqlError('EMIT FINAL requires a WINDOW, because only windowed results become final', select.at);
     if (groupBy.length > 0 || having !== undefined || hasAggregates) {
       checkStar(select, written);
-      const by = groupBy.map((one) => groupedBy(one, scope, written));
+      const by = groupBy.map((expression) => groupedBy(expression, scope, written));
       const grouped = [...by, ...dependentOn(by, computed, scope)];
       this.grouping = groupingOf(scope, select, grouped, computed, readAggregate(parts.memory));
     }
@@ -75,9 +75,9 @@ export class Output {
       return (parts.naming === 'any' ? undefined : shownNumber(compiled, parts.connection)) ?? compiled;
     };
     this.items = named(written, item, parts.naming);
-    this.keys = order.map((one) => ({
-      ...compile(one, last),
-      item: written.findIndex(({ expression }) => expression === one),
+    this.keys = order.map((item) => ({
+      ...compile(item, last),
+      item: written.findIndex(({ expression }) => expression === item),
     }));
     this.having = having && as(compile(having, this.grouping?.scope ?? scope), BOOLEAN, having.at);
     this.columns = columnsOf(this.items);
@@ -98,19 +98,19 @@ function checkStar({ items }: Select, written: readonly Written[]): void {
 
 /** A name in GROUP BY refers to an input column if there is one, and otherwise to a select item. */
 function groupedBy(by: Expression, scope: Scope, written: readonly Written[]): Expression {
-  return placeOf(by, scope) === undefined ? resolved(by, written) : by;
+  return columnIndexOf(by, scope) === undefined ? resolved(by, written) : by;
 }
 
 /** Columns that are constant within each group, because their source's key is in GROUP BY. */
 function dependentOn(by: readonly Expression[], computed: readonly Expression[], scope: Scope): readonly Expression[] {
-  const grouped = new Set(by.map((one) => placeOf(one, scope)));
-  const isWhole = (source: string): boolean => {
+  const grouped = new Set(by.map((expression) => columnIndexOf(expression, scope)));
+  const isGroupedByKey = (source: string): boolean => {
     const keys = [...scope.columns.entries()].filter(([, column]) => column.source === source && column.isKey === true);
     return keys.length > 0 && keys.every(([at]) => grouped.has(at));
   };
-  return computed.flatMap(columnsIn).filter((one) => {
-    const at = placeOf(one, scope);
-    if (at === undefined || grouped.has(at) || !isWhole(scope.columns[at]?.source ?? '')) return false;
+  return computed.flatMap(columnsIn).filter((expression) => {
+    const at = columnIndexOf(expression, scope);
+    if (at === undefined || grouped.has(at) || !isGroupedByKey(scope.columns[at]?.source ?? '')) return false;
     grouped.add(at);
     return true;
   });
@@ -148,7 +148,7 @@ export class OutputRun {
   }
 
   /** Whether no more rows are needed. */
-  get isOver(): boolean {
+  get isFinished(): boolean {
     return this.#left <= 0;
   }
 
@@ -163,45 +163,45 @@ export class OutputRun {
       this.#bytes = this.#groups.bytes;
       return NOTHING;
     }
-    if (functions.areThere) {
+    if (functions.hasAny) {
       parts.memory.take(64 + 16 * row.length);
       this.#waiting.push(row);
       return NOTHING;
     }
-    return this.#give(row);
+    return this.#emit(row);
   }
 
   /** Yields the rows that depended on the end of the input. */
   *end(): Generator<Row, void> {
     const { functions } = this.output;
     let rows: Iterable<Row> = this.#groups === undefined ? this.#waiting : this.#groupRows();
-    if (functions.areThere) rows = functions.extended([...rows]);
+    if (functions.hasAny) rows = functions.extended([...rows]);
     for (const row of rows) {
-      yield* this.#give(row);
-      if (this.isOver) return;
+      yield* this.#emit(row);
+      if (this.isFinished) return;
     }
     if (this.#sorted === undefined) return;
     const width = this.output.items.length;
     for (const row of this.#sorted.all()) {
       const given = this.#counted(row.slice(0, width));
       if (given !== undefined) yield given;
-      if (this.isOver) return;
+      if (this.isFinished) return;
     }
   }
 
   *#groupRows(): Generator<Row, void> {
     const { grouping, having } = this.output;
     if (grouping === undefined || this.#groups === undefined) return;
-    const holds = (row: Row): boolean => having === undefined || having.evaluate(row) === true;
+    const matchesHaving = (row: Row): boolean => having === undefined || having.evaluate(row) === true;
     let isEmpty = true;
     for (const group of this.#groups.all) {
       isEmpty = false;
       if (!this.#isShown(group)) continue;
       const row = grouping.rowOf(group.key, group.window, group.states);
-      if (holds(row)) yield row;
+      if (matchesHaving(row)) yield row;
     }
-    const { ofNothing } = grouping;
-    if (isEmpty && ofNothing !== undefined && holds(ofNothing)) yield ofNothing;
+    const { emptyInputRow } = grouping;
+    if (isEmpty && emptyInputRow !== undefined && matchesHaving(emptyInputRow)) yield emptyInputRow;
   }
 
   /** EMIT FINAL shows only windows that have closed as of the latest row's timestamp. */
@@ -212,19 +212,19 @@ export class OutputRun {
     return window.end + gapMs + graceOf(select.window, select) <= this.#newest;
   }
 
-  #give(row: Row): readonly Row[] {
+  #emit(row: Row): readonly Row[] {
     const { items, keys } = this.output;
     const values = items.map(({ evaluate }) => evaluate(row));
     const given: Row[] = [];
-    for (const one of expanded(values, items)) {
-      if (this.#doubles !== undefined && !this.#doubles.isNew(one)) continue;
+    for (const item of expanded(values, items)) {
+      if (this.#doubles !== undefined && !this.#doubles.isNew(item)) continue;
       if (this.#sorted !== undefined) {
-        this.#sorted.add([...one, ...keys.map((key) => (key.isSet === true ? one[key.item] : key.evaluate(row)))]);
+        this.#sorted.add([...item, ...keys.map((key) => (key.isSet === true ? item[key.item] : key.evaluate(row)))]);
         continue;
       }
-      const counted = this.#counted(one);
+      const counted = this.#counted(item);
       if (counted !== undefined) given.push(counted);
-      if (this.isOver) break;
+      if (this.isFinished) break;
     }
     return given;
   }
@@ -242,12 +242,14 @@ export class OutputRun {
 /** Expands set-returning items, such as UNNEST or EXPLODE, to one row per element. */
 function expanded(row: Row, items: readonly Item[]): readonly Row[] {
   if (!items.some(({ isSet }) => isSet === true)) return [row];
-  const sets = row.map((value, at) => (items[at]?.isSet === true ? (Array.isArray(value) ? value : []) : undefined));
-  const count = Math.max(...sets.map((one) => one?.length ?? 0));
-  return Array.from({ length: count }, (_, at) =>
+  const sets = row.map((value, index) =>
+    items[index]?.isSet === true ? (Array.isArray(value) ? value : []) : undefined,
+  );
+  const count = Math.max(...sets.map((set) => set?.length ?? 0));
+  return Array.from({ length: count }, (_, index) =>
     row.map((value, column) => {
       const set = sets[column];
-      return set === undefined ? value : ((set[at] as unknown) ?? null);
+      return set === undefined ? value : ((set[index] as unknown) ?? null);
     }),
   );
 }

@@ -52,7 +52,7 @@ function readFunction(call: Call, scope: Scope, memory: Memory): Pick<WindowFunc
   const { name, given, at } = call;
   const rank = RANKS[name];
   if (rank !== undefined) return { type: BIGINT, begin: rank };
-  const values = given.map((one) => compile(one, scope));
+  const values = given.map((expression) => compile(expression, scope));
   const [value, distance, other] = values;
   if (value !== undefined && (name === 'LAG' || name === 'LEAD')) {
     const sign = name === 'LAG' ? -1 : 1;
@@ -64,9 +64,9 @@ function readFunction(call: Call, scope: Scope, memory: Memory): Pick<WindowFunc
     return { type: value.type, begin: () => valueOf };
   }
   if (value !== undefined && (name === 'FIRST_VALUE' || name === 'LAST_VALUE')) {
-    const placeOf = ({ lastPeer }: Partition, place: number): number =>
+    const rankingValue = ({ lastPeer }: Partition, place: number): number =>
       name === 'FIRST_VALUE' ? 0 : (lastPeer[place] ?? 0);
-    return { type: value.type, begin: () => (all, place) => value.evaluate(all.rows[placeOf(all, place)] as Row) };
+    return { type: value.type, begin: () => (all, place) => value.evaluate(all.rows[rankingValue(all, place)] as Row) };
   }
   if (!isAggregate(name))
     throw new SqlError(`${name} is not a window or aggregate function, so it does not accept OVER`, at);
@@ -102,13 +102,15 @@ export class WindowFunctions {
         text,
         orderBy,
         ...readFunction(call, scope, memory),
-        partitionBy: partitionBy.map((one) => compile(one, scope)),
+        partitionBy: partitionBy.map((expression) => compile(expression, scope)),
         keys: orderBy.map(({ by }) => compile(by, scope)),
       });
     }
     this.#functions = [...functions.values()];
     const count = this.#functions.length;
-    const places = new Map(this.#functions.map((one, at) => [one.text, { at, type: one.type }]));
+    const places = new Map(
+      this.#functions.map((windowFunction, index) => [windowFunction.text, { at: index, type: windowFunction.type }]),
+    );
     if (count === 0) {
       this.scope = scope;
       return;
@@ -122,14 +124,14 @@ export class WindowFunctions {
     this.scope = { ...scope, replace };
   }
 
-  get areThere(): boolean {
+  get hasAny(): boolean {
     return this.#functions.length > 0;
   }
 
   /** Returns the rows with the function results appended. */
   extended(rows: readonly Row[]): readonly Row[] {
-    const values = this.#functions.map((one) => valuesOf(one, rows));
-    return rows.map((row) => [...row, ...values.map((each) => each.get(row))]);
+    const values = this.#functions.map((windowFunction) => valuesOf(windowFunction, rows));
+    return rows.map((row) => [...row, ...values.map((value) => value.get(row))]);
   }
 }
 
@@ -141,26 +143,26 @@ function valuesOf({ partitionBy, orderBy = [], keys, begin }: WindowFunction, ro
     const name = nameOf(by, by.length);
     // The sort keys come before the row itself.
     const entry = [...keys.map(({ evaluate }) => evaluate(row)), row];
-    const there = partitions.get(name);
-    if (there === undefined) partitions.set(name, [entry]);
-    else there.push(entry);
+    const existing = partitions.get(name);
+    if (existing === undefined) partitions.set(name, [entry]);
+    else existing.push(entry);
   }
   const found = new Map<Row, unknown>();
   const compare = compareRows(orderBy, 0);
   for (const partition of partitions.values()) {
     const entries = orderRows(partition, orderBy, 0);
     const firstPeer: number[] = [];
-    for (const [at, entry] of entries.entries()) {
-      const before = entries[at - 1];
-      firstPeer.push(before !== undefined && compare(before, entry) === 0 ? (firstPeer[at - 1] ?? 0) : at);
+    for (const [index, entry] of entries.entries()) {
+      const before = entries[index - 1];
+      firstPeer.push(before !== undefined && compare(before, entry) === 0 ? (firstPeer[index - 1] ?? 0) : index);
     }
     const lastPeer = firstPeer.map(() => 0);
-    for (let at = entries.length - 1; at >= 0; at--) {
-      lastPeer[at] = firstPeer[at + 1] === firstPeer[at] ? (lastPeer[at + 1] ?? at) : at;
+    for (let index = entries.length - 1; index >= 0; index--) {
+      lastPeer[index] = firstPeer[index + 1] === firstPeer[index] ? (lastPeer[index + 1] ?? index) : index;
     }
     const all = { rows: entries.map((entry) => entry[width] as Row), firstPeer, lastPeer };
     const valueOf = begin();
-    for (const [at, row] of all.rows.entries()) found.set(row, valueOf(all, at));
+    for (const [index, row] of all.rows.entries()) found.set(row, valueOf(all, index));
   }
   return found;
 }

@@ -33,10 +33,10 @@ class Log {
   #stream() {
     let listener: { onMessage(message: unknown): void; onClose(): void } | undefined;
     let isPaused = false;
-    let isOver = false;
+    let isFinished = false;
     let next = 0;
     const flow = (): void => {
-      if (isPaused || isOver) return;
+      if (isPaused || isFinished) return;
       if (next >= this.length) {
         listener?.onClose();
         return;
@@ -61,7 +61,7 @@ class Log {
         setImmediate(flow);
       },
       cancel: () => {
-        isOver = true;
+        isFinished = true;
         this.cancelled += 1;
       },
     };
@@ -101,13 +101,13 @@ test('streams rows while reading the log, and pauses for a slow reader', async (
   let before = -1;
   while (log.given > before) {
     before = log.given;
-    for (let turn = 0; turn < 10; turn++) await new Promise((resolve) => setImmediate(resolve));
+    for (let iteration = 0; iteration < 10; iteration++) await new Promise((resolve) => setImmediate(resolve));
   }
   expect(log.given).toBeLessThan(5_000);
   // Many times more than its memory could hold.
   const more: unknown[] = [];
   while (more.length < 10_000) more.push(...((await rows.next()).value ?? []));
-  expect(more).toEqual(Array.from({ length: 10_000 }, (_, at) => 2 * (1_001 + at)));
+  expect(more).toEqual(Array.from({ length: 10_000 }, (_, index) => 2 * (1_001 + index)));
   await rows.return();
   expect(log.cancelled).toBe(1);
 });
@@ -123,25 +123,22 @@ test('enforces the memory limit when sorting', async () => {
 });
 
 test('a UNION runs its queries one after another', async () => {
-  const few = 'SELECT n FROM numbers WHERE n < 2';
+  const smallQuery = 'SELECT n FROM numbers WHERE n < 2';
   const each = (sql: string) => Promise.all([rowsOf(sql), rowsOf(`SELECT n FROM (${sql}) AS x`)]);
-  expect(await each(`${few} UNION ALL ${few}`)).toEqual([
+  expect(await each(`${smallQuery} UNION ALL ${smallQuery}`)).toEqual([
     [0, 1, 0, 1],
     [0, 1, 0, 1],
   ]);
-  expect(await each(`${few} UNION ${few} UNION ALL ${few}`)).toEqual([
+  expect(await each(`${smallQuery} UNION ${smallQuery} UNION ALL ${smallQuery}`)).toEqual([
     [0, 1, 0, 1],
     [0, 1, 0, 1],
   ]);
-  expect(await rowsOf(`${few} UNION ${few} ORDER BY n DESC LIMIT 1`)).toEqual([1]);
-  expect(await rowsOf(`${few} UNION SELECT count(*) FROM numbers UNION SELECT NULL FROM numbers ORDER BY 1`)).toEqual([
-    0,
-    1,
-    300,
-    null,
-  ]);
-  expect(await rowsOf(`(${few} LIMIT 1) UNION ALL ${few} LIMIT 2`)).toEqual([0, 0]);
-  await expect(rowsOf(`${few} UNION ${few} ORDER BY 2`)).rejects.toThrow('between 1 and 1');
+  expect(await rowsOf(`${smallQuery} UNION ${smallQuery} ORDER BY n DESC LIMIT 1`)).toEqual([1]);
+  expect(
+    await rowsOf(`${smallQuery} UNION SELECT count(*) FROM numbers UNION SELECT NULL FROM numbers ORDER BY 1`),
+  ).toEqual([0, 1, 300, null]);
+  expect(await rowsOf(`(${smallQuery} LIMIT 1) UNION ALL ${smallQuery} LIMIT 2`)).toEqual([0, 0]);
+  await expect(rowsOf(`${smallQuery} UNION ${smallQuery} ORDER BY 2`)).rejects.toThrow('between 1 and 1');
 });
 
 test('WITH names queries, and OFFSET skips the first rows', async () => {

@@ -6,7 +6,7 @@ import type { Query } from '../language/ast.js';
 import { withUnreadColumns } from '../planning/read-columns.js';
 import { VARCHAR } from '../values/types.js';
 import type { NamedType } from '../values/types.js';
-import { Memory, Turns } from './memory.js';
+import { Memory, Yielder } from './memory.js';
 import type { Outer, QueryContext, Rows } from './rows.js';
 import { SelectRows } from './select-rows.js';
 import { UnionRows } from './union-rows.js';
@@ -33,7 +33,7 @@ export class FiniteQuery {
       naming,
       connection,
       memory: new Memory(maxBytes),
-      turns: new Turns(signal),
+      yielder: new Yielder(signal),
       steps: new Map(),
       onFailure: ({ message }) => {
         if (this.#skipped === 0) this.#firstFailure = message;

@@ -9,7 +9,7 @@ import type { SchemaDecoder } from '../planning/formats.js';
 import type { Naming } from '../planning/items.js';
 import type { Catalog, Relation } from '../planning/relation.js';
 import { sizeOf } from './memory.js';
-import type { Memory, Turns } from './memory.js';
+import type { Memory, Yielder } from './memory.js';
 
 export interface Rows {
   readonly columns: readonly Column[];
@@ -47,7 +47,7 @@ export interface QueryContext {
    */
   readonly records: (relation: Relation, key?: Buffer) => AsyncIterable<InputRecord>;
   readonly memory: Memory;
-  readonly turns: Turns;
+  readonly yielder: Yielder;
   /** How the result columns are named. */
   readonly naming: Naming;
   /** The connection that the query runs on. Without one, there is no catalog. */
@@ -60,7 +60,7 @@ export interface QueryContext {
 }
 
 /** Rows that never change, which are read once and cached. */
-class KeptRows implements Rows {
+class CachedRows implements Rows {
   readonly depends: ReadonlySet<object> = new Set();
   readonly columns: readonly Column[];
   #rows: readonly Row[] | undefined;
@@ -93,7 +93,7 @@ class KeptRows implements Rows {
 
 /** Caches rows that are needed repeatedly. */
 export const kept = (rows: Rows, memory: Memory): Rows =>
-  rows.depends.size === 0 && !(rows instanceof KeptRows) ? new KeptRows(rows, memory) : rows;
+  rows.depends.size === 0 && !(rows instanceof CachedRows) ? new CachedRows(rows, memory) : rows;
 
 /** Returns the rows as an array. Cached rows always yield the same array. */
 export const listOf = (rows: Iterable<Row>): readonly Row[] =>

@@ -103,8 +103,8 @@ test('joins two streams within a time window, regardless of arrival order', asyn
 });
 
 test('supports scalar and correlated subqueries', async () => {
-  const most = '(SELECT max(total) FROM orders WHERE customer = c.id)';
-  expect(await run(`SELECT name, ${most} AS most FROM customers c ORDER BY most NULLS FIRST`)).toEqual([
+  const maxTotal = '(SELECT max(total) FROM orders WHERE customer = c.id)';
+  expect(await run(`SELECT name, ${maxTotal} AS most FROM customers c ORDER BY most NULLS FIRST`)).toEqual([
     ['Eve', null],
     ['Bob', 20],
     ['Ann', 30],

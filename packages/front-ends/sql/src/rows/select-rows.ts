@@ -2,7 +2,7 @@
 import { StoredRows } from '../catalog/system-rows.js';
 import { SqlError } from '../errors.js';
 import { compile } from '../expressions/compile.js';
-import type { Column, Compiled, InnerQuery, Row, Scope, Surroundings } from '../expressions/scope.js';
+import type { Column, Compiled, InnerQuery, Row, Scope, OuterContext } from '../expressions/scope.js';
 import type { Expression, Join, Query, Select, Source } from '../language/ast.js';
 import { ROWTIME } from '../planning/flow.js';
 import { aggregatesIn } from '../planning/groups.js';
@@ -49,7 +49,7 @@ export class SelectRows implements Rows {
   readonly #needs: Rows[] = [];
   /** The row joined so far, which the source after the next JOIN may reference. */
   readonly #from = new Cell();
-  readonly #around: Surroundings;
+  readonly #around: OuterContext;
   /** The first source as opened. The first step holds a cached version. */
   #first: Rows | undefined;
   readonly #steps: readonly JoinStep[];
@@ -99,20 +99,20 @@ export class SelectRows implements Rows {
     const runs = this.#steps.map((step) => step.begin());
     const output = this.#output.begin();
     yield* this.#through(NO_ROW, 0, runs, output);
-    if (!output.isOver) yield* this.#end(runs, output);
+    if (!output.isFinished) yield* this.#end(runs, output);
   }
 
   async *stream(): AsyncGenerator<Row, void> {
     await this.#prepareOthers();
-    const { turns } = this.context;
+    const { yielder } = this.context;
     const runs = this.#steps.map((step) => step.begin());
     const output = this.#output.begin();
-    if (output.isOver) return;
-    const isAlone = this.#steps.length === 1;
+    if (output.isFinished) return;
+    const isSingleStep = this.#steps.length === 1;
     for await (const row of this.#first?.stream() ?? []) {
-      for (const found of isAlone ? this.#filtered(row, output) : this.#through(row, 1, runs, output)) yield found;
-      if (output.isOver) return;
-      const pause = turns.pause();
+      for (const found of isSingleStep ? this.#filtered(row, output) : this.#through(row, 1, runs, output)) yield found;
+      if (output.isFinished) return;
+      const pause = yielder.pause();
       if (pause !== undefined) await pause;
     }
     for (const found of this.#end(runs, output)) yield found;
@@ -120,7 +120,7 @@ export class SelectRows implements Rows {
 
   async #prepareOthers(): Promise<void> {
     for (const { parts } of this.#steps.slice(1)) await parts.right.prepare();
-    for (const one of this.#needs) await one.prepare();
+    for (const need of this.#needs) await need.prepare();
   }
 
   /** Joins a row of the first sources with all remaining sources. */
@@ -134,7 +134,7 @@ export class SelectRows implements Rows {
     const found = isLateral ? this.#from.during(row, () => listOf(run.joined(row))) : run.joined(row);
     for (const both of found) {
       yield* this.#through(both, from + 1, runs, output);
-      if (output.isOver) return;
+      if (output.isFinished) return;
     }
   }
 
@@ -144,10 +144,10 @@ export class SelectRows implements Rows {
   }
 
   *#end(runs: readonly JoinRun[], output: OutputRun): Generator<Row, void> {
-    for (const [at, run] of runs.entries()) {
+    for (const [index, run] of runs.entries()) {
       for (const row of run.left()) {
-        yield* this.#through(row, at + 1, runs, output);
-        if (output.isOver) return;
+        yield* this.#through(row, index + 1, runs, output);
+        if (output.isFinished) return;
       }
     }
     yield* output.end();
@@ -164,7 +164,7 @@ export class SelectRows implements Rows {
       const left = scope;
       const rows = openSource(source, this.context, outerOf(left, this.#from));
       this.#first ??= rows;
-      for (const one of rows.depends) if (one !== this.#from) this.#depends.add(one);
+      for (const depend of rows.depends) if (depend !== this.#from) this.#depends.add(depend);
       const right = columnsOf(rows, source);
       if (rows instanceof StoredRows && rows.isOpen) open.add(source.alias.toLowerCase());
       const leftWidth = left.columns.length;
@@ -177,7 +177,7 @@ export class SelectRows implements Rows {
       const keys = new Map([...keysIn(on, scope, leftWidth, true), ...keysIn(hints, scope, leftWidth, isLast)]);
       const conditions = [
         ...compiledConditions(
-          on.filter((one) => !keys.has(one)),
+          on.filter((expression) => !keys.has(expression)),
           scope,
         ),
       ];
@@ -194,7 +194,7 @@ export class SelectRows implements Rows {
           leftWidth,
           keys: [...keys.values()],
           on: conditions,
-          turns: this.context.turns,
+          yielder: this.context.yielder,
           right: kept(rows, this.context.memory),
           isLateral: rows.depends.has(this.#from),
         }),
@@ -203,7 +203,7 @@ export class SelectRows implements Rows {
     return {
       scope,
       steps,
-      times: times.length > 0 ? times : scope.columns.flatMap((one, at) => (isRowtime(one) ? [at] : [])),
+      times: times.length > 0 ? times : scope.columns.flatMap((column, index) => (isRowtime(column) ? [index] : [])),
     };
   }
 
@@ -217,7 +217,7 @@ export class SelectRows implements Rows {
   #innerQuery(query: Query, scope: Scope): InnerQuery {
     const cell = new Cell();
     const opened = this.context.open(query, outerOf(scope, cell));
-    for (const one of opened.depends) if (one !== cell) this.#depends.add(one);
+    for (const depend of opened.depends) if (depend !== cell) this.#depends.add(depend);
     const rows = kept(opened, this.context.memory);
     this.#needs.push(rows);
     return {
@@ -245,7 +245,7 @@ function outerOf(scope: Scope, cell: Cell): Outer {
 
 /** Applies the source's alias and column aliases. */
 const columnsOf = ({ columns }: Rows, { alias, columnNames = [] }: Source): readonly Column[] =>
-  columns.map((column, at) => ({ ...column, source: alias, name: columnNames[at] ?? column.name }));
+  columns.map((column, index) => ({ ...column, source: alias, name: columnNames[index] ?? column.name }));
 
 /** Shows each pair of USING columns only once. */
 function withoutDoubles(
@@ -254,7 +254,7 @@ function withoutDoubles(
   { using, kind, at }: Join,
 ): readonly Column[] {
   if (using.length > 0 && kind === 'FULL') throw new SqlError('USING is not supported with FULL JOIN; use ON', at);
-  const isUsed = ({ name }: Column): boolean => using.some((one) => one.toLowerCase() === name.toLowerCase());
+  const isUsed = ({ name }: Column): boolean => using.some((item) => item.toLowerCase() === name.toLowerCase());
   const hidden = (columns: readonly Column[]): readonly Column[] =>
     columns.map((column) => (isUsed(column) ? { ...column, isHidden: true } : column));
   return kind === 'RIGHT' ? [...hidden(left), ...right] : [...left, ...hidden(right)];

@@ -41,7 +41,7 @@ test.each([1, 2, 3, 4, 5])('session windows do not depend on the arrival order o
     { relations: [clicks], records },
   );
   const expected = ['ann', 'bob'].flatMap((user) =>
-    sessionsOf(given.filter((one) => one.user === user).map(({ time }) => time)).map((times) => [
+    sessionsOf(given.filter((item) => item.user === user).map(({ time }) => time)).map((times) => [
       user,
       times[0],
       times.at(-1),

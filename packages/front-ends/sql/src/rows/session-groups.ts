@@ -34,8 +34,8 @@ export class SessionGroups {
     let sessions = this.#sessions.get(name);
     if (sessions === undefined) this.#sessions.set(name, (sessions = []));
     // The record's sessions are adjacent. There are two if it bridges the gap between them.
-    const first = firstNotBefore(sessions, (one) => one.window.end < timestamp - this.gapMs);
-    const end = firstNotBefore(sessions, (one) => one.window.start <= timestamp + this.gapMs, first);
+    const first = firstNotBefore(sessions, (session) => session.window.end < timestamp - this.gapMs);
+    const end = firstNotBefore(sessions, (session) => session.window.start <= timestamp + this.gapMs, first);
     let window: Window = { start: timestamp, end: timestamp };
     let states = empty();
     for (const session of sessions.slice(first, end)) {
@@ -49,7 +49,7 @@ export class SessionGroups {
 
   #merged(a: Row, b: Row): Row {
     const { calls } = this.grouping;
-    const states = calls.map(({ aggregate }, at) => aggregate.merge(a[at] as never, b[at] as never));
+    const states = calls.map(({ aggregate }, index) => aggregate.merge(a[index] as never, b[index] as never));
     return [...states, Number(a[calls.length]) + Number(b[calls.length])];
   }
 }

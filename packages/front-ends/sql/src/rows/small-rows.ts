@@ -21,7 +21,7 @@ abstract class ComputedRows implements Rows {
   abstract now(): Iterable<Row>;
 
   async prepare(): Promise<void> {
-    for (const one of this.needs) await one.prepare();
+    for (const need of this.needs) await need.prepare();
   }
 
   async *stream(): AsyncGenerator<Row, void> {
@@ -61,7 +61,7 @@ export class ElementRows extends ComputedRows {
   *now(): Generator<Row, void> {
     const elements = this.elements.evaluate(NO_ROW);
     if (!Array.isArray(elements)) return;
-    for (const [at, element] of elements.entries()) yield this.isNumbered ? [element, at + 1] : [element];
+    for (const [index, element] of elements.entries()) yield this.isNumbered ? [element, index + 1] : [element];
   }
 }
 
@@ -87,7 +87,7 @@ export class RecursiveRows implements Rows {
   ) {
     const { id, base, step } = recursion;
     this.#base = context.open(base, outer);
-    this.columns = this.#base.columns.map((column, at) => ({ ...column, name: columnNames[at] ?? column.name }));
+    this.columns = this.#base.columns.map((column, index) => ({ ...column, name: columnNames[index] ?? column.name }));
     this.#last = new StepRows(this.columns);
     const before = context.steps.get(id);
     context.steps.set(id, this.#last);
@@ -95,12 +95,12 @@ export class RecursiveRows implements Rows {
     if (before !== undefined) context.steps.set(id, before);
     if (this.#step.columns.length !== this.columns.length)
       throw new SqlError('both parts of a recursive query must have the same number of columns', step.at);
-    const parts = [this.#base, this.#step].map(({ columns }, at) => ({
+    const parts = [this.#base, this.#step].map(({ columns }, index) => ({
       columns: columns.map(({ name, type }) => ({ name, type, isNull: type.kind === 'NULL' })),
-      at: at === 0 ? base.at : step.at,
+      at: index === 0 ? base.at : step.at,
     }));
     this.#convert = unionColumns(parts).converters;
-    this.depends = new Set([...this.#base.depends, ...this.#step.depends].filter((one) => one !== this.#last));
+    this.depends = new Set([...this.#base.depends, ...this.#step.depends].filter((item) => item !== this.#last));
   }
 
   async prepare(): Promise<void> {
@@ -118,7 +118,7 @@ export class RecursiveRows implements Rows {
   }
 
   async *stream(): AsyncGenerator<Row, void> {
-    const { turns, memory } = this.context;
+    const { yielder, memory } = this.context;
     const { isNew } = this.#begin();
     const base = kept(this.#base, memory);
     await base.prepare();
@@ -127,7 +127,7 @@ export class RecursiveRows implements Rows {
       this.#last.rows = this.#take(found, part, isNew);
       if (this.#last.rows.length === 0) return;
       yield* this.#last.rows;
-      await turns.pause();
+      await yielder.pause();
     }
   }
 
@@ -137,11 +137,11 @@ export class RecursiveRows implements Rows {
   }
 
   #take(found: Iterable<Row>, part: number, isNew: (row: Row) => boolean): readonly Row[] {
-    const { memory, turns } = this.context;
+    const { memory, yielder } = this.context;
     const rows = listOf(found)
       .map((row) => this.#convert[part]?.(row) ?? row)
       .filter(isNew);
-    turns.count(rows.length + 1);
+    yielder.count(rows.length + 1);
     // The memory limit stops an infinite recursion.
     memory.take(rows.reduce((sum, row) => sum + sizeOf(row), 0));
     return rows;

@@ -45,15 +45,15 @@ export class Sorted {
   add(row: Row): void {
     this.memory.take(sizeOf(row));
     this.#rows.push(row);
-    if (this.#rows.length >= 2 * this.wanted + SPARE_ROWS) this.#cut();
+    if (this.#rows.length >= 2 * this.wanted + SPARE_ROWS) this.#trimToLimit();
   }
 
   all(): readonly Row[] {
-    this.#cut();
+    this.#trimToLimit();
     return this.#rows;
   }
 
-  #cut(): void {
+  #trimToLimit(): void {
     this.#rows = orderRows(this.#rows, this.order, this.keysAt);
     const more = this.#rows.splice(this.wanted);
     this.memory.take(-more.reduce((sum, row) => sum + sizeOf(row), 0));

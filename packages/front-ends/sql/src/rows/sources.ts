@@ -3,7 +3,7 @@ import { systemRows } from '../catalog/system-rows.js';
 import { isTable } from '../catalog/tables.js';
 import { SqlError } from '../errors.js';
 import { compile } from '../expressions/compile.js';
-import type { Column, Compiled, Scope, Surroundings } from '../expressions/scope.js';
+import type { Column, Compiled, Scope, OuterContext } from '../expressions/scope.js';
 import type { Call, Expression, Source } from '../language/ast.js';
 import { unionColumns } from '../planning/union.js';
 import { kept } from './rows.js';
@@ -45,7 +45,7 @@ class Constants {
   readonly #scope: Scope;
 
   constructor(context: QueryContext, outer: Outer) {
-    const around: Surroundings = {
+    const around: OuterContext = {
       connection: context.connection,
       column: (expression) => {
         const found = outer.column(expression);
@@ -54,7 +54,7 @@ class Constants {
       },
       query: (query) => {
         const opened = context.open(query, outer);
-        for (const one of opened.depends) this.depends.add(one);
+        for (const depend of opened.depends) this.depends.add(depend);
         const rows = kept(opened, context.memory);
         this.needs.push(rows);
         return { types: rows.columns.map(({ type }) => type), rows: () => [...rows.now()] };
@@ -70,18 +70,18 @@ class Constants {
 
 function valuesOf(rows: readonly (readonly Expression[])[], context: QueryContext, outer: Outer, at: number): Rows {
   const constants = new Constants(context, outer);
-  const compiled = rows.map((row) => row.map((one) => constants.compile(one)));
+  const compiled = rows.map((row) => row.map((expression) => constants.compile(expression)));
   const parts = compiled.map((row) => ({
     columns: row.map(({ type }, place) => ({ name: `column${place + 1}`, type, isNull: type.kind === 'NULL' })),
     at,
   }));
   const { columns, converters } = unionColumns(parts);
-  const made = compiled.map((row, part) => () => {
+  const created = compiled.map((row, part) => () => {
     const values = row.map(({ evaluate }) => evaluate([]));
     return converters[part]?.(values) ?? values;
   });
   const own = columns.map(({ name, type }) => ({ name, type, source: '' }));
-  return new ValuesRows(made, own, constants.depends, constants.needs);
+  return new ValuesRows(created, own, constants.depends, constants.needs);
 }
 
 function elementsOf(call: Call, { alias, isNumbered = false }: Source, context: QueryContext, outer: Outer): Rows {

@@ -19,7 +19,7 @@ export class UnionRows implements Rows {
   readonly columns: readonly Column[];
   readonly depends: ReadonlySet<object>;
   readonly #parts: readonly Rows[];
-  readonly #kept: readonly Rows[];
+  readonly #cached: readonly Rows[];
   readonly #converters: readonly ((row: Row) => Row)[];
   readonly #keys: readonly Compiled[];
 
@@ -29,12 +29,12 @@ export class UnionRows implements Rows {
     outer: Outer | undefined,
   ) {
     this.#parts = union.parts.map((part) => context.open(part, outer));
-    this.#kept = this.#parts.map((part) => kept(part, context.memory));
+    this.#cached = this.#parts.map((part) => kept(part, context.memory));
     this.depends = new Set(this.#parts.flatMap((part) => [...part.depends]));
     const { columns, converters } = unionColumns(
-      this.#parts.map((part, at) => ({
+      this.#parts.map((part, index) => ({
         columns: part.columns.map(({ name, type }) => ({ name, type, isNull: type.kind === 'NULL' })),
-        at: union.parts[at]?.at ?? union.at,
+        at: union.parts[index]?.at ?? union.at,
       })),
     );
     this.#converters = converters;
@@ -52,15 +52,15 @@ export class UnionRows implements Rows {
   }
 
   async prepare(): Promise<void> {
-    for (const part of this.#kept) await part.prepare();
+    for (const part of this.#cached) await part.prepare();
   }
 
   *now(): Generator<Row, void> {
     const run = new UnionRun(this.union, this.columns.length, this.#keys, this.context);
     for (const at of this.#order) {
-      for (const row of this.#kept[at]?.now() ?? []) {
+      for (const row of this.#cached[at]?.now() ?? []) {
         yield* run.take(this.#converters[at]?.(row) ?? row, at);
-        if (run.isOver) return;
+        if (run.isFinished) return;
       }
     }
     yield* run.end();
@@ -68,11 +68,11 @@ export class UnionRows implements Rows {
 
   async *stream(): AsyncGenerator<Row, void> {
     const run = new UnionRun(this.union, this.columns.length, this.#keys, this.context);
-    if (run.isOver) return;
+    if (run.isFinished) return;
     for (const at of this.#order) {
       for await (const row of this.#parts[at]?.stream() ?? []) {
         for (const found of run.take(this.#converters[at]?.(row) ?? row, at)) yield found;
-        if (run.isOver) return;
+        if (run.isFinished) return;
       }
     }
     for (const found of run.end()) yield found;
@@ -103,7 +103,7 @@ class UnionRun {
     this.#left = limit;
   }
 
-  get isOver(): boolean {
+  get isFinished(): boolean {
     return this.#left <= 0;
   }
 
@@ -131,7 +131,7 @@ class UnionRun {
   *end(): Generator<Row, void> {
     for (const row of this.#sorted?.all() ?? []) {
       yield* this.#counted(row.slice(0, this.width));
-      if (this.isOver) return;
+      if (this.isFinished) return;
     }
   }
 

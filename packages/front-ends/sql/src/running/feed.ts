@@ -4,12 +4,12 @@ import type { SchemaDecoder } from '../planning/formats.js';
 import type { Relation } from '../planning/relation.js';
 import type { InputRecord } from '../rows/rows.js';
 import type { Change, MemoryQuery } from './memory-query.js';
-import type { Place } from './partition-records.js';
+import type { TopicSelection } from './partition-records.js';
 
 /** Work that runs longer than this yields to the event loop. */
-const TURN_MS = 5;
+const TIME_SLICE_MS = 5;
 
-export const partitionsOf = ({ topic, partitions }: Relation): readonly Place[] =>
+export const partitionsOf = ({ topic, partitions }: Relation): readonly TopicSelection[] =>
   Array.from({ length: partitions }, (_, partition) => ({ topic, partition, from: 'earliest', stopsAtEnd: true }));
 
 export function inputOf({ topic, key, value, timestampMs }: v1.ConsumedRecord): InputRecord {
@@ -31,10 +31,10 @@ export async function take(
 }
 
 /** Returns a function to call between records, which yields to the event loop if the time slice is used up. */
-export function turns(): () => Promise<void> | void {
+export function createYielder(): () => Promise<void> | void {
   let since = performance.now();
   return () => {
-    if (performance.now() - since < TURN_MS) return undefined;
+    if (performance.now() - since < TIME_SLICE_MS) return undefined;
     return new Promise<void>((resolve) => setImmediate(resolve)).then(() => void (since = performance.now()));
   };
 }

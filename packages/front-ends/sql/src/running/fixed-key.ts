@@ -9,16 +9,16 @@ export function fixedKey({ from, joins, where }: Select, relation: Relation): Bu
   if (relation.kind !== 'TABLE' || joins.length > 0 || where === undefined) return undefined;
   const conditions = partsOf(where);
   const columns = relation.columns.filter(({ isKey }) => isKey);
-  const isColumn = (one: Expression, name: string): boolean =>
-    one.kind === 'column' &&
-    one.name.toLowerCase() === name.toLowerCase() &&
-    (one.source === undefined || one.source.toLowerCase() === from.alias.toLowerCase());
+  const isColumn = (expression: Expression, name: string): boolean =>
+    expression.kind === 'column' &&
+    expression.name.toLowerCase() === name.toLowerCase() &&
+    (expression.source === undefined || expression.source.toLowerCase() === from.alias.toLowerCase());
   const values: unknown[] = [];
   for (const { name, type } of columns) {
-    const given = conditions.flatMap((one): Expression[] => {
-      if (one.kind !== 'binary' || one.operator !== '=') return [];
-      if (isColumn(one.left, name)) return [one.right];
-      return isColumn(one.right, name) ? [one.left] : [];
+    const given = conditions.flatMap((condition): Expression[] => {
+      if (condition.kind !== 'binary' || condition.operator !== '=') return [];
+      if (isColumn(condition.left, name)) return [condition.right];
+      return isColumn(condition.right, name) ? [condition.left] : [];
     });
     const literal = given.find(({ kind }) => kind === 'literal');
     if (literal === undefined) return undefined;

@@ -31,7 +31,7 @@ export class MemoryQuery {
 
   constructor(query: Query, parts: Pick<PlanParts, 'catalog' | 'schemas'>, maxBytes: number) {
     const builder = new StreamsBuilder();
-    this.planned = plan(query, { ...parts, builder, isKept: false });
+    this.planned = plan(query, { ...parts, builder, isPersistent: false });
     this.planned.output.foreach((key, row) => void this.#changes.push({ key, row }));
     this.#maxBytes = maxBytes;
     this.#running = new MemoryTopology(builder.build(), {
@@ -77,18 +77,18 @@ const nameOf = (key: KeyValues | null): string => Buffer.from(KEY_JSON.serialize
 
 /** Tracks a table's keys from its changes. */
 export class Keys {
-  readonly #there = new Set<string>();
+  readonly #present = new Set<string>();
   #bytes = 0;
 
   constructor(private readonly maxBytes: number) {}
 
   /** Returns false for the deletion of a row that did not exist. */
-  isNews({ key, row }: Change): boolean {
+  isEffective({ key, row }: Change): boolean {
     const name = nameOf(key);
-    if (row === null) return this.#there.delete(name);
-    if (!this.#there.has(name)) this.#bytes += 2 * name.length + 64;
+    if (row === null) return this.#present.delete(name);
+    if (!this.#present.has(name)) this.#bytes += 2 * name.length + 64;
     if (this.#bytes > this.maxBytes) throw tooLarge(this.maxBytes);
-    this.#there.add(name);
+    this.#present.add(name);
     return true;
   }
 }

@@ -13,7 +13,7 @@ export interface Reading {
   readonly signal: AbortSignal;
 }
 
-export interface Place {
+export interface TopicSelection {
   readonly topic: string;
   /** If undefined, all partitions are read. */
   readonly partition: number | undefined;
@@ -23,25 +23,25 @@ export interface Place {
 }
 
 /** The buffered records and bytes at which the stream is paused. */
-const ENOUGH = 2_000;
-const ENOUGH_BYTES = 1_048_576;
+const MAX_BUFFERED_RECORDS = 2_000;
+const MAX_BUFFERED_BYTES = 1_048_576;
 
 export class PartitionRecords {
   #records: v1.ConsumedRecord[] = [];
   #next = 0;
   /** Bytes received since the buffer was last empty. */
   #bytes = 0;
-  #isOver = false;
+  #isEnded = false;
   #failure: BarnabasError | undefined;
   #waiting: Deferred<void> | undefined;
   #isPaused = false;
   readonly #stream: ReturnType<Reading['log']['consume']>;
 
-  /** `onNews` is called for each record received, and at the end. */
+  /** `onUpdate` is called for each record received, and at the end. */
   constructor(
     { log, signal }: Reading,
-    { topic, partition, from, stopsAtEnd }: Place,
-    private readonly onNews: () => void = () => undefined,
+    { topic, partition, from, stopsAtEnd }: TopicSelection,
+    private readonly onUpdate: () => void = () => undefined,
   ) {
     const position: v1.StartPosition['position'] =
       typeof from === 'number'
@@ -61,15 +61,15 @@ export class PartitionRecords {
       onMessage: ({ records }) => {
         this.#records.push(...records);
         for (const { key, value } of records) this.#bytes += (key?.length ?? 0) + (value?.length ?? 0);
-        const isEnough = this.#records.length - this.#next > ENOUGH || this.#bytes > ENOUGH_BYTES;
-        if (isEnough && !this.#isPaused) {
+        const isFull = this.#records.length - this.#next > MAX_BUFFERED_RECORDS || this.#bytes > MAX_BUFFERED_BYTES;
+        if (isFull && !this.#isPaused) {
           this.#isPaused = true;
           this.#stream.pause();
         }
         this.#wake();
       },
       onClose: (error) => {
-        this.#isOver = true;
+        this.#isEnded = true;
         this.#failure = error;
         this.#wake();
       },
@@ -81,8 +81,8 @@ export class PartitionRecords {
     return this.#records[this.#next];
   }
 
-  get isOver(): boolean {
-    return this.#isOver && this.head === undefined;
+  get isFinished(): boolean {
+    return this.#isEnded && this.head === undefined;
   }
 
   take(): void {
@@ -98,7 +98,7 @@ export class PartitionRecords {
 
   /** Resolves when a record is available or the stream has ended. Rejects if the partition cannot be read. */
   async ready(): Promise<void> {
-    while (this.head === undefined && !this.#isOver) await (this.#waiting ??= deferred()).promise;
+    while (this.head === undefined && !this.#isEnded) await (this.#waiting ??= deferred()).promise;
     if (this.head === undefined && this.#failure !== undefined) throw this.#failure;
   }
 
@@ -107,7 +107,7 @@ export class PartitionRecords {
   }
 
   #wake(): void {
-    this.onNews();
+    this.onUpdate();
     this.#waiting?.resolve();
     this.#waiting = undefined;
   }
@@ -117,25 +117,28 @@ export class PartitionRecords {
  * Merges the partitions' current records by timestamp. On a tie, the current partition continues until its timestamp
  * advances.
  */
-export async function* inOrder(reading: Reading, places: readonly Place[]): AsyncGenerator<v1.ConsumedRecord, void> {
+export async function* inOrder(
+  reading: Reading,
+  places: readonly TopicSelection[],
+): AsyncGenerator<v1.ConsumedRecord, void> {
   const partitions = places.map((place) => new PartitionRecords(reading, place));
   try {
-    await Promise.all(partitions.map((one) => one.ready()));
+    await Promise.all(partitions.map((partition) => partition.ready()));
     /** Sorted by the timestamp of their next record, latest first. */
-    const waiting = partitions.filter(({ isOver }) => !isOver);
-    const timeOf = (one: PartitionRecords): number => one.head?.timestampMs ?? 0;
+    const waiting = partitions.filter(({ isFinished }) => !isFinished);
+    const timeOf = (records: PartitionRecords): number => records.head?.timestampMs ?? 0;
     waiting.sort((a, b) => timeOf(b) - timeOf(a));
     for (let first = waiting.pop(); first !== undefined; first = waiting.pop()) {
       const { head } = first;
       first.take();
       if (head !== undefined) yield head;
       if (first.head === undefined) await first.ready();
-      if (first.isOver) continue;
+      if (first.isFinished) continue;
       const time = timeOf(first);
       const place = firstNotBefore(waiting, (other) => timeOf(other) >= time);
       waiting.splice(place, 0, first);
     }
   } finally {
-    for (const one of partitions) one.close();
+    for (const partition of partitions) partition.close();
   }
 }

@@ -218,7 +218,7 @@ class RunningQuery {
       builder,
       catalog: this.catalog,
       schemas,
-      isKept: true,
+      isPersistent: true,
       isBatched: query?.batched !== undefined,
     });
     writeTo(statement?.kind === 'insert-select' ? rowsOf(planned, relation, statement) : planned, relation, encoder);

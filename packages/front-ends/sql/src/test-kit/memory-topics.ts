@@ -24,7 +24,7 @@ export async function rowsOf(sql: string, topics: MemoryTopics): Promise<Row[]> 
   const [parsed] = parseStatements(sql, [], topics.nowMs);
   if (parsed?.statement.kind !== 'select') throw new Error('no query');
   const query = new FiniteQuery(parsed.statement.select, {
-    catalog: (name) => topics.relations.find((one) => one.name === name.toLowerCase()),
+    catalog: (name) => topics.relations.find((relation) => relation.name === name.toLowerCase()),
     schemas: undefined,
     maxBytes: topics.maxBytes ?? 1e8,
     async *records(relation, key) {

@@ -17,7 +17,7 @@ const NUMBER_TEXT = /^\s*[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?\s*$/;
 const MAX_TIME = 8.64e15;
 
 /** Returns a number if that is exact, otherwise a bigint, or undefined beyond 64 bits. */
-export function wholeNumber(value: number | bigint): number | bigint | undefined {
+export function narrowInteger(value: number | bigint): number | bigint | undefined {
   if (typeof value === 'number') return Number.isSafeInteger(value) ? value : undefined;
   if (value >= BigInt(Number.MIN_SAFE_INTEGER) && value <= BigInt(Number.MAX_SAFE_INTEGER)) return Number(value);
   return value >= MIN_BIGINT && value <= MAX_BIGINT ? value : undefined;
@@ -32,7 +32,7 @@ export function convert(value: unknown, type: SqlType): unknown {
       return value === 'true' ? true : value === 'false' ? false : undefined;
     case 'INTEGER':
     case 'BIGINT': {
-      const whole = toWhole(value instanceof Date ? value.getTime() : value);
+      const whole = toInteger(value instanceof Date ? value.getTime() : value);
       const fits = type.kind === 'BIGINT' || (typeof whole === 'number' && whole === (whole | 0));
       return fits ? whole : undefined;
     }
@@ -77,7 +77,7 @@ export function isLossless(value: unknown, converted: unknown, type: SqlType, is
       if (typeof value === 'number') return type.kind === 'DOUBLE' || Number.isInteger(value);
       return !isStrict || String(value) === String(converted);
     case 'ARRAY':
-      return (value as readonly unknown[]).every((item, at) => isSame(item, found[at], type.element));
+      return (value as readonly unknown[]).every((item, index) => isSame(item, found[index], type.element));
     case 'MAP':
       return Object.keys(given).every((name) => isSame(given[name], found[name], type.value));
     case 'STRUCT':
@@ -94,7 +94,7 @@ export const isObject = (value: unknown): value is Readonly<Record<string, unkno
 export function memberOf(value: Readonly<Record<string, unknown>>, name: string): unknown {
   if (Object.hasOwn(value, name)) return value[name];
   const lower = name.toLowerCase();
-  const other = Object.keys(value).find((one) => one.toLowerCase() === lower);
+  const other = Object.keys(value).find((item) => item.toLowerCase() === lower);
   return other === undefined ? undefined : value[other];
 }
 
@@ -102,11 +102,11 @@ const whole = (items: readonly unknown[]): unknown => (items.includes(undefined)
 const members = (entries: readonly (readonly [string, unknown])[]): unknown =>
   entries.some(([, value]) => value === undefined) ? undefined : Object.fromEntries(entries);
 
-function toWhole(value: unknown): number | bigint | undefined {
-  if (typeof value === 'bigint') return wholeNumber(value);
-  if (typeof value === 'number') return Number.isFinite(value) ? wholeNumber(BigInt(Math.trunc(value))) : undefined;
+function toInteger(value: unknown): number | bigint | undefined {
+  if (typeof value === 'bigint') return narrowInteger(value);
+  if (typeof value === 'number') return Number.isFinite(value) ? narrowInteger(BigInt(Math.trunc(value))) : undefined;
   if (typeof value === 'string' && INTEGER_TEXT.test(value))
-    return wholeNumber(BigInt(value.trim().replace(/^\+/, '')));
+    return narrowInteger(BigInt(value.trim().replace(/^\+/, '')));
   return undefined;
 }
 

@@ -18,7 +18,7 @@ const SHORT_NAMES = /^(?:cet|eet|met|wet|est|mst|hst|gb|nz|prc|roc|rok)$/i;
 const ABBREVIATIONS: ReadonlyMap<string, number> = new Map(
   'hst-10 akst-9 akdt-8 pst-8 pdt-7 mst-7 mdt-6 cst-6 cdt-5 est-5 edt-4 wet+0 bst+1 cet+1 met+1 cest+2 eet+2 eest+3 jst+9 kst+9 aest+10 aedt+11 nzst+12 nzdt+13'
     .split(' ')
-    .map((one) => [one.replace(/[+-].*/, ''), Number(one.replace(/[a-z]+/, ''))]),
+    .map((item) => [item.replace(/[+-].*/, ''), Number(item.replace(/[a-z]+/, ''))]),
 );
 
 type OffsetAt = (instant: number) => number;

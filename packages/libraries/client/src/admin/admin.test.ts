@@ -53,9 +53,9 @@ test('validateOnly does not change any topic', async () => {
 
 test('throws a single failure as is, and a PartialFailureError with all results for several topics', async () => {
   const admin = start({ topics: { t: 1 } });
-  const alone = await failureOf(admin.createTopics([{ name: 't' }]));
-  expect(alone.errorName).toBe('TOPIC_ALREADY_EXISTS');
-  expect(alone).not.toBeInstanceOf(PartialFailureError);
+  const singleFailure = await failureOf(admin.createTopics([{ name: 't' }]));
+  expect(singleFailure.errorName).toBe('TOPIC_ALREADY_EXISTS');
+  expect(singleFailure).not.toBeInstanceOf(PartialFailureError);
   const failure = await failureOf(admin.createTopics([{ name: 'fresh' }, { name: 't' }]));
   expect(failure).toBeInstanceOf(PartialFailureError);
   expect(failure.errorName).toBe('TOPIC_ALREADY_EXISTS');
@@ -148,9 +148,9 @@ test('fails an admin call at its timeout when all brokers are down', async () =>
   const admin = start();
   harness.cluster.stopBroker(1);
   harness.cluster.stopBroker(2);
-  const began = harness.environment.time.monotonic();
+  const startedMs = harness.environment.time.monotonic();
   expect((await failureOf(admin.listTopics({ timeoutMs: 2_000 }))).errorName).toBe('NETWORK_EXCEPTION');
-  expect(harness.environment.time.monotonic() - began).toBeLessThan(2_200);
+  expect(harness.environment.time.monotonic() - startedMs).toBeLessThan(2_200);
 });
 
 test('rejects admin calls after the client is closed', async () => {
@@ -210,8 +210,8 @@ describe('replicas', () => {
     const { replicas } = harness.cluster;
     replicas.of(harness.cluster.partition('t', 0)).lag.set(2, 0);
     harness.cluster.moveLeader('t', 1, -1);
-    const told = await harness.run(admin.describeReplicas());
-    expect(told).toMatchObject([
+    const replicaStates = await harness.run(admin.describeReplicas());
+    expect(replicaStates).toMatchObject([
       {
         partition: 0,
         leader: 1,

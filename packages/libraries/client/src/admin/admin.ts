@@ -303,11 +303,11 @@ export class Admin {
 
   /** Advances log start offsets, permanently deleting the records before them. */
   async deleteRecords(
-    cuts: readonly DeleteRecords[],
+    deletions: readonly DeleteRecords[],
     options: AdminCallOptions = {},
   ): Promise<readonly DeletedRecords[]> {
     const results = await callLeaders(this.#router, {
-      entries: cuts,
+      entries: deletions,
       timeoutMs: this.#timeoutMs(options),
       send: async (channel, entries, call) => {
         const request = { entries: entries.map((entry) => ({ ...entry })) };

@@ -77,9 +77,12 @@ export class DelegationTokenAdmin {
     return (await this.#call((stub, call) => stub.describeDelegationTokens({ all }, call))).tokens;
   }
 
-  #call<T>(ask: (stub: Stub, options: CallOptions) => Promise<T>): Promise<T> {
-    return this.#router.callAnyNode((node, options) => ask(node.client(v1.DelegationTokenServiceDefinition), options), {
-      timeoutMs: this.#timeoutMs,
-    });
+  #call<T>(request: (stub: Stub, options: CallOptions) => Promise<T>): Promise<T> {
+    return this.#router.callAnyNode(
+      (node, options) => request(node.client(v1.DelegationTokenServiceDefinition), options),
+      {
+        timeoutMs: this.#timeoutMs,
+      },
+    );
   }
 }

@@ -52,22 +52,22 @@ const group = (members: readonly string[], partitions: readonly PartitionLag[], 
   members: members.map((name) => member(name, name === 'late' ? 1 : 2)),
   partitions,
 });
-const say = (
+const explain = (
   members: readonly string[],
   given: ReturnType<typeof pace>,
   partitions = [partition(0, 5), partition(1, 5)],
 ) => explainLag(group(members, partitions), given).map(({ text }) => text);
 
 test('explains the lag of a group', () => {
-  expect(say([], pace(0), [])).toEqual(['The group has read nothing yet.']);
-  expect(say([], pace(10), [partition(0, 10, { lagMs: 90_000 })])).toEqual([
+  expect(explain([], pace(0), [])).toEqual(['The group has read nothing yet.']);
+  expect(explain([], pace(10), [partition(0, 10, { lagMs: 90_000 })])).toEqual([
     'No consumer is running, and 10 records are waiting, the oldest for about 2 minutes. A new consumer will resume from the committed offsets.',
   ]);
-  expect(say(['m'], pace(1_000, 10, 20))).toEqual([
+  expect(explain(['m'], pace(1_000, 10, 20))).toEqual([
     'Records are consumed at 10 per second and produced at 20 per second, so the group falls behind. Start more consumers: up to 2 can share the partitions, and 1 consumer is running.',
   ]);
-  expect(say(['m', 'n'], pace(1_000, 10, 20))[0]).toContain('add partitions');
-  expect(say(['m', 'n'], pace(1_200, 30, 20))[0]).toContain('will catch up in about 2 minutes');
+  expect(explain(['m', 'n'], pace(1_000, 10, 20))[0]).toContain('add partitions');
+  expect(explain(['m', 'n'], pace(1_200, 30, 20))[0]).toContain('will catch up in about 2 minutes');
   const [assigning] = explainLag(group(['m', 'late'], [partition(0, 5)], 'Reconciling'), pace(5));
   expect(assigning?.text).toContain('late at h has yet to release some partitions.');
 });
@@ -75,7 +75,7 @@ test('explains the lag of a group', () => {
 test('names the partitions and consumers that cause the lag of a group', () => {
   const error = new BarnabasError('NETWORK_EXCEPTION', 'no route');
   const uneven = [partition(0, 90), partition(1, 5), partition(2, 4), partition(3, 1, { member: undefined })];
-  expect(say(['m', 'n'], pace(100, 0, 0), [...uneven, partition(4, 0, { error })])).toEqual([
+  expect(explain(['m', 'n'], pace(100, 0, 0), [...uneven, partition(4, 0, { error })])).toEqual([
     'The leader of a-4 is not responding: no route',
     '2 consumers are connected (m at h, n at h), but nothing was committed recently. The consumers are taking a long time over a record, are failing and retrying, or do not commit.',
     'No consumer is assigned a-3, because none subscribes to its topic.',

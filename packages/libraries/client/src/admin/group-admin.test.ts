@@ -110,8 +110,8 @@ describe.each(['brokers', 'gateway'] as const)('group administration through the
     );
     expect(await harness.run(admin.removeGroupMembers('g', [{ instanceId: 'pod-1' }]))).toEqual(['hangs']);
     expect([...group.members.keys()]).toEqual([runs]);
-    const gone = admin.removeGroupMembers('g', [{ memberId: 'hangs' }]);
-    expect((await failureOf(gone)).errorName).toBe('UNKNOWN_MEMBER_ID');
+    const removing = admin.removeGroupMembers('g', [{ memberId: 'hangs' }]);
+    expect((await failureOf(removing)).errorName).toBe('UNKNOWN_MEMBER_ID');
     const { epoch } = group;
     expect(await harness.run(admin.removeGroupMembers('g'))).toEqual([runs]);
     await harness.until(() => group.owners().size === 2);
@@ -131,8 +131,11 @@ describe.each(['brokers', 'gateway'] as const)('group administration through the
         { clientId: 'app', subscription: { topics: ['t'], pattern: '' }, assignment: [{}, {}], target: [{}, {}] },
       ],
     });
-    const refused = await failureOf(admin.alterGroupOffsets('g', [at(0, 1)]));
-    expect([refused.errorName, refused.message]).toEqual(['NON_EMPTY_GROUP', expect.stringContaining('Stop them all')]);
+    const rejected = await failureOf(admin.alterGroupOffsets('g', [at(0, 1)]));
+    expect([rejected.errorName, rejected.message]).toEqual([
+      'NON_EMPTY_GROUP',
+      expect.stringContaining('Stop them all'),
+    ]);
     expect(harness.cluster.groups.committed('g', 't')).toBeUndefined();
     expect((await failureOf(admin.deleteGroups(['g']))).errorName).toBe('NON_EMPTY_GROUP');
     const forget = admin.deleteGroupOffsets('g', [{ topic: 't', partition: 0 }]);
@@ -234,16 +237,16 @@ test('reports COORDINATOR_LOAD_IN_PROGRESS instead of a timeout if the coordinat
   const admin = await start();
   await harness.run(admin.alterGroupOffsets('g', [at(0, 1)]));
   const { time } = harness.environment;
-  let askedAtMs = 0;
+  let requestedAtMs = 0;
   harness.cluster.intercept(({ method }) => {
     if (method !== 'FetchOffsets') return undefined;
-    askedAtMs = time.monotonic();
+    requestedAtMs = time.monotonic();
     return { kind: 'error', error: 'COORDINATOR_LOAD_IN_PROGRESS' };
   });
-  const begun = time.monotonic();
+  const startedMs = time.monotonic();
   const asking = admin.listGroupOffsets('g', { timeoutMs: 700 });
   await expect(harness.run(asking)).rejects.toMatchObject({ errorName: 'COORDINATOR_LOAD_IN_PROGRESS' });
-  expect(askedAtMs - begun).toBeLessThan(700);
+  expect(requestedAtMs - startedMs).toBeLessThan(700);
 });
 
 test('a retried deletion succeeds if the first response was lost', async () => {

@@ -57,9 +57,12 @@ export class GroupAdmin {
       timeoutMs: leftMs(),
       send: async (channel, entries, call) => {
         const { groups, errors } = await channel.client(v1.GroupServiceDefinition).listGroups(request, call);
-        const placed = groups.map((group) => ({ group, partition: coordinatorPartition(group.groupId, count) }));
+        const groupPartitions = groups.map((group) => ({
+          group,
+          partition: coordinatorPartition(group.groupId, count),
+        }));
         return entries.map(({ partition }) => ({
-          groups: placed.filter((one) => one.partition === partition).map(({ group }) => group),
+          groups: groupPartitions.filter((item) => item.partition === partition).map(({ group }) => group),
           error: errors[0],
         }));
       },

@@ -29,7 +29,7 @@ export async function lagOf(
 ): Promise<readonly GroupLag[]> {
   const rows = groups.map(rowsOf);
   const queries = rows.flat().flatMap(offsetQueriesOf);
-  const responses = (await ask(router, queries, Math.min(timeoutMs, LEADERS_TIMEOUT_MS))).values();
+  const responses = (await queryOffsets(router, queries, Math.min(timeoutMs, LEADERS_TIMEOUT_MS))).values();
   const next = () => responses.next().value as FoundOffset | BarnabasError;
   const now = router.environment.clock.now();
   return groups.map(({ group }, index) => ({
@@ -71,16 +71,16 @@ function offsetQueriesOf({ partition: { topic, partition }, offset }: Row): read
   return offset === undefined ? [end] : [end, { topic, partition, spec: { atOffset: offset.offset } }];
 }
 
-async function ask(
+async function queryOffsets(
   router: ClusterRouter,
   queries: readonly OffsetQuery[],
   timeoutMs: number,
 ): Promise<readonly (FoundOffset | BarnabasError)[]> {
   const responses: (FoundOffset | BarnabasError)[] = [];
   const leftMs = countdown(router.environment.clock, timeoutMs);
-  for (let at = 0; at < queries.length; at += MAX_OFFSET_QUERIES) {
+  for (let index = 0; index < queries.length; index += MAX_OFFSET_QUERIES) {
     const options = { isolationLevel: v1.IsolationLevel.READ_UNCOMMITTED, timeoutMs: leftMs() };
-    responses.push(...(await listEachOffset(router, queries.slice(at, at + MAX_OFFSET_QUERIES), options)));
+    responses.push(...(await listEachOffset(router, queries.slice(index, index + MAX_OFFSET_QUERIES), options)));
   }
   return responses;
 }

@@ -30,13 +30,13 @@ export async function withQuotaRetries<W, R extends { readonly error?: v1.Error 
 ): Promise<readonly R[]> {
   const leftMs = countdown(environment.clock, timeoutMs);
   const results: R[] = [];
-  let open = wanted.map((one, index) => ({ one, index }));
+  let open = wanted.map((nullable, index) => ({ one: nullable, index }));
   for (;;) {
     const response = await send(
       open.map(({ one }) => one),
       leftMs(),
     );
-    for (const [at, result] of response.results.entries()) results[open[at]?.index ?? at] = result;
+    for (const [index, result] of response.results.entries()) results[open[index]?.index ?? index] = result;
     open = open.filter(({ index }) => results[index]?.error?.code === ERRORS.THROTTLING_QUOTA_EXCEEDED.code);
     const waitMs = Math.max(MIN_WAIT_MS, response.throttleTimeMs ?? 0);
     if (!retryOnQuotaViolation || open.length === 0 || waitMs >= leftMs()) return results;

@@ -124,8 +124,8 @@ export class SchemaAdmin {
     await this.#call((stub, call) => stub.alterSchemaConfig(request, call));
   }
 
-  #call<T>(ask: (stub: Stub, options: CallOptions) => Promise<T>): Promise<T> {
-    return this.#router.callAnyNode((node, options) => ask(node.client(v1.SchemaServiceDefinition), options), {
+  #call<T>(request: (stub: Stub, options: CallOptions) => Promise<T>): Promise<T> {
+    return this.#router.callAnyNode((node, options) => request(node.client(v1.SchemaServiceDefinition), options), {
       timeoutMs: this.#timeoutMs,
     });
   }

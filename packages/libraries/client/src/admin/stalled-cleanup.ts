@@ -12,5 +12,7 @@ export async function listStalledCleanups(
   options: AdminCallOptions & { readonly brokers?: readonly number[] } = {},
 ): Promise<readonly (StalledCleanup & { readonly brokerId: number })[]> {
   const brokers = await admin.describeLogDirs({ ...options, cleanupOnly: true });
-  return brokers.flatMap(({ brokerId, cleanup }) => (cleanup?.stalled ?? []).map((one) => ({ ...one, brokerId })));
+  return brokers.flatMap(({ brokerId, cleanup }) =>
+    (cleanup?.stalled ?? []).map((cleanup) => ({ ...cleanup, brokerId })),
+  );
 }

@@ -121,10 +121,10 @@ class LeaderCallRun<Entry extends TopicPartition, Result extends EntryResult> {
       group.entries.push(entry);
       group.leaderEpochs.push(endpoint.leaderEpoch);
     }
-    await Promise.all([...groups.values()].map((group) => this.#ask(group)));
+    await Promise.all([...groups.values()].map((group) => this.#callLeader(group)));
   }
 
-  async #ask({ endpoint, entries, leaderEpochs }: LeaderGroup<Entry>): Promise<void> {
+  async #callLeader({ endpoint, entries, leaderEpochs }: LeaderGroup<Entry>): Promise<void> {
     const timeoutMs = Math.max(1, Math.min(this.#deadlineMs - this.#now(), this.#router.options.requestTimeoutMs));
     try {
       const channel = this.#router.channel(endpoint.address);

@@ -58,7 +58,7 @@ test('caches a requested topic and receives its updates', async () => {
   expect((await ensure('t')).partitions.map(({ leader }) => leader)).toEqual([1, 2]);
   expect(cache.broker(2)?.address).toBe('broker-2.fake:7700');
   await watched();
-  const asked = counter('GetMetadata');
+  const requestCount = counter('GetMetadata');
   let changes = 0;
   const stop = cache.onChange(() => changes++);
   cluster.moveLeader('t', 0, 2);
@@ -72,7 +72,7 @@ test('caches a requested topic and receives its updates', async () => {
   expect(cache.topic('t')).toBeUndefined();
   expect(cache.topic('other')).toBeUndefined();
   expect(changes).toBe(3);
-  expect(asked()).toBe(0);
+  expect(requestCount()).toBe(0);
   stop();
 });
 
@@ -108,9 +108,9 @@ test('without a watch, refreshes metadata on request and after metadata.max.age.
   expect(cache.topic('t')?.partitions[0]?.leader).toBe(1);
   cache.requestRefresh();
   cache.requestRefresh();
-  const asked = counter('GetMetadata');
+  const requestCount = counter('GetMetadata');
   await watched();
-  expect(asked()).toBe(1);
+  expect(requestCount()).toBe(1);
   expect(cache.topic('t')?.partitions[0]?.leader).toBe(2);
   cluster.moveLeader('t', 0, 1);
   environment.time.advance(11_000);
@@ -124,14 +124,14 @@ test('refreshes metadata at most once per retry.backoff.ms, regardless of the nu
   start({ topics: { t: 1 } }, 'asked', { retryBackoffMs: 100 });
   await ensure('t');
   await watched();
-  const asked = counter('GetMetadata');
+  const requestCount = counter('GetMetadata');
   for (let round = 0; round < 100; round++) {
     cache.requestRefresh();
     environment.time.advance(10);
     await settle(1);
   }
-  expect(asked()).toBeGreaterThan(5);
-  expect(asked()).toBeLessThanOrEqual(11);
+  expect(requestCount()).toBeGreaterThan(5);
+  expect(requestCount()).toBeLessThanOrEqual(11);
 });
 
 test('ignores a metadata response that is older than the cached metadata', async () => {
@@ -172,12 +172,12 @@ test('rejects metadata from a node of another cluster', async () => {
 
 test('ensureTopic fails at its timeout, or immediately after a non-retriable error', async () => {
   start({});
-  const began = environment.time.monotonic();
+  const startedMs = environment.time.monotonic();
   await expect(ensure('none', 1_000)).rejects.toMatchObject({ errorName: 'UNKNOWN_TOPIC_OR_PARTITION' });
-  expect(environment.time.monotonic() - began).toBeLessThan(1_200);
+  expect(environment.time.monotonic() - startedMs).toBeLessThan(1_200);
   cluster.intercept(times(1, onMethod('GetMetadata', { kind: 'error', error: 'TOPIC_AUTHORIZATION_FAILED' })));
-  const refused = cache.ensureTopic('none', { timeoutMs: 60_000, allowAutoTopicCreation: false });
-  await expect(refused).rejects.toBeInstanceOf(BarnabasError);
+  const rejected = cache.ensureTopic('none', { timeoutMs: 60_000, allowAutoTopicCreation: false });
+  await expect(rejected).rejects.toBeInstanceOf(BarnabasError);
 });
 
 test('ensureTopic succeeds although some nodes are down', async () => {
@@ -189,7 +189,7 @@ test('ensureTopic succeeds although some nodes are down', async () => {
 
 describe('leader hints from error responses', () => {
   const t0 = { topic: 't', partition: 0 };
-  const refusals: [string, () => BarnabasError][] = [
+  const rejections: [string, () => BarnabasError][] = [
     ['reports an earlier epoch', () => notLeader(1, 0)],
     ['does not know the epoch', () => new BarnabasError('UNKNOWN_LEADER_EPOCH', 'the epoch is ahead')],
   ];
@@ -211,12 +211,15 @@ describe('leader hints from error responses', () => {
     return router;
   }
 
-  test.each(refusals)('drops the leader hint for a deleted topic when the hinted leader %s', async (_name, refusal) => {
-    const router = await learned();
-    router.reportRefusal(broker(2), t0, refusal());
-    expect(leader()).toMatchObject({ leader: 1, leaderEpoch: 0 });
-    router.close();
-  });
+  test.each(rejections)(
+    'drops the leader hint for a deleted topic when the hinted leader %s',
+    async (_name, rejection) => {
+      const router = await learned();
+      router.reportRefusal(broker(2), t0, rejection());
+      expect(leader()).toMatchObject({ leader: 1, leaderEpoch: 0 });
+      router.close();
+    },
+  );
 
   test('keeps a leader hint when another broker and the metadata report older leader epochs', async () => {
     const router = await learned();

@@ -112,7 +112,7 @@ export class MetadataCache implements ClusterView {
 
   async ensureTopic(name: string, { timeoutMs, allowAutoTopicCreation }: EnsureTopicOptions): Promise<TopicMetadata> {
     const { environment, options } = this.#parts;
-    this.#ask(name);
+    this.#requestTopicOnce(name);
     const deadline = this.#now() + timeoutMs;
     const policy = { baseMs: options.retryBackoffMs, maxMs: options.retryBackoffMaxMs };
     let previous: BarnabasError | undefined;
@@ -296,7 +296,7 @@ export class MetadataCache implements ClusterView {
     return true;
   }
 
-  #ask(name: string): void {
+  #requestTopicOnce(name: string): void {
     if (this.#parts.topics === 'all' || this.#requestedTopics.has(name)) return;
     this.#requestedTopics.add(name);
     this.#watchTimer ??= this.#parts.environment.timers.after(WIDEN_WATCH_AFTER_MS, () => this.#openWatch());

@@ -109,8 +109,10 @@ describe('requests to partition leaders', () => {
       callLeaders(router, {
         entries,
         timeoutMs,
-        send: (channel, asked) =>
-          Promise.resolve(asked.map(({ partition }) => ({ address: channel.address, partition, error: undefined }))),
+        send: (channel, requested) =>
+          Promise.resolve(
+            requested.map(({ partition }) => ({ address: channel.address, partition, error: undefined })),
+          ),
       }),
     );
   }
@@ -132,8 +134,8 @@ describe('requests to partition leaders', () => {
       { topic: 't', partition: 7 },
       { topic: 'none', partition: 0 },
     ];
-    const [good, noPartition, noTopic] = await offsetsOf(entries, 2_000);
-    expect(good).toMatchObject({ partition: 0 });
+    const [succeeded, noPartition, noTopic] = await offsetsOf(entries, 2_000);
+    expect(succeeded).toMatchObject({ partition: 0 });
     expect((noPartition as BarnabasError).message).toContain('partition count is 2');
     expect((noTopic as BarnabasError).errorName).toBe('UNKNOWN_TOPIC_OR_PARTITION');
   });
@@ -168,41 +170,41 @@ describe('requests to partition leaders', () => {
   test('fails a request at its timeout, without a further attempt', async () => {
     start();
     const { clock } = harness.environment;
-    let askedAtMs = 0;
+    let requestedAtMs = 0;
     harness.cluster.intercept(({ method }) => {
       if (method !== 'ListOffsets') return undefined;
-      askedAtMs = clock.monotonic();
+      requestedAtMs = clock.monotonic();
       return { kind: 'error', error: 'LEADER_NOT_AVAILABLE' };
     });
-    const begun = clock.monotonic();
+    const startedMs = clock.monotonic();
     const asking = harness.client
       .admin()
       .listOffsets([{ topic: 't', partition: 0, spec: 'latest' }], { timeoutMs: 700 });
     await expect(harness.run(asking)).rejects.toMatchObject({ errorName: 'LEADER_NOT_AVAILABLE' });
-    expect(askedAtMs - begun).toBeLessThan(700);
+    expect(requestedAtMs - startedMs).toBeLessThan(700);
   });
 
   test('reports a persistent storage error after five attempts, well before the timeout', async () => {
     start();
-    let asked = 0;
+    let requested = 0;
     let isCorrupt = true;
     harness.cluster.intercept(({ method }) => {
       if (method !== 'ListOffsets') return undefined;
-      asked += 1;
+      requested += 1;
       return isCorrupt ? { kind: 'error', error: 'KAFKA_STORAGE_ERROR' } : undefined;
     });
     const { clock } = harness.environment;
-    const begun = clock.monotonic();
-    const ask = () => harness.client.admin().listOffsets([{ topic: 't', partition: 0, spec: 'latest' }]);
-    await expect(harness.run(ask())).rejects.toMatchObject({ errorName: 'KAFKA_STORAGE_ERROR' });
-    expect(asked).toBe(5);
-    expect(clock.monotonic() - begun).toBeLessThan(10_000);
+    const startedMs = clock.monotonic();
+    const listLatest = () => harness.client.admin().listOffsets([{ topic: 't', partition: 0, spec: 'latest' }]);
+    await expect(harness.run(listLatest())).rejects.toMatchObject({ errorName: 'KAFKA_STORAGE_ERROR' });
+    expect(requested).toBe(5);
+    expect(clock.monotonic() - startedMs).toBeLessThan(10_000);
     // Another replica becomes the leader in the meantime.
-    asked = 0;
-    const asking = ask();
+    requested = 0;
+    const asking = listLatest();
     await settle(20);
     isCorrupt = false;
-    expect(asked).toBeGreaterThan(0);
+    expect(requested).toBeGreaterThan(0);
     expect((await harness.run(asking))[0]?.offset).toBe(0);
   });
 });

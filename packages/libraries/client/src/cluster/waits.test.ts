@@ -21,7 +21,7 @@ afterEach(async () => {
 const ignore = (): void => undefined;
 
 /** Each entry starts an operation and leaves it pending. */
-const WAYS: readonly [string, (client: BarnabasClient) => Promise<unknown>][] = [
+const CASES: readonly [string, (client: BarnabasClient) => Promise<unknown>][] = [
   ['send', (client) => client.producer({ maxBlockMs: 200_000 }).send({ topic: 'gone', value: 'v' })],
   ['assign', (client) => client.consumer().assign([{ topic: 'gone', partition: 0 }])],
   [
@@ -37,7 +37,7 @@ const WAYS: readonly [string, (client: BarnabasClient) => Promise<unknown>][] = 
 ];
 
 describe('warnings about a missing topic', () => {
-  test.each(WAYS)('%s warns of a missing topic and explains how to create it', async (_, use) => {
+  test.each(CASES)('%s warns of a missing topic and explains how to create it', async (_, use) => {
     void use(begin()).catch(ignore);
     await harness.pass(8_000);
     expect(warnings()).toEqual([
@@ -55,10 +55,10 @@ describe('warnings about a missing topic', () => {
   });
 });
 
-const ADMIN: (typeof WAYS)[number] = ['admin', (client) => client.admin().listTopics()];
+const ADMIN: (typeof CASES)[number] = ['admin', (client) => client.admin().listTopics()];
 
 test.each([
-  ...[...WAYS, ADMIN].map(([name, use]) => [name, 'disconnect', use] as const),
+  ...[...CASES, ADMIN].map(([name, use]) => [name, 'disconnect', use] as const),
   [ADMIN[0], 'drop', ADMIN[1]] as const,
 ])('%s warns once of an unreachable cluster, with the bootstrap addresses (%s)', async (_, kind, use) => {
   const client = begin();
@@ -70,7 +70,7 @@ test.each([
   ]);
 });
 
-test.each([...WAYS, ADMIN])('%s fails instead of waiting when its credentials are rejected', async (_, use) => {
+test.each([...CASES, ADMIN])('%s fails instead of waiting when its credentials are rejected', async (_, use) => {
   const client = begin();
   harness.cluster.intercept(() => ({ kind: 'error', error: 'SASL_AUTHENTICATION_FAILED' }));
   await expect(harness.run(use(client))).rejects.toMatchObject({ errorName: 'SASL_AUTHENTICATION_FAILED' });

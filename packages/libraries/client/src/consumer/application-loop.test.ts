@@ -73,9 +73,9 @@ test('an error that follows records is thrown by the next poll', async () => {
   await harness.run(one.assign([{ topic: 't', partition: 0, position: { offset: 0 } }]));
   const builder = new BatchBuilder({ maxBytes: 1_000 });
   builder.tryAppend({ key: null, value: Buffer.from('damaged'), headers: [], timestamp: 1 });
-  const damaged = builder.build();
-  damaged[damaged.length - 3] = 0;
-  harness.cluster.partition('t', 0).appendUnchecked(damaged, 1);
+  const corrupted = builder.build();
+  corrupted[corrupted.length - 3] = 0;
+  harness.cluster.partition('t', 0).appendUnchecked(corrupted, 1);
   const given: number[] = [];
   const failure = await harness.run(
     (async () => {

@@ -49,7 +49,7 @@ export class ApplicationLoop {
   readonly #parts: ApplicationLoopParts;
   #isReading = false;
   #isWaiting = false;
-  #turn = 0;
+  #pollCount = 0;
   #run: HandlerRun | undefined;
   /** The current loop, or else the next one, must end at its next request for records. */
   #isWoken = false;
@@ -62,7 +62,7 @@ export class ApplicationLoop {
 
   /** The application's current activity. */
   get activity(): Activity {
-    return this.#run?.activity ?? { turn: this.#turn, isWaiting: this.#isWaiting };
+    return this.#run?.activity ?? { turn: this.#pollCount, isWaiting: this.#isWaiting };
   }
 
   /** Whether records go to handlers, which track their own completion. */
@@ -220,12 +220,12 @@ export class ApplicationLoop {
   }
 
   #end(): void {
-    this.#turn++;
+    this.#pollCount++;
     this.#isReading = false;
   }
 
   #resumePolling(): void {
-    this.#turn++;
+    this.#pollCount++;
     this.#parts.onPoll();
   }
 

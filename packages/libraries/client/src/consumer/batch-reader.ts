@@ -98,13 +98,13 @@ export class BatchReader {
 
   /** Leaves the data of partitions that are not ready in place. */
   #firstOf(isReady: (assigned: AssignedPartition) => boolean): NextItem | undefined {
-    for (let at = this.#head; at < this.#arrivals.length; at++) {
-      const arrival = this.#arrivals[at];
+    for (let index = this.#head; index < this.#arrivals.length; index++) {
+      const arrival = this.#arrivals[index];
       if (arrival === undefined || (!isStale(arrival) && !isReady(arrival.assigned))) continue;
       const item = isStale(arrival) ? undefined : arrival.kind === 'end' ? arrival : this.#nextOf(arrival);
       if (item?.kind === 'batch') return item;
       if (arrival.kind === 'data') arrival.data.release();
-      this.#arrivals.splice(at--, 1);
+      this.#arrivals.splice(index--, 1);
       if (item !== undefined) return item;
     }
     return undefined;

@@ -51,7 +51,7 @@ export class CommitQueue {
             outcomes.set(entry, { topic, partition, error });
             if (outcomes.size < entries.length) return;
             timer.cancel();
-            resolve(entries.map((each) => outcomes.get(each) as CommitOutcome));
+            resolve(entries.map((entry) => outcomes.get(entry) as CommitOutcome));
           },
       );
       const timer = this.#environment.timers.after(timeoutMs + GRACE_MS, () => {

@@ -98,7 +98,7 @@ export class Commits {
    */
   async commit(offsets?: readonly OffsetToCommit[], timeoutMs?: number): Promise<void> {
     await this.#commit(
-      offsets === undefined ? this.#positions() : offsets.map((one) => this.#explicitEntry(one)),
+      offsets === undefined ? this.#positions() : offsets.map((offset) => this.#explicitEntry(offset)),
       timeoutMs,
     );
   }
@@ -110,7 +110,7 @@ export class Commits {
         'This consumer commits offsets automatically, outside the transaction. Create it with enableAutoCommit: false.';
       throw new BarnabasError('INVALID_REQUEST', reason);
     }
-    const entries = offsets === undefined ? this.#positions() : offsets.map((one) => this.#explicitEntry(one));
+    const entries = offsets === undefined ? this.#positions() : offsets.map((offset) => this.#explicitEntry(offset));
     const partitions = entries.flatMap(({ target, position }) => {
       const assigned = this.#ports.find(target);
       if (assigned !== target) return [];
@@ -135,7 +135,7 @@ export class Commits {
 
   /** Like `commit`, but does not wait. It is ordered after earlier commits. */
   commitAsync(offsets?: readonly OffsetToCommit[], callback?: OffsetCommitCallback): void {
-    const entries = offsets === undefined ? this.#positions() : offsets.map((one) => this.#explicitEntry(one));
+    const entries = offsets === undefined ? this.#positions() : offsets.map((offset) => this.#explicitEntry(offset));
     const committedOffsets = entries.map(toOffset);
     const notify = (error: BarnabasError | undefined): void => {
       try {
@@ -188,7 +188,7 @@ export class Commits {
     partitions: readonly TopicPartition[],
     timeoutMs = this.#options.defaultApiTimeoutMs,
   ): Promise<readonly (OffsetAndMetadata | undefined)[]> {
-    const requested = partitions.map((one) => withTopicId(one, this.#ports.find(one)?.topicId));
+    const requested = partitions.map((partition) => withTopicId(partition, this.#ports.find(partition)?.topicId));
     const offsets = await this.#ports.reader().fetchOffsets(requested, timeoutMs);
     return partitions.map(({ topic, partition }, index) => {
       const { error, offset = -1, leaderEpoch = -1, metadata = '' } = offsets[index] ?? {};

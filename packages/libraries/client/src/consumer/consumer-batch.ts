@@ -99,8 +99,8 @@ export class ConsumerBatch implements Iterable<BatchRecord> {
     const { topic, partition, bytes, fromOffset, maxDecompressedBytes, intercept } = this.#parts;
     // The decoder returns keys and values as views of a Buffer, so they are Buffers too.
     const all = decodeRecords(bytes, 0, { maxDecompressedBytes }) as unknown as readonly BatchRecord[];
-    const isWhole = fromOffset <= this.baseOffset;
-    const records = isWhole ? all : all.filter(({ offset }) => offset >= fromOffset);
+    const isInteger = fromOffset <= this.baseOffset;
+    const records = isInteger ? all : all.filter(({ offset }) => offset >= fromOffset);
     return intercept === undefined ? records : intercept(records.map((record) => ({ topic, partition, ...record })));
   }
 }

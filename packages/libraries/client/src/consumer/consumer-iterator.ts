@@ -16,7 +16,7 @@ export interface IterationSource<T> {
 
 export class ConsumerIterator<T> implements AsyncIterableIterator<T> {
   readonly #source: IterationSource<T>;
-  #isOver = false;
+  #isEnded = false;
   #isWaiting = false;
 
   constructor(source: IterationSource<T>) {
@@ -28,7 +28,7 @@ export class ConsumerIterator<T> implements AsyncIterableIterator<T> {
   }
 
   next(): Promise<IteratorResult<T, undefined>> {
-    if (this.#isOver || this.#isWaiting || this.#source.shouldYield()) return this.#nextAsync();
+    if (this.#isEnded || this.#isWaiting || this.#source.shouldYield()) return this.#nextAsync();
     try {
       const value = this.#source.take();
       if (value !== undefined) return Promise.resolve({ done: false, value });
@@ -50,7 +50,7 @@ export class ConsumerIterator<T> implements AsyncIterableIterator<T> {
     try {
       // With a full buffer, iteration would run on microtasks alone and starve network reads.
       await new Promise<void>((resolve) => setImmediate(resolve));
-      while (!this.#isOver) {
+      while (!this.#isEnded) {
         const value = this.#source.take();
         if (value !== undefined) return { done: false, value };
         if (!(await this.#source.waitForRecords())) this.#end();
@@ -65,8 +65,8 @@ export class ConsumerIterator<T> implements AsyncIterableIterator<T> {
   }
 
   #end(): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#isEnded) return;
+    this.#isEnded = true;
     this.#source.release();
   }
 }

@@ -22,14 +22,14 @@ describe('auto-commit', () => {
     start();
     append(0, 5);
     const held = gate();
-    const one = new Reader(consumer(), async ({ offset }) => {
+    const reader = new Reader(consumer(), async ({ offset }) => {
       if (offset === 3) await held.whenOpen;
     });
-    await until(() => one.records.length === 4);
+    await until(() => reader.records.length === 4);
     await pass(6_000);
     expect(committed(0)).toBe(3);
     held.open();
-    await until(() => one.records.length === 5);
+    await until(() => reader.records.length === 5);
     await pass(6_000);
     expect(committed(0)).toBe(5);
   });
@@ -51,8 +51,8 @@ describe('auto-commit', () => {
   test('auto-commits the start position of a partition without records', async () => {
     start();
     appendToAll(3);
-    const one = new Reader(consumer({ autoOffsetReset: 'latest' }));
-    await until(() => one.consumer.assignment().length === 4);
+    const reader = new Reader(consumer({ autoOffsetReset: 'latest' }));
+    await until(() => reader.consumer.assignment().length === 4);
     await pass(6_000);
     expect([0, 1, 2, 3].map(committed)).toEqual([3, 3, 3, 3]);
   });
@@ -60,10 +60,10 @@ describe('auto-commit', () => {
   test('commits nothing when auto-commit is disabled', async () => {
     start();
     append(0, 5);
-    const one = new Reader(consumer({ enableAutoCommit: false }));
-    await until(() => one.records.length === 5);
+    const reader = new Reader(consumer({ enableAutoCommit: false }));
+    await until(() => reader.records.length === 5);
     await pass(6_000);
-    await harness.run(one.consumer.close());
+    await harness.run(reader.consumer.close());
     expect(committed(0)).toBeUndefined();
   });
 });
@@ -71,7 +71,7 @@ describe('auto-commit', () => {
 test('notifies interceptors of successful commits, but not of rejected ones', async () => {
   start();
   append(0, 5);
-  const heard: string[] = [];
+  const intercepted: string[] = [];
   const one = consumer({
     enableAutoCommit: false,
     interceptors: [
@@ -80,7 +80,10 @@ test('notifies interceptors of successful commits, but not of rejected ones', as
           throw new Error('faulty');
         },
       },
-      { onCommit: (offsets) => heard.push(offsets.map((each) => `${each.partition}/${each.offset}`).join(' ')) },
+      {
+        onCommit: (offsets) =>
+          intercepted.push(offsets.map((offset) => `${offset.partition}/${offset.offset}`).join(' ')),
+      },
     ],
   });
   const reader = new Reader(one);
@@ -91,7 +94,7 @@ test('notifies interceptors of successful commits, but not of rejected ones', as
     { topic: 't', partition: 0, offset: 2 },
   ];
   await expect(harness.run(one.commit(some))).rejects.toMatchObject({ errorName: 'UNKNOWN_TOPIC_OR_PARTITION' });
-  expect(heard).toEqual(['0/5 1/0 2/0 3/0', '0/2']);
+  expect(intercepted).toEqual(['0/5 1/0 2/0 3/0', '0/2']);
 });
 
 describe('manual commits', () => {
@@ -122,13 +125,13 @@ describe('manual commits', () => {
     await harness.run(one.commit([{ topic: 't', partition: 0, offset: 2, leaderEpoch: 0, metadata: 'half' }]));
     const [back] = await harness.run(one.committed([{ topic: 't', partition: 0 }]));
     expect(back).toEqual({ topic: 't', partition: 0, offset: 2, leaderEpoch: 0, metadata: 'half' });
-    const told: unknown[] = [];
+    const callbackResults: unknown[] = [];
     one.commitAsync([{ topic: 't', partition: 0, offset: 4 }], (error, offsets) =>
-      told.push(error, offsets[0]?.offset),
+      callbackResults.push(error, offsets[0]?.offset),
     );
-    one.commitAsync(undefined, (error) => told.push(error));
-    await until(() => told.length === 3);
-    expect([told, committed(0)]).toEqual([[undefined, 4, undefined], 5]);
+    one.commitAsync(undefined, (error) => callbackResults.push(error));
+    await until(() => callbackResults.length === 3);
+    expect([callbackResults, committed(0)]).toEqual([[undefined, 4, undefined], 5]);
     await expect(harness.run(one.commit([{ topic: 't', partition: 0, offset: -1 }]))).rejects.toMatchObject({
       errorName: 'INVALID_REQUEST',
     });
@@ -165,7 +168,7 @@ describe('manual commits', () => {
     const reader = new Reader(one);
     await until(() => reader.records.length === 80);
     const coordinate = (id: number) => {
-      for (let at = 0; at < 4; at++) harness.cluster.moveLeader('__consumer_offsets', at, id);
+      for (let index = 0; index < 4; index++) harness.cluster.moveLeader('__consumer_offsets', index, id);
     };
     coordinate(1);
     const t0 = { topic: 't', partition: 0 };
@@ -204,11 +207,11 @@ describe('manual commits', () => {
       if (method === 'CommitOffsets') requests++;
       return method === 'CommitOffsets' && requests === 1 ? { kind: 'hold', until: held.whenOpen } : undefined;
     });
-    let told = 0;
-    const reader = new Reader(one, () => one.commitAsync(undefined, () => told++));
+    let callbackResults = 0;
+    const reader = new Reader(one, () => one.commitAsync(undefined, () => callbackResults++));
     await until(() => reader.records.length === 100);
     held.open();
-    await until(() => told === 100);
+    await until(() => callbackResults === 100);
     expect([committed(0), requests]).toEqual([100, 2]);
   });
 
@@ -267,15 +270,15 @@ describe('commit without arguments', () => {
     const batches = one.batches();
     await harness.run(batches.next());
     await until(() => group().members.size === 0);
-    const refused = {
+    const rejected = {
       errorName: 'UNKNOWN_MEMBER_ID',
       message: expect.stringContaining('Cannot commit offsets for t-0'),
     };
-    await expect(harness.run(one.commit())).rejects.toMatchObject(refused);
-    const told: unknown[] = [];
-    one.commitAsync(undefined, (error) => told.push(error));
-    await until(() => told.length === 1);
-    expect(told).toEqual([expect.objectContaining(refused)]);
+    await expect(harness.run(one.commit())).rejects.toMatchObject(rejected);
+    const callbackResults: unknown[] = [];
+    one.commitAsync(undefined, (error) => callbackResults.push(error));
+    await until(() => callbackResults.length === 1);
+    expect(callbackResults).toEqual([expect.objectContaining(rejected)]);
     // After it rejoins, the consumer receives the same records and can commit them.
     await harness.run(batches.next());
     await harness.run(one.commit());

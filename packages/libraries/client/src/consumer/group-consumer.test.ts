@@ -41,10 +41,10 @@ describe('partition assignment', () => {
         expect(offsets).toEqual([...offsets].sort((left, right) => left - right));
       }
     }
-    expect(one.told).toEqual(['+ 0123', expect.stringMatching(/^- \d\d$/)]);
+    expect(one.events).toEqual(['+ 0123', expect.stringMatching(/^- \d\d$/)]);
     await harness.run(two.consumer.close());
     await until(() => one.consumer.assignment().length === 4);
-    expect(two.told[1]).toMatch(/^- \d\d$/);
+    expect(two.events[1]).toMatch(/^- \d\d$/);
     await harness.run(one.consumer.close());
     expect([0, 1, 2, 3].map(committed)).toEqual([100, 100, 100, 100]);
     expect(group().members.size).toBe(0);
@@ -75,11 +75,11 @@ describe('partition assignment', () => {
     append(0, 1);
     const one = consumer();
     one.subscribe('t');
-    const refused = new Reader(one, undefined, false);
-    await until(() => refused.records.length === 1);
+    const rejected = new Reader(one, undefined, false);
+    await until(() => rejected.records.length === 1);
     one.subscribe({ pattern: '(' });
-    await until(() => refused.failure !== undefined);
-    expect(refused.failure).toMatchObject({ errorName: 'INVALID_REGULAR_EXPRESSION' });
+    await until(() => rejected.failure !== undefined);
+    expect(rejected.failure).toMatchObject({ errorName: 'INVALID_REGULAR_EXPRESSION' });
     expect(one.subscription()).toEqual({ topics: ['t'], pattern: '' });
     append(0, 1);
     const next = new Reader(one, undefined, false);
@@ -126,12 +126,12 @@ describe('partition assignment', () => {
     const two = new Reader(consumer());
     await until(() => one.consumer.assignment().length === 2 && two.consumer.assignment().length === 2);
     const before = one.consumer.assignment();
-    const told = two.told.length;
+    const eventCount = two.events.length;
     await harness.run(one.consumer.close());
-    const again = new Reader(consumer({ groupInstanceId: 'i' }));
-    await until(() => again.consumer.assignment().length === 2);
-    expect(again.consumer.assignment()).toEqual(before);
-    expect(two.told).toHaveLength(told);
+    const restarted = new Reader(consumer({ groupInstanceId: 'i' }));
+    await until(() => restarted.consumer.assignment().length === 2);
+    expect(restarted.consumer.assignment()).toEqual(before);
+    expect(two.events).toHaveLength(eventCount);
   });
 
   test('looks up the partition leaders when it starts from a committed offset', async () => {
@@ -152,11 +152,11 @@ describe('partition assignment', () => {
 
   test('enforceRebalance starts a new member epoch', async () => {
     start();
-    const one = new Reader(consumer());
-    await until(() => one.consumer.assignment().length === 4);
-    const before = one.consumer.groupMetadata().memberEpoch;
-    one.consumer.enforceRebalance();
-    await until(() => one.consumer.groupMetadata().memberEpoch > before);
+    const reader = new Reader(consumer());
+    await until(() => reader.consumer.assignment().length === 4);
+    const before = reader.consumer.groupMetadata().memberEpoch;
+    reader.consumer.enforceRebalance();
+    await until(() => reader.consumer.groupMetadata().memberEpoch > before);
   });
 
   test('consumes a partition that was assigned before it appeared in broker metadata', async () => {
@@ -167,7 +167,7 @@ describe('partition assignment', () => {
     harness.cluster.freezeMetadata();
     harness.cluster.addPartitions('t', 5);
     append(4, 2);
-    await until(() => reader.told.includes('+ 4'));
+    await until(() => reader.events.includes('+ 4'));
     await pass(5_000);
     expect([reader.records.length, reader.failure]).toEqual([4, undefined]);
     harness.cluster.thawMetadata();
@@ -197,7 +197,7 @@ describe('partition assignment', () => {
     appendToAll(1);
     const stop = harness.cluster.intercept(onMethod('ListOffsets', { kind: 'error', error: 'LEADER_NOT_AVAILABLE' }));
     const reader = new Reader(consumer({ defaultApiTimeoutMs: 2_000 }));
-    await until(() => reader.told.length > 0);
+    await until(() => reader.events.length > 0);
     await pass(7_000);
     expect([reader.records.length, reader.failure]).toEqual([0, undefined]);
     stop();
@@ -211,10 +211,10 @@ describe('partition assignment', () => {
     await until(() => reader.records.length === 4);
     harness.cluster.freezeMetadata();
     harness.cluster.addPartitions('t', 5);
-    await until(() => reader.told.includes('+ 4'));
+    await until(() => reader.events.includes('+ 4'));
     const other = new Reader(consumer());
-    await until(() => other.told.length > 0 && group().members.size === 2);
-    await until(() => reader.told.some((told) => told.startsWith('-')), 3_000);
+    await until(() => other.events.length > 0 && group().members.size === 2);
+    await until(() => reader.events.some((eventCount) => eventCount.startsWith('-')), 3_000);
     await harness.run(reader.consumer.close(1_000));
     expect(reader.failure).toBeUndefined();
   });
@@ -289,38 +289,38 @@ describe('partition revocation', () => {
 });
 
 describe('a process that stalls for a session timeout', () => {
-  /** A consumer that is processing the first of many batches when time jumps. Group responses wait for `hear`. */
-  async function awake(): Promise<{ one: Reader; hear: () => void }> {
+  /** A consumer that is processing the first of many batches when time jumps. Group responses wait for `deliverResponses`. */
+  async function awake(): Promise<{ one: Reader; deliverResponses: () => void }> {
     start();
     for (let batch = 0; batch < 10; batch++) append(0, 5);
-    const [held, news] = [gate(), gate()];
-    const one = new Reader(consumer(), () => held.whenOpen);
-    await until(() => one.records.length === 1);
-    harness.cluster.intercept(onMethod('ConsumerGroupHeartbeat', { kind: 'hold', until: news.whenOpen }));
+    const [held, responses] = [gate(), gate()];
+    const reader = new Reader(consumer(), () => held.whenOpen);
+    await until(() => reader.records.length === 1);
+    harness.cluster.intercept(onMethod('ConsumerGroupHeartbeat', { kind: 'hold', until: responses.whenOpen }));
     // Time jumps in one step, so nothing is processed in between.
     harness.environment.time.advance(FAKE_SESSION_MS + FAKE_INTERVAL_MS);
     held.open();
     await settle(20);
-    return { one, hear: news.open };
+    return { one: reader, deliverResponses: responses.open };
   }
 
   test('after a stall, delivers no buffered batch of a partition that it has lost', async () => {
-    const { one, hear } = await awake();
+    const { one, deliverResponses } = await awake();
     expect(one.records).toHaveLength(5);
     group().remove(one.consumer.groupMetadata().memberId);
-    hear();
-    await until(() => one.told.length === 3);
-    expect(one.told).toEqual(['+ 0123', '! 0123', '+ 0123']);
+    deliverResponses();
+    await until(() => one.events.length === 3);
+    expect(one.events).toEqual(['+ 0123', '! 0123', '+ 0123']);
     await until(() => one.records.length === 55);
     await harness.run(one.consumer.close());
     expect(committed(0)).toBe(50);
   });
 
   test('after a stall, resumes from its position if it is still a member', async () => {
-    const { one, hear } = await awake();
-    hear();
+    const { one, deliverResponses } = await awake();
+    deliverResponses();
     await until(() => one.records.length === 50);
-    expect(one.told).toEqual(['+ 0123']);
+    expect(one.events).toEqual(['+ 0123']);
     await harness.run(one.consumer.close());
   });
 });
@@ -330,43 +330,43 @@ describe('lost membership', () => {
     start();
     append(0, 10);
     const held = gate();
-    const one = new Reader(consumer(), async () => {
-      if (one.records.length === 4) await held.whenOpen;
+    const reader = new Reader(consumer(), async () => {
+      if (reader.records.length === 4) await held.whenOpen;
     });
-    await until(() => one.records.length === 4);
-    harness.cluster.groups.remove('g', one.consumer.groupMetadata().memberId);
-    await until(() => one.told.length === 3);
-    expect(one.told).toEqual(['+ 0123', '! 0123', '+ 0123']);
+    await until(() => reader.records.length === 4);
+    harness.cluster.groups.remove('g', reader.consumer.groupMetadata().memberId);
+    await until(() => reader.events.length === 3);
+    expect(reader.events).toEqual(['+ 0123', '! 0123', '+ 0123']);
     expect(committed(0)).toBeUndefined();
     held.open();
-    await until(() => one.records.length === 14);
-    expect(texts(one.records).slice(4)).toEqual(Array.from({ length: 10 }, (_, offset) => `0/${offset}`));
+    await until(() => reader.records.length === 14);
+    expect(texts(reader.records).slice(4)).toEqual(Array.from({ length: 10 }, (_, offset) => `0/${offset}`));
   });
 
   test('calls onLost and then onAssigned again if the membership is lost during onAssigned', async () => {
     start();
     append(0, 3);
     const held = gate();
-    const told: string[] = [];
+    const eventCount: string[] = [];
     const one = consumer();
     one.subscribe('t', {
       onAssigned: async (partitions) => {
-        told.push('assigned');
+        eventCount.push('assigned');
         await held.whenOpen;
         one.pause(partitions);
         one.resume(partitions);
       },
-      onLost: () => void told.push('lost'),
+      onLost: () => void eventCount.push('lost'),
     });
     const reader = new Reader(one, undefined, false);
-    await until(() => told.length === 1);
+    await until(() => eventCount.length === 1);
     harness.cluster.intercept(
       times(5, onMethod('ConsumerGroupHeartbeat', { kind: 'error', error: 'UNKNOWN_MEMBER_ID' })),
     );
     await until(() => one.assignment().length === 0);
     held.open();
     await until(() => reader.records.length === 3 || reader.failure !== undefined);
-    expect([reader.failure, told]).toEqual([undefined, ['assigned', 'lost', 'assigned']]);
+    expect([reader.failure, eventCount]).toEqual([undefined, ['assigned', 'lost', 'assigned']]);
   });
 
   test('a fatal group error fails the loop, and a new subscription can rejoin', async () => {
@@ -374,13 +374,13 @@ describe('lost membership', () => {
     harness.cluster.intercept(
       times(1, onMethod('ConsumerGroupHeartbeat', { kind: 'error', error: 'GROUP_AUTHORIZATION_FAILED' })),
     );
-    const one = new Reader(consumer());
-    await until(() => one.failure !== undefined);
-    expect((one.failure as BarnabasError).errorName).toBe('GROUP_AUTHORIZATION_FAILED');
-    const again = new Reader(one.consumer);
-    await until(() => one.consumer.assignment().length === 4);
-    await harness.run(one.consumer.close());
-    await again.ended;
+    const reader = new Reader(consumer());
+    await until(() => reader.failure !== undefined);
+    expect((reader.failure as BarnabasError).errorName).toBe('GROUP_AUTHORIZATION_FAILED');
+    const restarted = new Reader(reader.consumer);
+    await until(() => reader.consumer.assignment().length === 4);
+    await harness.run(reader.consumer.close());
+    await restarted.ended;
   });
 });
 
@@ -388,47 +388,47 @@ describe('application behavior', () => {
   test('keeps sending heartbeats while the application processes records slowly', async () => {
     start();
     append(0, 1);
-    const beats: number[] = [];
+    const heartbeats: number[] = [];
     harness.cluster.intercept(({ method }) => {
-      if (method === 'ConsumerGroupHeartbeat') beats.push(harness.environment.time.monotonic());
+      if (method === 'ConsumerGroupHeartbeat') heartbeats.push(harness.environment.time.monotonic());
       return undefined;
     });
     const held = gate();
-    const one = new Reader(consumer(), () => held.whenOpen);
-    await until(() => one.records.length === 1);
+    const reader = new Reader(consumer(), () => held.whenOpen);
+    await until(() => reader.records.length === 1);
     await pass(120_000);
     held.open();
-    const gaps = beats.slice(1).map((at, index) => at - (beats[index] ?? 0));
-    expect(beats.length).toBeGreaterThan(20);
+    const gaps = heartbeats.slice(1).map((at, index) => at - (heartbeats[index] ?? 0));
+    expect(heartbeats.length).toBeGreaterThan(20);
     expect(Math.max(...gaps)).toBeLessThan(6_000);
-    expect(one.told).toEqual(['+ 0123']);
+    expect(reader.events).toEqual(['+ 0123']);
   });
 
   test('commits and leaves the group after max.poll.interval.ms, and rejoins on the next poll', async () => {
     start();
     append(0, 5);
     const held = gate();
-    const one = new Reader(consumer({ maxPollIntervalMs: 10_000, autoCommitIntervalMs: 1_000_000 }), async () => {
-      if (one.records.length === 3) await held.whenOpen;
+    const reader = new Reader(consumer({ maxPollIntervalMs: 10_000, autoCommitIntervalMs: 1_000_000 }), async () => {
+      if (reader.records.length === 3) await held.whenOpen;
     });
-    await until(() => one.records.length === 3);
+    await until(() => reader.records.length === 3);
     await pass(9_500);
     expect(group().members.size).toBe(1);
     await pass(2_000);
-    expect([group().members.size, one.told, committed(0)]).toEqual([0, ['+ 0123', '! 0123'], 2]);
-    expect(one.consumer.assignment()).toEqual([]);
+    expect([group().members.size, reader.events, committed(0)]).toEqual([0, ['+ 0123', '! 0123'], 2]);
+    expect(reader.consumer.assignment()).toEqual([]);
     held.open();
-    await until(() => one.records.length === 6);
-    expect(texts(one.records)).toEqual(['0/0', '0/1', '0/2', '0/2', '0/3', '0/4']);
+    await until(() => reader.records.length === 6);
+    expect(texts(reader.records)).toEqual(['0/0', '0/1', '0/2', '0/2', '0/3', '0/4']);
     expect(group().members.size).toBe(1);
   });
 
   test('does not count time spent waiting for records toward max.poll.interval.ms', async () => {
     start();
-    const one = new Reader(consumer({ maxPollIntervalMs: 5_000 }));
-    await until(() => one.consumer.assignment().length === 4);
+    const reader = new Reader(consumer({ maxPollIntervalMs: 5_000 }));
+    await until(() => reader.consumer.assignment().length === 4);
     await pass(30_000);
-    expect(one.told).toEqual(['+ 0123']);
+    expect(reader.events).toEqual(['+ 0123']);
   });
 
   test('propagates an error from the rebalance listener to the application', async () => {
@@ -443,8 +443,8 @@ describe('application behavior', () => {
     const reader = new Reader(one, undefined, false);
     await until(() => reader.failure !== undefined);
     expect(String(reader.failure)).toContain('rebalance listener failed: no');
-    const again = new Reader(one, undefined, false);
-    await until(() => again.records.length === 3);
+    const restarted = new Reader(one, undefined, false);
+    await until(() => restarted.records.length === 3);
   });
 
   test('commits processed records even if onRevoked throws', async () => {
@@ -479,35 +479,35 @@ describe('application behavior', () => {
 });
 
 describe('failed lookup of the start position', () => {
-  const refusal = { kind: 'error', error: 'KAFKA_STORAGE_ERROR' } as const;
+  const rejection = { kind: 'error', error: 'KAFKA_STORAGE_ERROR' } as const;
 
   test('a failed start position lookup fails the loop, and the next loop retries it', async () => {
     start();
     append(0, 3);
-    const stop = harness.cluster.intercept(onMethod('ListOffsets', refusal));
-    const one = new Reader(consumer());
-    await until(() => one.failure !== undefined);
-    expect(one.failure).toMatchObject({
+    const stop = harness.cluster.intercept(onMethod('ListOffsets', rejection));
+    const reader = new Reader(consumer());
+    await until(() => reader.failure !== undefined);
+    expect(reader.failure).toMatchObject({
       errorName: 'KAFKA_STORAGE_ERROR',
       message: expect.stringMatching(/start position of t-\d/) as string,
     });
     stop();
-    const again = new Reader(one.consumer, undefined, false);
-    await until(() => again.records.length === 3);
+    const restarted = new Reader(reader.consumer, undefined, false);
+    await until(() => restarted.records.length === 3);
   });
 
   test('retries a failed start position lookup even if the partition was paused in the meantime', async () => {
     start();
     append(0, 3);
     const stop = harness.cluster.intercept(onMethod('ListOffsets', { kind: 'error', error: 'NOT_LEADER_OR_FOLLOWER' }));
-    const one = new Reader(consumer());
-    await until(() => one.consumer.assignment().length === 4);
+    const reader = new Reader(consumer());
+    await until(() => reader.consumer.assignment().length === 4);
     await pass(500);
-    one.consumer.pause(one.consumer.assignment());
+    reader.consumer.pause(reader.consumer.assignment());
     await pass(500);
     stop();
-    one.consumer.resume(one.consumer.assignment());
-    await until(() => one.records.length === 3);
+    reader.consumer.resume(reader.consumer.assignment());
+    await until(() => reader.records.length === 3);
   });
 });
 
@@ -515,14 +515,14 @@ describe('option validation', () => {
   test('fails the loop if there is no committed offset and auto.offset.reset is none', async () => {
     start();
     append(0, 3);
-    const one = new Reader(consumer({ autoOffsetReset: 'none' }));
-    await until(() => one.failure !== undefined);
-    expect(one.failure).toMatchObject({ errorName: 'OFFSET_OUT_OF_RANGE' });
-    const { consumer: stopped } = one;
+    const reader = new Reader(consumer({ autoOffsetReset: 'none' }));
+    await until(() => reader.failure !== undefined);
+    expect(reader.failure).toMatchObject({ errorName: 'OFFSET_OUT_OF_RANGE' });
+    const { consumer: stopped } = reader;
     for (const { topic, partition } of stopped.assignment())
       stopped.seek({ topic, partition }, partition === 0 ? 1 : 0);
-    const again = new Reader(stopped, undefined, false);
-    await until(() => again.records.length === 2);
+    const restarted = new Reader(stopped, undefined, false);
+    await until(() => restarted.records.length === 2);
   });
 
   test('rejects consuming without a subscription or assignment, also after a rejected subscription', async () => {
@@ -545,16 +545,16 @@ describe('option validation', () => {
 
   test('rejects group calls without a group id, invalid subscriptions, and assign after subscribe', async () => {
     start();
-    const alone = harness.client.consumer();
+    const standalone = harness.client.consumer();
     for (const call of [
-      () => alone.subscribe('t'),
-      () => alone.commitAsync(),
-      () => alone.groupMetadata(),
-      () => alone.enforceRebalance(),
+      () => standalone.subscribe('t'),
+      () => standalone.commitAsync(),
+      () => standalone.groupMetadata(),
+      () => standalone.enforceRebalance(),
     ]) {
       expect(call).toThrow(expect.objectContaining({ errorName: 'INVALID_GROUP_ID' }));
     }
-    await expect(alone.committed([])).rejects.toMatchObject({ errorName: 'INVALID_GROUP_ID' });
+    await expect(standalone.committed([])).rejects.toMatchObject({ errorName: 'INVALID_GROUP_ID' });
     const one = consumer();
     expect(() => one.subscribe([])).toThrow('at least one topic');
     expect(() => one.subscribe(/a/i)).toThrow(expect.objectContaining({ errorName: 'INVALID_REGULAR_EXPRESSION' }));
@@ -633,14 +633,14 @@ test('allows onRevoked to commit during close', async () => {
 
 test('close returns within its timeout', async () => {
   start();
-  const one = new Reader(consumer());
-  await until(() => one.consumer.assignment().length === 4);
+  const reader = new Reader(consumer());
+  await until(() => reader.consumer.assignment().length === 4);
   harness.cluster.stopBroker(1);
   harness.cluster.stopBroker(2);
   const { time } = harness.environment;
-  const begun = time.monotonic();
-  await harness.run(one.consumer.close(2_000));
-  expect(time.monotonic() - begun).toBeLessThan(2_500);
+  const startedMs = time.monotonic();
+  await harness.run(reader.consumer.close(2_000));
+  expect(time.monotonic() - startedMs).toBeLessThan(2_500);
 });
 
 test('sends the rack, assignor, instance id, rebalance timeout and subscription when it joins', async () => {
@@ -651,8 +651,8 @@ test('sends the rack, assignor, instance id, rebalance timeout and subscription 
     return undefined;
   });
   const options = { clientRack: 'r', groupRemoteAssignor: 'range', groupInstanceId: 'i', maxPollIntervalMs: 7_000 };
-  const one = new Reader(consumer(options));
-  await until(() => one.consumer.assignment().length === 4);
+  const reader = new Reader(consumer(options));
+  await until(() => reader.consumer.assignment().length === 4);
   expect(seen[0]).toMatchObject({
     groupId: 'g',
     rackId: 'r',

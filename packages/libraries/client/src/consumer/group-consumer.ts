@@ -174,13 +174,13 @@ export class GroupConsumer {
   ): void {
     const { reading, options } = this.#parts;
     const assigned = partitions.map((partition, index) => toAssigned(partition, committed[index], options));
-    for (const one of assigned) one.suspend();
+    for (const partition of assigned) partition.suspend();
     reading.add(assigned);
     this.#enqueue(async () => {
       if (this.#membership !== membership) return;
       const owned = assigned.filter(({ isUnassigned }) => !isUnassigned);
       await this.#invokeListener(this.#listener.onAssigned, owned);
-      for (const one of assigned) one.unsuspend();
+      for (const partition of assigned) partition.unsuspend();
       reading.changed();
     });
   }
@@ -311,8 +311,8 @@ export class GroupConsumer {
   }
 
   #find(partitions: readonly TopicPartition[]): readonly AssignedPartition[] {
-    const found = partitions.map((one) => this.#parts.reading.find(one));
-    return found.filter((one) => one !== undefined);
+    const found = partitions.map((partition) => this.#parts.reading.find(partition));
+    return found.filter((partition) => partition !== undefined);
   }
 
   #now(): number {

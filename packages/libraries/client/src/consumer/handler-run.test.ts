@@ -18,9 +18,9 @@ function start(partitions = 2): void {
 }
 
 function consumer(options: ConsumerOptions = {}): Consumer {
-  const made = harness.client.consumer({ groupId: 'g', autoOffsetReset: 'earliest', ...options });
-  made.subscribe('t');
-  return made;
+  const created = harness.client.consumer({ groupId: 'g', autoOffsetReset: 'earliest', ...options });
+  created.subscribe('t');
+  return created;
 }
 
 /** Cycles through the keys. Use undefined for a record without a key. */
@@ -35,16 +35,16 @@ function append(partition: number, count: number, keys: readonly (string | null)
 
 /** Handlers that finish when the test allows it. */
 class Handlers {
-  readonly begun: string[] = [];
+  readonly started: string[] = [];
   readonly #open = new Map<string, (error?: Error) => void>();
-  most = 0;
+  maxConcurrent = 0;
 
   handle = ({ partition, offset }: ConsumerRecord): Promise<void> => {
     const name = `${partition}/${offset}`;
-    this.begun.push(name);
+    this.started.push(name);
     return new Promise((resolve, reject) => {
       this.#open.set(name, (error) => (error === undefined ? resolve() : reject(error)));
-      this.most = Math.max(this.most, this.#open.size);
+      this.maxConcurrent = Math.max(this.maxConcurrent, this.#open.size);
     });
   };
 
@@ -75,23 +75,23 @@ test('handles each partition sequentially, and different partitions concurrently
   const { ended } = run(one, { eachRecord: handlers.handle, concurrency: 2 });
   await until(() => handlers.open.length === 2);
   await pass(100);
-  expect(handlers.most).toBe(2);
+  expect(handlers.maxConcurrent).toBe(2);
   const [first = ''] = handlers.open;
   handlers.end(first);
-  await until(() => handlers.begun.length === 3);
+  await until(() => handlers.started.length === 3);
   await until(() => {
     for (const name of handlers.open) handlers.end(name);
-    return handlers.begun.length === 9;
+    return handlers.started.length === 9;
   });
   for (const name of handlers.open) handlers.end(name);
   await harness.run(one.close());
   expect(await ended).toBeUndefined();
   for (let partition = 0; partition < 3; partition++) {
-    const offsets = handlers.begun.filter((name) => name.startsWith(`${partition}/`));
+    const offsets = handlers.started.filter((name) => name.startsWith(`${partition}/`));
     expect(offsets).toEqual([0, 1, 2].map((offset) => `${partition}/${offset}`));
     expect(committed(partition)).toBe(3);
   }
-  expect(handlers.most).toBe(2);
+  expect(handlers.maxConcurrent).toBe(2);
 });
 
 test('handles each key sequentially and different keys concurrently, and commits without gaps', async () => {
@@ -103,19 +103,19 @@ test('handles each key sequentially and different keys concurrently, and commits
   await until(() => handlers.open.length === 2);
   await pass(6_000);
   // a: 0, 2, 4; b: 1, 3, 5.
-  expect(handlers.begun).toEqual(['0/0', '0/1']);
+  expect(handlers.started).toEqual(['0/0', '0/1']);
   handlers.end('0/1');
-  await until(() => handlers.begun.includes('0/3'));
+  await until(() => handlers.started.includes('0/3'));
   handlers.end('0/3');
-  await until(() => handlers.begun.includes('0/5'));
+  await until(() => handlers.started.includes('0/5'));
   await pass(6_000);
   expect(committed(0)).toBe(0);
   handlers.end('0/0');
-  await until(() => handlers.begun.includes('0/2'));
+  await until(() => handlers.started.includes('0/2'));
   await pass(6_000);
   expect(committed(0)).toBe(2);
   handlers.end('0/2');
-  await until(() => handlers.begun.includes('0/4'));
+  await until(() => handlers.started.includes('0/4'));
   await pass(6_000);
   expect(committed(0)).toBe(4);
   await harness.run(one.commit());
@@ -133,7 +133,7 @@ test('records without a key do not wait for other records', async () => {
   run(one, { eachRecord: handlers.handle, concurrency: 3, orderBy: 'key' });
   await until(() => handlers.open.length === 3);
   for (const name of handlers.open) handlers.end(name);
-  await until(() => handlers.begun.length === 4);
+  await until(() => handlers.started.length === 4);
   handlers.end('0/3');
 });
 
@@ -149,16 +149,16 @@ test('a failed handler ends the run after the others finish, and the next run re
   await until(() => handlers.open.includes('0/1'));
   handlers.end('0/1', new TypeError('broken'));
   await pass(100);
-  expect(handlers.begun).toEqual(['0/0', '1/0', '0/1']);
+  expect(handlers.started).toEqual(['0/0', '1/0', '0/1']);
   handlers.end('1/0');
   expect(await harness.run(ended)).toEqual(new TypeError('broken'));
   expect([one.position({ topic: 't', partition: 0 }), one.position({ topic: 't', partition: 1 })]).toEqual([1, 1]);
   const seen: string[] = [];
-  const again = run(one, { eachRecord: ({ partition, offset }) => void seen.push(`${partition}/${offset}`) });
+  const secondRun = run(one, { eachRecord: ({ partition, offset }) => void seen.push(`${partition}/${offset}`) });
   await until(() => seen.length === 6);
   expect(seen.sort()).toEqual(['0/1', '0/2', '0/3', '1/1', '1/2', '1/3']);
   await harness.run(one.close());
-  expect([await again.ended, committed(0), committed(1)]).toEqual([undefined, 4, 4]);
+  expect([await secondRun.ended, committed(0), committed(1)]).toEqual([undefined, 4, 4]);
 });
 
 test('aborting a run waits for running handlers, and leaves the other records unconsumed', async () => {
@@ -204,7 +204,7 @@ test('a slow partition does not block other partitions', async () => {
   for (let batch = 0; batch < 20; batch++) append(0, 10);
   for (let batch = 0; batch < 20; batch++) append(1, 10);
   await until(() => seen.length === 200);
-  expect(handlers.begun).toEqual(['0/0']);
+  expect(handlers.started).toEqual(['0/0']);
   handlers.end('0/0');
 });
 
@@ -218,13 +218,13 @@ test('keeps the queued records of a paused partition, and handles them after res
   one.pause([{ topic: 't', partition: 0 }]);
   handlers.end('0/0');
   await pass(200);
-  expect(handlers.begun).toEqual(['0/0']);
+  expect(handlers.started).toEqual(['0/0']);
   one.resume([{ topic: 't', partition: 0 }]);
   for (let offset = 1; offset < 4; offset++) {
     await until(() => handlers.open.includes(`0/${offset}`));
     handlers.end(`0/${offset}`);
   }
-  expect(handlers.begun).toEqual(['0/0', '0/1', '0/2', '0/3']);
+  expect(handlers.started).toEqual(['0/0', '0/1', '0/2', '0/3']);
 });
 
 test('a seek discards queued records and waits for running handlers', async () => {
@@ -236,10 +236,10 @@ test('a seek discards queued records and waits for running handlers', async () =
   await until(() => handlers.open.length === 1);
   one.seek({ topic: 't', partition: 0 }, 2);
   await pass(200);
-  expect(handlers.begun).toEqual(['0/0']);
+  expect(handlers.started).toEqual(['0/0']);
   handlers.end('0/0');
-  await until(() => handlers.begun.length === 2);
-  expect(handlers.begun[1]).toBe('0/2');
+  await until(() => handlers.started.length === 2);
+  expect(handlers.started[1]).toBe('0/2');
   handlers.end('0/2');
   await until(() => handlers.open.includes('0/3'));
   handlers.end('0/3');
@@ -307,15 +307,15 @@ test('close stops waiting for a handler early enough to commit and leave the gro
   append(0, 1);
   append(1, 1);
   const one = consumer({ autoCommitIntervalMs: 1_000_000 });
-  const begun: number[] = [];
+  const startedMs: number[] = [];
   const { ended } = run(one, {
     concurrency: 2,
     eachRecord: ({ partition }) => {
-      begun.push(partition);
+      startedMs.push(partition);
       return partition === 0 ? new Promise(() => undefined) : undefined;
     },
   });
-  await until(() => begun.length === 2);
+  await until(() => startedMs.length === 2);
   const { time } = harness.environment;
   // No request gets an immediate response.
   harness.cluster.intercept(() => ({ kind: 'hold', until: new Promise((resolve) => time.after(20, resolve)) }));

@@ -47,7 +47,7 @@ export class HandlerRun {
   readonly #running = new Map<number, AssignedPartition>();
   #ids = 0;
   #sinceYield = 0;
-  #isOver = false;
+  #isEnded = false;
   #isAbandoned = false;
   #failure: unknown;
   #hasFailed = false;
@@ -74,7 +74,7 @@ export class HandlerRun {
 
   /** Stops starting new tasks. */
   stop(): void {
-    this.#isOver = true;
+    this.#isEnded = true;
     this.#parts.reading.signal();
   }
 
@@ -88,11 +88,11 @@ export class HandlerRun {
     const { reading, options } = this.#parts;
     const onAbort = (): void => this.stop();
     options.signal?.addEventListener('abort', onAbort, { once: true });
-    if (options.signal?.aborted === true) this.#isOver = true;
+    if (options.signal?.aborted === true) this.#isEnded = true;
     reading.start();
     for (;;) {
-      if (!this.#isOver) this.#fill();
-      if (this.#isOver && (this.#running.size === 0 || this.#isAbandoned)) break;
+      if (!this.#isEnded) this.#fill();
+      if (this.#isEnded && (this.#running.size === 0 || this.#isAbandoned)) break;
       await (this.#mayYield() ? new Promise<void>((resolve) => setImmediate(resolve)) : reading.waitForRecords());
     }
     options.signal?.removeEventListener('abort', onAbort);
@@ -156,7 +156,8 @@ export class HandlerRun {
   #workOf(assigned: AssignedPartition): PartitionWork {
     const known = this.#workByPartition.get(assigned);
     if (known !== undefined && !known.isStale) return known;
-    for (const one of this.#workByPartition.keys()) if (one.isUnassigned) this.#workByPartition.delete(one);
+    for (const partition of this.#workByPartition.keys())
+      if (partition.isUnassigned) this.#workByPartition.delete(partition);
     const work = new PartitionWork(assigned);
     this.#workByPartition.set(assigned, work);
     return work;
@@ -179,7 +180,7 @@ export class HandlerRun {
     for (const queue of held) (queue.work.assigned.isPaused ? this.#held : this.#ready).push(queue);
     while (this.#ready.length > 0 && this.#running.size < concurrency && this.#sinceYield < YIELD_AFTER) {
       const queue = this.#ready.shift() as Queue;
-      if (queue.work.isStale || this.#isOver) continue;
+      if (queue.work.isStale || this.#isEnded) continue;
       if (queue.work.assigned.isPaused) {
         this.#held.push(queue);
         continue;
@@ -214,7 +215,7 @@ export class HandlerRun {
   #fail(error: unknown): void {
     if (!this.#hasFailed) this.#failure = error;
     this.#hasFailed = true;
-    this.#isOver = true;
+    this.#isEnded = true;
   }
 
   /** Rewinds partitions to their first unprocessed record, so that the next read delivers it again. */

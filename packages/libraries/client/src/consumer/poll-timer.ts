@@ -21,7 +21,7 @@ export class PollTimer {
   readonly #activity: () => Activity;
   readonly #onPollTimeout: () => void;
   #timer: Timer | undefined;
-  #turn = -1;
+  #queueTail = -1;
   #sinceMs = 0;
 
   constructor(
@@ -54,8 +54,8 @@ export class PollTimer {
 
   #check(): void {
     const { turn, isWaiting } = this.#activity();
-    if (isWaiting || turn !== this.#turn) this.#sinceMs = this.#now();
-    this.#turn = turn;
+    if (isWaiting || turn !== this.#queueTail) this.#sinceMs = this.#now();
+    this.#queueTail = turn;
     if (this.#now() - this.#sinceMs < this.#maxPollIntervalMs) {
       this.#arm();
       return;

@@ -30,7 +30,7 @@ test.each<[string, Parameters<typeof start>[0], number, number]>([
   ['resumes at the log start offset by default', {}, 2, 10],
   ['resumes at the end of a truncated log', {}, 50, 12],
   ['skips to the end with auto.offset.reset latest', { autoOffsetReset: 'latest' }, 2, 12],
-])('a consumer with an out-of-range position %s', async (_what, options, offset, expected) => {
+])('a consumer with an out-of-range position %s', async (_name, options, offset, expected) => {
   const consumer = start(options);
   append(12);
   harness.cluster.partition('t', 0).deleteRecordsBefore(10);
@@ -56,7 +56,7 @@ test('fails on an out-of-range position if auto.offset.reset is none, and resume
 
 describe('log truncation after an unclean election', () => {
   /** Writes six records and consumes some of them. Then elects a leader that has two of them and five others. */
-  async function readAndCut(consumer: Consumer, read: number): Promise<void> {
+  async function readThenTruncate(consumer: Consumer, read: number): Promise<void> {
     appendBatches(3, 2);
     await harness.run(consumer.assign([from('earliest')]));
     expect(offsets(await harness.run(take(consumer, read)))).toHaveLength(read);
@@ -68,13 +68,13 @@ describe('log truncation after an unclean election', () => {
 
   test('rewinds to the offset where the log diverged after an unclean election', async () => {
     const consumer = start({}, { brokers: 2 });
-    await readAndCut(consumer, 6);
+    await readThenTruncate(consumer, 6);
     expect(offsets(await harness.run(take(consumer, 5)))).toEqual([2, 3, 4, 5, 6]);
   });
 
   test('fails with the divergent offset if auto.offset.reset is none', async () => {
     const consumer = start({ autoOffsetReset: 'none' }, { brokers: 2 });
-    await readAndCut(consumer, 6);
+    await readThenTruncate(consumer, 6);
     const failure = await harness.run(failureOf(take(consumer, 1)));
     expect(failure.errorName).toBe('OFFSET_OUT_OF_RANGE');
     expect((failure.cause as BarnabasError).facts).toMatchObject({ divergingOffset: 2 });
@@ -98,19 +98,19 @@ describe('log truncation after an unclean election', () => {
   test.each<[string, HarnessOptions]>([
     ['directly', {}],
     ['through a gateway', { bootstrap: 'gateway', client: { route: 'bootstrap' } }],
-  ])('does not reset the position because of a stale leader with a shorter log (%s)', async (_way, way) => {
-    const consumer = start({}, { brokers: 2, ...way });
+  ])('does not reset the position because of a stale leader with a shorter log (%s)', async (_name, options) => {
+    const consumer = start({}, { brokers: 2, ...options });
     harness.cluster.moveLeader('t', 0, 2);
     append(4);
     await harness.run(consumer.assign([from('earliest')]));
     expect(offsets(await harness.run(take(consumer, 4)))).toEqual([0, 1, 2, 3]);
     const partition = harness.cluster.partition('t', 0);
-    const asked: number[][] = [];
+    const requested: number[][] = [];
     const stop = harness.cluster.intercept(({ method, message }) => {
       const { request } = message as v1.FetchRequest;
       if (method !== 'Fetch' || request?.$case !== 'subscribe') return undefined;
       const { leaderEpoch = -1, lastFetchedEpoch = -1 } = request.subscribe;
-      asked.push([leaderEpoch, lastFetchedEpoch]);
+      requested.push([leaderEpoch, lastFetchedEpoch]);
       // The response of a broker whose own leader epoch is 0.
       return { kind: 'error', error: leaderEpoch > 0 ? 'UNKNOWN_LEADER_EPOCH' : 'OFFSET_OUT_OF_RANGE' };
     });
@@ -121,8 +121,8 @@ describe('log truncation after an unclean election', () => {
     stop();
     append(1);
     expect(offsets(await next)).toEqual([4]);
-    expect(asked.length).toBeGreaterThan(0);
-    expect(new Set(asked.map(String))).toEqual(new Set(['1,1']));
+    expect(requested.length).toBeGreaterThan(0);
+    expect(new Set(requested.map(String))).toEqual(new Set(['1,1']));
     expect(partition.leaderEpoch).toBe(1);
   });
 

@@ -56,7 +56,7 @@ export class PositionFinder {
   }
 
   /** Finds the start offset if nothing is committed, or if the requested position could not be looked up yet. */
-  async findBeginning(assigned: AssignedPartition): Promise<void> {
+  async findStartPosition(assigned: AssignedPartition): Promise<void> {
     const { generation, startRejected } = assigned;
     const { autoOffsetReset, groupId } = this.#options;
     const beginning = assigned.beginning ?? resetPosition(autoOffsetReset, this.#now());
@@ -111,11 +111,11 @@ export class PositionFinder {
     const { logger } = this.#router.environment;
     const facts = { partition: partitionName(topic, partition), from, to };
     if (from < start && to > start) {
-      const which = `${facts.partition} from offset ${start} to ${to - 1}`;
+      const range = `${facts.partition} from offset ${start} to ${to - 1}`;
       logger.warn('Skipped unread records because earlier records were deleted', {
         ...facts,
         skippedFrom: start,
-        action: `auto.offset.reset is ${this.#options.autoOffsetReset}; leave it unset or use earliest to read ${which}`,
+        action: `auto.offset.reset is ${this.#options.autoOffsetReset}; leave it unset or use earliest to read ${range}`,
       });
       return;
     }
@@ -149,14 +149,17 @@ export class PositionFinder {
    * Repeats a lookup until it succeeds. Transient errors, such as an unavailable leader, are retried as long as the
    * partition is wanted. Any other error fails the application's next read.
    */
-  async #learn<T>(assigned: AssignedPartition, ask: (isWanted: () => boolean) => Promise<T>): Promise<T | undefined> {
+  async #learn<T>(
+    assigned: AssignedPartition,
+    lookup: (isWanted: () => boolean) => Promise<T>,
+  ): Promise<T | undefined> {
     const { generation } = assigned;
     const { environment, options } = this.#router;
     const isWanted = (): boolean =>
       assigned.generation === generation && !assigned.isRelinquished && !this.#ports.isClosed();
     for (;;) {
       try {
-        return await ask(isWanted);
+        return await lookup(isWanted);
       } catch (thrown) {
         const error = toBarnabasError(thrown);
         if (!isWanted()) return undefined;

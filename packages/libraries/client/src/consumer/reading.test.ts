@@ -22,9 +22,9 @@ test('reports a corrupt batch without delivering it, and a seek skips it', async
   append(2);
   const builder = new BatchBuilder({ maxBytes: 1_000 });
   builder.tryAppend({ key: null, value: Buffer.from('damaged'), headers: [], timestamp: 1 });
-  const damaged = builder.build();
-  damaged[damaged.length - 3] = 0;
-  harness.cluster.partition('t', 0).appendUnchecked(damaged, 1);
+  const corrupted = builder.build();
+  corrupted[corrupted.length - 3] = 0;
+  harness.cluster.partition('t', 0).appendUnchecked(corrupted, 1);
   append(2);
   await harness.run(consumer.assign([from('earliest')]));
   expect(offsets(await harness.run(take(consumer, 2)))).toEqual([0, 1]);
@@ -46,9 +46,9 @@ test('refetches a batch that was corrupted in transit', async () => {
   partition.read = (offset, maxBytes) => {
     const found = whole(offset, maxBytes);
     if (++fetches > 2) return found;
-    const damaged = Buffer.from(found.bytes);
-    damaged[damaged.length - 3] = 0;
-    return { ...found, bytes: damaged };
+    const corrupted = Buffer.from(found.bytes);
+    corrupted[corrupted.length - 3] = 0;
+    return { ...found, bytes: corrupted };
   };
   await harness.run(consumer.assign([from('earliest')]));
   expect(offsets(await harness.run(take(consumer, 3)))).toEqual([0, 1, 2]);
@@ -59,9 +59,9 @@ test('does not detect corruption when check.crcs is disabled', async () => {
   const consumer = start({ checkCrcs: false });
   const builder = new BatchBuilder({ maxBytes: 1_000 });
   builder.tryAppend({ key: null, value: Buffer.from('damaged'), headers: [], timestamp: 1 });
-  const damaged = builder.build();
-  damaged[damaged.length - 3] = 0;
-  harness.cluster.partition('t', 0).appendUnchecked(damaged, 1);
+  const corrupted = builder.build();
+  corrupted[corrupted.length - 3] = 0;
+  harness.cluster.partition('t', 0).appendUnchecked(corrupted, 1);
   await harness.run(consumer.assign([from('earliest')]));
   expect(await harness.run(take(consumer, 1))).toHaveLength(1);
 });
@@ -92,8 +92,8 @@ test('fails the loop if the consumer is not authorized to read the topic', async
   append(1);
   await harness.run(consumer.assign([from('earliest')]));
   const isSubscribe = (message: unknown): boolean => (message as v1.FetchRequest).request?.$case === 'subscribe';
-  const refusal = { kind: 'error', error: 'TOPIC_AUTHORIZATION_FAILED' } as const;
-  harness.cluster.intercept(times(1, ({ message }) => (isSubscribe(message) ? refusal : undefined)));
+  const rejection = { kind: 'error', error: 'TOPIC_AUTHORIZATION_FAILED' } as const;
+  harness.cluster.intercept(times(1, ({ message }) => (isSubscribe(message) ? rejection : undefined)));
   expect((await harness.run(failureOf(take(consumer, 1)))).errorName).toBe('TOPIC_AUTHORIZATION_FAILED');
   expect(await harness.run(take(consumer, 1))).toHaveLength(1);
 });

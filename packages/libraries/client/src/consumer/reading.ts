@@ -50,7 +50,7 @@ export class Reading {
   #isStarted = false;
   #isClosed = false;
   /** The location of the last corrupt batch, and how many consecutive times it was seen. */
-  #damaged = NO_CORRUPTION;
+  #corruption = NO_CORRUPTION;
   #yieldedAtBytes = 0;
 
   constructor(router: ClusterRouter, options: ResolvedConsumerOptions) {
@@ -98,21 +98,24 @@ export class Reading {
   replace(partitions: readonly AssignedPartition[]): void {
     for (const assigned of this.#assigned.values()) assigned.leave();
     this.delivery.forget();
-    this.#assigned = new Map(partitions.map((one) => [partitionName(one.topic, one.partition), one]));
+    this.#assigned = new Map(
+      partitions.map((partition) => [partitionName(partition.topic, partition.partition), partition]),
+    );
     this.changed();
   }
 
   /** Adds to the assigned partitions. */
   add(partitions: readonly AssignedPartition[]): void {
-    for (const one of partitions) this.#assigned.set(partitionName(one.topic, one.partition), one);
+    for (const partition of partitions)
+      this.#assigned.set(partitionName(partition.topic, partition.partition), partition);
     this.changed();
   }
 
   remove(partitions: readonly AssignedPartition[]): void {
-    for (const one of partitions) {
-      one.leave();
-      const name = partitionName(one.topic, one.partition);
-      if (this.#assigned.get(name) === one) this.#assigned.delete(name);
+    for (const partition of partitions) {
+      partition.leave();
+      const name = partitionName(partition.topic, partition.partition);
+      if (this.#assigned.get(name) === partition) this.#assigned.delete(name);
     }
     this.changed();
   }
@@ -207,10 +210,10 @@ export class Reading {
 
   #isPermanentlyCorrupt({ topic, partition, position }: BarnabasError['facts'] = {}): boolean {
     const place = `${String(topic)}-${String(partition)} ${String(position)}`;
-    const isRepeat = this.#damaged.place === place;
-    this.#damaged = { place, times: isRepeat ? this.#damaged.times + 1 : 1 };
-    if (this.#damaged.times < MAX_CORRUPT_FETCHES) return false;
-    this.#damaged = NO_CORRUPTION;
+    const isRepeat = this.#corruption.place === place;
+    this.#corruption = { place, times: isRepeat ? this.#corruption.times + 1 : 1 };
+    if (this.#corruption.times < MAX_CORRUPT_FETCHES) return false;
+    this.#corruption = NO_CORRUPTION;
     return true;
   }
 
@@ -238,7 +241,7 @@ export class Reading {
       const { nextPrerequisite } = assigned;
       if (nextPrerequisite === 'leader') void this.#finder.findLeader(assigned);
       else if (nextPrerequisite === 'subscription') this.#subscribe(assigned);
-      else if (nextPrerequisite === 'position') void this.#finder.findBeginning(assigned);
+      else if (nextPrerequisite === 'position') void this.#finder.findStartPosition(assigned);
     }
   }
 

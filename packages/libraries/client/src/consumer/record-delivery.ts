@@ -145,13 +145,13 @@ export class RecordDelivery {
 
   /** Removes the partitions that the consumer no longer owns from those in progress, and returns them. */
   forgetUnassigned(): readonly AssignedPartition[] {
-    const gone = this.inProgress.filter(({ isUnassigned }) => isUnassigned);
-    if (gone.length === 0) return gone;
+    const unassigned = this.inProgress.filter(({ isUnassigned }) => isUnassigned);
+    if (unassigned.length === 0) return unassigned;
     const [first, ...others] = this.inProgress.filter(({ isUnassigned }) => !isUnassigned);
-    if (this.#isWorking) for (const assigned of gone) assigned.end();
+    if (this.#isWorking) for (const assigned of unassigned) assigned.end();
     this.#inProgress = first;
     this.#otherInProgress = others;
-    return gone;
+    return unassigned;
   }
 
   /** Arranges for the records in hand to be delivered again, except those that the application has committed. */

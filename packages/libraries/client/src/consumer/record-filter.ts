@@ -22,7 +22,7 @@ export function isRecordFilter(value: unknown): boolean {
   if (!isObject(value)) return false;
   return Object.entries(value).every(([name, condition]: [string, unknown]) => {
     if (name !== 'headers') return (name === 'key' || name === 'keyPrefix') && isBytes(condition);
-    return isObject(condition) && Object.values(condition).every((one) => one === true || isBytes(one));
+    return isObject(condition) && Object.values(condition).every((item) => item === true || isBytes(item));
   });
 }
 

@@ -7,23 +7,23 @@ afterEach(() => harness.close());
 test('consumes a recreated topic once from its start, ignoring the offsets of the deleted topic', async () => {
   start();
   append(0, 5);
-  const one = new Reader(consumer({ autoCommitIntervalMs: 100 }));
+  const reader = new Reader(consumer({ autoCommitIntervalMs: 100 }));
   await until(() => committed(0) === 5);
   // The coordinator learns of the change later than the member's metadata does.
-  const refusal = { kind: 'error', error: 'COORDINATOR_NOT_AVAILABLE' } as const;
-  const stop = harness.cluster.intercept(onMethod('ConsumerGroupHeartbeat', refusal));
+  const rejection = { kind: 'error', error: 'COORDINATOR_NOT_AVAILABLE' } as const;
+  const stop = harness.cluster.intercept(onMethod('ConsumerGroupHeartbeat', rejection));
   await pass(2 * FAKE_INTERVAL_MS);
   harness.cluster.deleteTopic('t');
   harness.cluster.createTopic('t', 4);
   append(0, 7);
   await pass(3_000);
-  expect(one.records).toHaveLength(5);
+  expect(reader.records).toHaveLength(5);
   stop();
-  await until(() => one.records.length === 12);
+  await until(() => reader.records.length === 12);
   await until(() => committed(0) === 7);
-  expect(one.records.slice(5).map(({ offset }) => offset)).toEqual([0, 1, 2, 3, 4, 5, 6]);
-  await harness.run(one.consumer.close());
-  expect([one.records.length, one.failure]).toEqual([12, undefined]);
+  expect(reader.records.slice(5).map(({ offset }) => offset)).toEqual([0, 1, 2, 3, 4, 5, 6]);
+  await harness.run(reader.consumer.close());
+  expect([reader.records.length, reader.failure]).toEqual([12, undefined]);
 });
 
 test.each([
@@ -42,15 +42,15 @@ test.each([
     append(0, 2);
     const options = reset === undefined ? { groupId: 'g' } : { groupId: 'g', autoOffsetReset: reset };
     const given: unknown[] = [];
-    const again = harness.client.consumer(options);
-    again.subscribe(['t'], { onAssigned: (partitions) => void given.push(...partitions) });
-    const two = new Reader(again, undefined, false);
-    await until(() => again.assignment().length === 4);
+    const restarted = harness.client.consumer(options);
+    restarted.subscribe(['t'], { onAssigned: (partitions) => void given.push(...partitions) });
+    const two = new Reader(restarted, undefined, false);
+    await until(() => restarted.assignment().length === 4);
     await pass(2_000);
     append(0, 1);
     await until(() => two.records.length === count);
     expect(given).toContainEqual({ topic: 't', partition: 0, topicId: expect.any(String) });
-    await harness.run(again.close());
+    await harness.run(restarted.close());
   },
 );
 

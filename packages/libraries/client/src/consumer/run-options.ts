@@ -1,6 +1,6 @@
 /** Handlers and options of `Consumer.run`. */
 import { BarnabasError } from '@barnabas/protocol';
-import { integer, oneOf, optional, resolveOptions, such } from '../options/option-table.js';
+import { integer, oneOf, optional, resolveOptions, customType } from '../options/option-table.js';
 import type { OptionTable } from '../options/option-table.js';
 import type { ConsumerRecord } from '../records.js';
 import type { ConsumerBatch } from './consumer-batch.js';
@@ -45,12 +45,12 @@ const MAX_CONCURRENCY = 10_000;
 const isFunction = (value: unknown): boolean => typeof value === 'function';
 
 const RUN_OPTIONS: OptionTable<ResolvedRunOptions> = {
-  eachRecord: { type: optional(such<RecordHandler>('a function', isFunction)), default: undefined },
-  eachBatch: { type: optional(such<BatchHandler>('a function', isFunction)), default: undefined },
+  eachRecord: { type: optional(customType<RecordHandler>('a function', isFunction)), default: undefined },
+  eachBatch: { type: optional(customType<BatchHandler>('a function', isFunction)), default: undefined },
   concurrency: { type: integer(1, MAX_CONCURRENCY), default: 1 },
   orderBy: { type: oneOf('partition', 'key'), default: 'partition' },
   signal: {
-    type: optional(such<AbortSignal>('an AbortSignal', (value) => value instanceof AbortSignal)),
+    type: optional(customType<AbortSignal>('an AbortSignal', (value) => value instanceof AbortSignal)),
     default: undefined,
   },
 };

@@ -28,16 +28,16 @@ function take<T>(items: AsyncIterable<T>, count: number): Promise<T[]> {
 }
 
 test('a second loop redelivers the last record of the first, unless it was committed', async () => {
-  const one = member();
-  expect(offsetsOf(await take(one, 3))).toEqual([0, 1, 2]);
-  expect(offsetsOf(await take(one, 2))).toEqual([2, 3]);
-  await harness.run(one.commit());
-  expect(offsetsOf(await take(one, 1))).toEqual([4]);
+  const consumer = member();
+  expect(offsetsOf(await take(consumer, 3))).toEqual([0, 1, 2]);
+  expect(offsetsOf(await take(consumer, 2))).toEqual([2, 3]);
+  await harness.run(consumer.commit());
+  expect(offsetsOf(await take(consumer, 1))).toEqual([4]);
 });
 
 test('batches are bounded by count and time, and an unfinished one is neither committed nor skipped', async () => {
-  const one = member();
-  const batches = () => one.recordBatches({ maxRecords: 3, maxWaitMs: 500 });
+  const consumer = member();
+  const batches = () => consumer.recordBatches({ maxRecords: 3, maxWaitMs: 500 });
   expect((await take(batches(), 2)).map(offsetsOf)).toEqual([
     [0, 1, 2],
     [3, 4, 5],
@@ -45,35 +45,35 @@ test('batches are bounded by count and time, and an unfinished one is neither co
   await harness.pass(20_000);
   expect(committed(0)).toBe(3);
   expect((await take(batches(), 2)).map(offsetsOf)).toEqual([[3, 4, 5], [6]]);
-  await harness.run(one.close());
+  await harness.run(consumer.close());
   expect(committed(0)).toBe(6);
 });
 
 test('does not commit a batch that is still filling, and delivers it on wakeup', async () => {
-  const one = member();
-  const batches = one.recordBatches({ maxRecords: 100, maxWaitMs: 100_000 });
+  const consumer = member();
+  const batches = consumer.recordBatches({ maxRecords: 100, maxWaitMs: 100_000 });
   const next = batches.next();
   await harness.pass(20_000);
   expect(committed(0) ?? 0).toBe(0);
-  one.wakeup();
+  consumer.wakeup();
   expect((await harness.run(next)).value).toHaveLength(7);
   expect((await harness.run(batches.next())).done).toBe(true);
-  await harness.run(one.close());
+  await harness.run(consumer.close());
   expect(committed(0)).toBe(7);
 });
 
 test('commitRecord commits up to and including the record, and never moves backward', async () => {
-  const one = member({ enableAutoCommit: false });
-  const records = await take(one, 5);
-  for (const record of records.slice(1, 4).reverse()) await harness.run(one.commitRecord(record));
+  const consumer = member({ enableAutoCommit: false });
+  const records = await take(consumer, 5);
+  for (const record of records.slice(1, 4).reverse()) await harness.run(consumer.commitRecord(record));
   expect(committed(0)).toBe(4);
 });
 
 test('rejects a generator function as a handler', async () => {
-  const one = member();
+  const consumer = member();
   const eachRecord = function* () {} as unknown as () => void;
-  await expect(harness.run(one.run({ eachRecord }))).rejects.toThrow(/returned a generator/);
-  await harness.run(one.close());
+  await expect(harness.run(consumer.run({ eachRecord }))).rejects.toThrow(/returned a generator/);
+  await harness.run(consumer.close());
   expect(committed(0) ?? 0).toBe(0);
 });
 

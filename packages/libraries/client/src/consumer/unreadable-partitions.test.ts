@@ -30,7 +30,7 @@ async function take(consumer: Consumer, count: number): Promise<number[]> {
 
 const ALL = [0, 1, 2].map((partition) => ({ topic: 't', partition }));
 
-const WAYS: readonly [string, () => Promise<Consumer>][] = [
+const CASES: readonly [string, () => Promise<Consumer>][] = [
   [
     'assigned',
     async () => {
@@ -49,7 +49,7 @@ const WAYS: readonly [string, () => Promise<Consumer>][] = [
   ],
 ];
 
-test.each(WAYS)('consumes the other %s partitions and reports the one without a leader', async (_, start) => {
+test.each(CASES)('consumes the other %s partitions and reports the one without a leader', async (_, start) => {
   const consumer = await start();
   expect(await harness.run(take(consumer, 2))).toEqual([0, 1]);
   // In a group, a new loop would repeat the uncommitted record before the break.

@@ -18,7 +18,7 @@ export class UnreadablePartitions {
   readonly #environment: Environment;
   readonly #partitions: () => readonly AssignedPartition[];
   #timer: Timer | undefined;
-  #suspects = new Set<AssignedPartition>();
+  #candidates = new Set<AssignedPartition>();
   /** When each partition was last reported. */
   #warnedMs = new Map<AssignedPartition, number>();
 
@@ -43,8 +43,8 @@ export class UnreadablePartitions {
   #check(): void {
     const nowMs = this.#environment.clock.monotonic();
     const unreadable = this.#partitions().filter(({ isUnreadable }) => isUnreadable);
-    const persistent = unreadable.filter((assigned) => this.#suspects.has(assigned));
-    this.#suspects = new Set(unreadable);
+    const persistent = unreadable.filter((assigned) => this.#candidates.has(assigned));
+    this.#candidates = new Set(unreadable);
     const isNew = (assigned: AssignedPartition): boolean =>
       nowMs - (this.#warnedMs.get(assigned) ?? Number.NEGATIVE_INFINITY) >= LOG_INTERVAL_MS;
     const toReport = persistent.filter(isNew);

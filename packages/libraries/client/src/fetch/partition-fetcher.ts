@@ -122,9 +122,9 @@ export class PartitionFetcher {
     { offset, lastEpoch = -1, topicId: lastTopicId }: FetchPosition,
     listener: FetchListener,
     limits: FetchLimits,
-    beganMs: number,
+    startedMs: number,
   ) {
-    this.startedMs = beganMs;
+    this.startedMs = startedMs;
     this.topic = topic;
     this.partition = partition;
     this.#nextOffset = offset;

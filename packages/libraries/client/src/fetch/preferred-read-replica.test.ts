@@ -8,31 +8,31 @@ afterEach(() => harness.close());
 
 /** The nodes that received a fetch for the partition, and the rack in each request. */
 function watch(): string[] {
-  const asked: string[] = [];
+  const requested: string[] = [];
   harness.cluster.intercept(({ nodeId, method, message }) => {
     const { request } = message as v1.FetchRequest;
-    if (method === 'Fetch' && request?.$case === 'subscribe') asked.push(`${nodeId} ${request.subscribe.rack}`);
+    if (method === 'Fetch' && request?.$case === 'subscribe') requested.push(`${nodeId} ${request.subscribe.rack}`);
     return undefined;
   });
-  return asked;
+  return requested;
 }
 
 async function begin(): Promise<[Consumer, string[]]> {
   const consumer = start({ clientRack: 'here' }, { brokers: 2 });
   harness.cluster.partition('t', 0).readers.set('here', 2);
-  const asked = watch();
+  const requested = watch();
   append(2);
   await harness.run(consumer.assign([from('earliest')]));
   expect(offsets(await harness.run(take(consumer, 2)))).toEqual([0, 1]);
   await settle(20);
-  return [consumer, asked];
+  return [consumer, requested];
 }
 
 test('fetches from the preferred read replica that the leader returns', async () => {
-  const [consumer, asked] = await begin();
+  const [consumer, requested] = await begin();
   append(2);
   expect(offsets(await harness.run(take(consumer, 2)))).toEqual([2, 3]);
-  expect([asked[0], asked.at(-1)]).toEqual(['1 here', '2 here']);
+  expect([requested[0], requested.at(-1)]).toEqual(['1 here', '2 here']);
 });
 
 test.each<ErrorName>(['OFFSET_NOT_AVAILABLE', 'OFFSET_OUT_OF_RANGE', 'NOT_LEADER_OR_FOLLOWER', 'KAFKA_STORAGE_ERROR'])(
@@ -40,7 +40,7 @@ test.each<ErrorName>(['OFFSET_NOT_AVAILABLE', 'OFFSET_OUT_OF_RANGE', 'NOT_LEADER
   async (error) => {
     const consumer = start({ clientRack: 'here', autoOffsetReset: 'none' }, { brokers: 2 });
     harness.cluster.partition('t', 0).readers.set('here', 2);
-    const asked = watch();
+    const requested = watch();
     const stop = harness.cluster.intercept(({ nodeId, method }) =>
       method === 'Fetch' && nodeId === 2 ? { kind: 'error', error } : undefined,
     );
@@ -48,26 +48,26 @@ test.each<ErrorName>(['OFFSET_NOT_AVAILABLE', 'OFFSET_OUT_OF_RANGE', 'NOT_LEADER
     await harness.run(consumer.assign([from('earliest')]));
     const taken = take(consumer, 4);
     await harness.run(new Promise<void>((resolve) => harness.environment.timers.after(1_000, resolve)));
-    expect(asked.slice(-2)).toEqual(['2 here', '1 ']);
+    expect(requested.slice(-2)).toEqual(['2 here', '1 ']);
     stop();
     await harness.run(new Promise<void>((resolve) => harness.environment.timers.after(60_000, resolve)));
-    expect(asked.slice(-2)).toEqual(['1 here', '2 here']);
+    expect(requested.slice(-2)).toEqual(['1 here', '2 here']);
     append(2);
     expect(offsets(await harness.run(taken))).toEqual([0, 1, 2, 3]);
   },
 );
 
 test('asks the leader for a read replica again after a leader change, or after five minutes', async () => {
-  const [consumer, asked] = await begin();
-  expect(asked.at(-1)).toBe('2 here');
+  const [consumer, requested] = await begin();
+  expect(requested.at(-1)).toBe('2 here');
   const taken = take(consumer, 2);
-  const before = asked.length;
+  const before = requested.length;
   await harness.run(new Promise<void>((resolve) => harness.environment.timers.after(301_000, resolve)));
-  expect(asked.slice(before)).toEqual(['1 here', '2 here']);
+  expect(requested.slice(before)).toEqual(['1 here', '2 here']);
   harness.cluster.partition('t', 0).readers.clear();
   harness.cluster.moveLeader('t', 0, 2);
   harness.cluster.moveLeader('t', 0, 1);
   append(2);
   expect(offsets(await harness.run(taken))).toEqual([2, 3]);
-  expect(asked.at(-1)).toBe('1 here');
+  expect(requested.at(-1)).toBe('1 here');
 });

@@ -33,8 +33,8 @@ export class PreferredReadReplica {
 
   /** Returns the replica that the leader of this epoch selected. */
   forLeaderEpoch(leaderEpoch: number, nowMs: number): number | undefined {
-    const isOver = this.#selected !== undefined && nowMs >= this.#selected.untilMs;
-    if (leaderEpoch !== this.#leaderEpoch || isOver) {
+    const isExpired = this.#selected !== undefined && nowMs >= this.#selected.untilMs;
+    if (leaderEpoch !== this.#leaderEpoch || isExpired) {
       this.#leaderEpoch = leaderEpoch;
       this.#selected = undefined;
       this.#recheckAtMs = 0;

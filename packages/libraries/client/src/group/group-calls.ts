@@ -68,7 +68,7 @@ export class GroupCalls {
     const waits = waitsOf(this.#router);
     const policy = { baseMs: connection.retryBackoffMs, maxMs: connection.retryBackoffMaxMs };
     for (let failures = 1; ; failures++) {
-      if (isAborted(signal)) throw broken(this.groupId);
+      if (isAborted(signal)) throw streamBrokenError(this.groupId);
       const result = await this.#attempt(send, deadlineMs, options);
       if (!(result instanceof BarnabasError)) {
         if (!waits.isQuiet) waits.over(this.#name);
@@ -103,7 +103,7 @@ export class GroupCalls {
     let location: TopicPartition | undefined;
     let endpoint: LeaderEndpoint | undefined;
     try {
-      location = await this.#place(deadlineMs);
+      location = await this.#coordinatorPartition(deadlineMs);
       endpoint = this.#router.leader(location.topic, location.partition);
       if (endpoint === undefined) throw noCoordinator(this.groupId, location);
       const timeoutMs = Math.max(1, Math.min(deadlineMs - this.#now(), attemptTimeoutMs));
@@ -149,7 +149,7 @@ export class GroupCalls {
   }
 
   /** Returns the group's partition of __consumer_offsets, creating the topic if necessary. */
-  async #place(deadlineMs: number): Promise<TopicPartition> {
+  async #coordinatorPartition(deadlineMs: number): Promise<TopicPartition> {
     const { view } = this.#router;
     const leftMs = (): number => Math.max(1, deadlineMs - this.#now());
     if (view.topic(CONSUMER_OFFSETS_TOPIC) === undefined) await this.#find(leftMs());
@@ -206,7 +206,7 @@ function succeeded(groupId: string): BarnabasError {
   return new BarnabasError('NOT_COORDINATOR', `The coordinator of group ${groupId} has changed`, { groupId });
 }
 
-function broken(groupId: string): BarnabasError {
+function streamBrokenError(groupId: string): BarnabasError {
   return new BarnabasError('REQUEST_TIMED_OUT', `The call to the coordinator of group ${groupId} was abandoned`, {
     groupId,
   });

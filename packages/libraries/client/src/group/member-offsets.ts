@@ -67,7 +67,7 @@ export class MemberOffsets {
     const deadlineMs = this.#now() + timeoutMs;
     const attempt = (subset: readonly OffsetOfMember[]) => this.#commitOnce(requester, deadlineMs, subset, transaction);
     const before = this.#last;
-    const run = this.#turn(before, deadlineMs).then(async () =>
+    const run = this.#waitForPrevious(before, deadlineMs).then(async () =>
       this.#retry(await attempt(offsets), offsets, deadlineMs, attempt),
     );
     // The next commit must wait for earlier ones even if this one times out in the queue.
@@ -76,7 +76,7 @@ export class MemberOffsets {
   }
 
   /** Resolves when the earlier commits have finished, and rejects if the timeout expires first. */
-  #turn(before: Promise<unknown>, deadlineMs: number): Promise<void> {
+  #waitForPrevious(before: Promise<unknown>, deadlineMs: number): Promise<void> {
     return new Promise((resolve, reject) => {
       const timer = this.#router.environment.timers.after(Math.max(0, deadlineMs - this.#now()), () =>
         reject(rebalanceInProgress(this.#calls.groupId)),
@@ -133,7 +133,7 @@ export class MemberOffsets {
     const check = async ({ topic, partition, error }: CommitOutcome, index: number): Promise<number | undefined> => {
       if (error?.retriable !== true) return undefined;
       const offset = offsets[index] as OffsetOfMember;
-      if (error.action !== 'refresh-metadata' || !(await this.#isGone(offset))) return index;
+      if (error.action !== 'refresh-metadata' || !(await this.#isTopicDeleted(offset))) return index;
       outcomes[index] = { topic, partition, error: partitionLost(error, offset) };
       return undefined;
     };
@@ -144,7 +144,7 @@ export class MemberOffsets {
    * Whether the partition was deleted, meaning that neither the coordinator nor this client knows it. If only the
    * coordinator does not, its metadata is stale: it may learn of new topics and partitions later than the member.
    */
-  async #isGone({ topic, topicId = '', partition }: OffsetOfMember): Promise<boolean> {
+  async #isTopicDeleted({ topic, topicId = '', partition }: OffsetOfMember): Promise<boolean> {
     try {
       const options = { timeoutMs: RETRY_MS, allowAutoTopicCreation: false };
       const known = await this.#router.view.ensureTopic(topic, options);

@@ -17,7 +17,7 @@ function start(options: HarnessOptions = {}): void {
 
 /** Records the events of a membership. Releases revoked partitions immediately unless the test disables that. */
 class Application {
-  readonly told: string[] = [];
+  readonly events: string[] = [];
   readonly owned = new Set<string>();
   readonly topicIds = new Map<string, string>();
   committed: readonly FetchedOffset[] = [];
@@ -39,16 +39,16 @@ class Application {
       harness.client.router,
       { ...defaults, rebalanceTimeoutMs: 60_000, ...options },
       {
-        onJoined: ({ incarnation }) => this.told.push(`joined ${incarnation}`),
+        onJoined: ({ incarnation }) => this.events.push(`joined ${incarnation}`),
         onAssigned: (partitions, committed) => {
           this.committed = committed;
           this.#note('assigned', partitions);
-          for (const one of partitions) this.owned.add(nameOf(one));
-          for (const one of partitions) this.topicIds.set(nameOf(one), one.topicId);
+          for (const partition of partitions) this.owned.add(nameOf(partition));
+          for (const partition of partitions) this.topicIds.set(nameOf(partition), partition.topicId);
         },
         onRevoked: (partitions) => {
           this.#note('revoked', partitions);
-          for (const one of partitions) this.owned.delete(nameOf(one));
+          for (const partition of partitions) this.owned.delete(nameOf(partition));
           if (this.releases) this.membership.released(partitions);
         },
         onLost: (partitions) => {
@@ -56,7 +56,7 @@ class Application {
           this.owned.clear();
         },
         onRefused: ({ errorName }, { topics, pattern }) =>
-          this.told.push(`refused ${errorName}, back to ${topics.join()}${pattern}`),
+          this.events.push(`refused ${errorName}, back to ${topics.join()}${pattern}`),
         onFatal: (error) => {
           this.fatal = error;
         },
@@ -66,7 +66,7 @@ class Application {
   }
 
   #note(what: string, partitions: readonly GroupTopicPartition[]): void {
-    this.told.push(`${what} ${partitions.map(nameOf).sort().join(' ')}`);
+    this.events.push(`${what} ${partitions.map(nameOf).sort().join(' ')}`);
   }
 }
 
@@ -74,8 +74,8 @@ function nameOf({ topic, partition }: { readonly topic: string; readonly partiti
   return `${topic}-${partition}`;
 }
 
-function until(isSo: () => boolean, limitMs?: number): Promise<number> {
-  return harness.until(isSo, limitMs);
+function until(condition: () => boolean, limitMs?: number): Promise<number> {
+  return harness.until(condition, limitMs);
 }
 
 async function leave(...applications: readonly Application[]): Promise<void> {
@@ -93,20 +93,20 @@ function requests(method: string): v1.ConsumerGroupHeartbeatRequest[] {
 
 test('a single member receives all partitions, with their committed offsets', async () => {
   start();
-  const one = new Application();
-  await until(() => one.owned.size === 4);
-  expect(one.told).toEqual(['joined 1', 'assigned t-0 t-1 t-2 t-3']);
-  expect(one.committed.map(({ partition, offset }) => [partition, offset])).toEqual([
+  const application = new Application();
+  await until(() => application.owned.size === 4);
+  expect(application.events).toEqual(['joined 1', 'assigned t-0 t-1 t-2 t-3']);
+  expect(application.committed.map(({ partition, offset }) => [partition, offset])).toEqual([
     [0, -1],
     [1, -1],
     [2, -1],
     [3, -1],
   ]);
   const outcomes = await harness.run(
-    one.membership.commit([{ topic: 't', partition: 2, offset: 7, leaderEpoch: 3, metadata: 'x' }]),
+    application.membership.commit([{ topic: 't', partition: 2, offset: 7, leaderEpoch: 3, metadata: 'x' }]),
   );
   expect(outcomes).toEqual([{ topic: 't', partition: 2, error: undefined }]);
-  await leave(one);
+  await leave(application);
   const next = new Application();
   await until(() => next.owned.size === 4);
   expect(next.committed[2]).toMatchObject({ offset: 7, leaderEpoch: 3, metadata: 'x' });
@@ -122,11 +122,11 @@ test('rebalances within 200 ms when a member joins or leaves, with few heartbeat
   const two = new Application();
   const tookMs = await until(() => two.owned.size === 2 && one.owned.size === 2);
   expect(tookMs).toBeLessThan(200);
-  const few = heartbeats.length;
-  expect(few).toBeLessThan(12);
+  const heartbeatCount = heartbeats.length;
+  expect(heartbeatCount).toBeLessThan(12);
   await until(() => false, 20_000).catch(() => undefined);
-  expect(heartbeats.length - few).toBeLessThanOrEqual(12);
-  expect(one.told.slice(2)).toEqual([expect.stringMatching(/^revoked t-\d t-\d$/)]);
+  expect(heartbeats.length - heartbeatCount).toBeLessThanOrEqual(12);
+  expect(one.events.slice(2)).toEqual([expect.stringMatching(/^revoked t-\d t-\d$/)]);
   await leave(two);
   await until(() => one.owned.size === 4, 200);
   await leave(one);
@@ -138,7 +138,7 @@ test('moves a partition to another member only after it is released', async () =
   await until(() => one.owned.size === 4);
   one.releases = false;
   const two = new Application();
-  await until(() => one.told.length === 3);
+  await until(() => one.events.length === 3);
   await until(() => false, 30_000).catch(() => undefined);
   expect(two.owned.size).toBe(0);
   const revoked = ['t-0', 't-1', 't-2', 't-3'].filter((name) => !one.owned.has(name));
@@ -152,72 +152,72 @@ test('moves a partition to another member only after it is released', async () =
 
 test('a removed member loses all partitions and rejoins', async () => {
   start();
-  const one = new Application();
-  await until(() => one.owned.size === 4);
-  harness.cluster.groups.remove('g', one.membership.identity.memberId);
-  await until(() => one.told.length === 5);
-  expect(one.told.slice(2)).toEqual(['lost t-0 t-1 t-2 t-3', 'joined 2', 'assigned t-0 t-1 t-2 t-3']);
-  await leave(one);
+  const application = new Application();
+  await until(() => application.owned.size === 4);
+  harness.cluster.groups.remove('g', application.membership.identity.memberId);
+  await until(() => application.events.length === 5);
+  expect(application.events.slice(2)).toEqual(['lost t-0 t-1 t-2 t-3', 'joined 2', 'assigned t-0 t-1 t-2 t-3']);
+  await leave(application);
 });
 
 test.each([true, false])('keeps the assignment when the coordinator moves (leader hint: %s)', async (namesLeaders) => {
   start({ namesLeaders });
-  const one = new Application();
-  await until(() => one.owned.size === 4);
+  const application = new Application();
+  await until(() => application.owned.size === 4);
   for (let partition = 0; partition < 4; partition++) {
     const { leader } = harness.cluster.partition('__consumer_offsets', partition);
     harness.cluster.moveLeader('__consumer_offsets', partition, leader === 1 ? 2 : 1);
   }
   const heartbeats = requests('ConsumerGroupHeartbeat');
-  await harness.run(one.membership.commit([{ topic: 't', partition: 0, offset: 1 }]));
+  await harness.run(application.membership.commit([{ topic: 't', partition: 0, offset: 1 }]));
   await until(() => heartbeats.length >= 2);
   expect(harness.cluster.groups.committed('g', 't')).toBe(1);
-  expect(one.told).toHaveLength(2);
-  await leave(one);
+  expect(application.events).toHaveLength(2);
+  await leave(application);
 });
 
 test('waits for a failed coordinator to return', async () => {
   start();
-  const one = new Application();
-  await until(() => one.owned.size === 4);
+  const application = new Application();
+  await until(() => application.owned.size === 4);
   const { cluster } = harness;
   cluster.stopBroker(1);
   cluster.stopBroker(2);
-  const committing = one.membership.commit([{ topic: 't', partition: 0, offset: 1 }]);
+  const committing = application.membership.commit([{ topic: 't', partition: 0, offset: 1 }]);
   await until(() => false, 3_000).catch(() => undefined);
   cluster.startBroker(1);
   cluster.startBroker(2);
   await harness.run(committing);
-  expect(one.told).toHaveLength(2);
-  await leave(one);
+  expect(application.events).toHaveLength(2);
+  await leave(application);
 });
 
 test('abandons a request to an unreachable coordinator once it has been replaced', async () => {
   start();
-  const one = new Application();
-  await until(() => one.owned.size === 4);
+  const application = new Application();
+  await until(() => application.owned.size === 4);
   const { cluster, environment } = harness;
   const partition = cluster.partition('__consumer_offsets', 0);
   cluster.intercept(({ method, nodeId }) =>
     method === 'CommitOffsets' && nodeId === 1 ? { kind: 'drop' } : undefined,
   );
-  for (let at = 0; at < 4; at++) cluster.moveLeader('__consumer_offsets', at, 1);
+  for (let index = 0; index < 4; index++) cluster.moveLeader('__consumer_offsets', index, 1);
   await until(() => false, 500).catch(() => undefined);
-  const begun = environment.time.monotonic();
-  const committing = one.membership.commit([{ topic: 't', partition: 0, offset: 1 }]);
+  const startedMs = environment.time.monotonic();
+  const committing = application.membership.commit([{ topic: 't', partition: 0, offset: 1 }]);
   await settle(20);
-  for (let at = 0; at < 4; at++) cluster.moveLeader('__consumer_offsets', at, 2);
+  for (let index = 0; index < 4; index++) cluster.moveLeader('__consumer_offsets', index, 2);
   await harness.run(committing);
-  expect(environment.time.monotonic() - begun).toBeLessThan(2_000);
+  expect(environment.time.monotonic() - startedMs).toBeLessThan(2_000);
   expect(partition.leader).toBe(2);
-  await leave(one);
+  await leave(application);
 });
 
 describe('commits', () => {
   test('sends commits in the order in which they were requested', async () => {
     start();
-    const one = new Application();
-    await until(() => one.owned.size === 4);
+    const application = new Application();
+    await until(() => application.owned.size === 4);
     let release: () => void = () => undefined;
     const until1 = new Promise<void>((resolve) => {
       release = resolve;
@@ -225,19 +225,19 @@ describe('commits', () => {
     harness.cluster.intercept(
       times(1, ({ method }) => (method === 'CommitOffsets' ? { kind: 'hold', until: until1 } : undefined)),
     );
-    const first = one.membership.commit([{ topic: 't', partition: 0, offset: 9 }]);
-    const second = one.membership.commit([{ topic: 't', partition: 0, offset: 4, rewinds: 1 }]);
+    const first = application.membership.commit([{ topic: 't', partition: 0, offset: 9 }]);
+    const second = application.membership.commit([{ topic: 't', partition: 0, offset: 4, rewinds: 1 }]);
     await settle(10);
     release();
     await harness.run(Promise.all([first, second]));
     expect(harness.cluster.groups.committed('g', 't')).toBe(4);
-    await leave(one);
+    await leave(application);
   });
 
   test('retries the commit only for a partition that the coordinator does not know yet', async () => {
     start();
-    const one = new Application();
-    await until(() => one.owned.size === 4);
+    const application = new Application();
+    await until(() => application.owned.size === 4);
     harness.cluster.intercept(
       times(2, ({ method }) =>
         method === 'CommitOffsets'
@@ -245,66 +245,66 @@ describe('commits', () => {
           : undefined,
       ),
     );
-    const asked: number[][] = [];
+    const requested: number[][] = [];
     harness.cluster.intercept(({ method, message }) => {
       if (method === 'CommitOffsets') {
-        asked.push((message as v1.CommitOffsetsRequest).offsets.map(({ partition }) => partition?.partition ?? -1));
+        requested.push((message as v1.CommitOffsetsRequest).offsets.map(({ partition }) => partition?.partition ?? -1));
       }
       return undefined;
     });
     const offsets = [0, 1, 2].map((partition) => ({ topic: 't', partition, offset: partition + 5 }));
-    const outcomes = await harness.run(one.membership.commit(offsets));
+    const outcomes = await harness.run(application.membership.commit(offsets));
     expect(outcomes).toEqual([0, 1, 2].map((partition) => ({ topic: 't', partition, error: undefined })));
-    expect(asked).toEqual([[0, 1, 2], [1], [1]]);
+    expect(requested).toEqual([[0, 1, 2], [1], [1]]);
     expect([0, 1, 2].map((partition) => harness.cluster.groups.committed('g', 't', partition))).toEqual([5, 6, 7]);
-    await leave(one);
+    await leave(application);
   });
 
   test('reports the last error for a partition whose commit fails until the timeout, and commits the others', async () => {
     start();
-    const one = new Application();
-    await until(() => one.owned.size === 4);
+    const application = new Application();
+    await until(() => application.owned.size === 4);
     harness.cluster.intercept(({ method }) =>
       method === 'CommitOffsets'
         ? { kind: 'offsets', error: ({ partition }) => (partition === 1 ? 'UNKNOWN_TOPIC_ID' : undefined) }
         : undefined,
     );
     const { time } = harness.environment;
-    const begun = time.monotonic();
+    const startedMs = time.monotonic();
     const offsets = [0, 1].map((partition) => ({ topic: 't', partition, offset: 5 }));
-    const outcomes = await harness.run(one.membership.commit(offsets, { timeoutMs: 2_000 }));
+    const outcomes = await harness.run(application.membership.commit(offsets, { timeoutMs: 2_000 }));
     expect(outcomes.map(({ error }) => error?.errorName)).toEqual([undefined, 'UNKNOWN_TOPIC_ID']);
-    expect(time.monotonic() - begun).toBeLessThanOrEqual(2_000);
-    expect(time.monotonic() - begun).toBeGreaterThan(900);
+    expect(time.monotonic() - startedMs).toBeLessThanOrEqual(2_000);
+    expect(time.monotonic() - startedMs).toBeGreaterThan(900);
     expect(harness.cluster.groups.committed('g', 't', 0)).toBe(5);
-    await leave(one);
+    await leave(application);
   });
 
   test.each([false, true])(
     'fails a commit for a deleted topic immediately, with an explanation (recreated: %s)',
     async (isRecreated) => {
       start({ topics: { t: 4, other: 1 } });
-      const one = new Application({ topics: ['t', 'other'] });
-      await until(() => one.owned.size === 5);
+      const application = new Application({ topics: ['t', 'other'] });
+      await until(() => application.owned.size === 5);
       await harness.client.router.view.ensureTopic('t', { timeoutMs: 1_000, allowAutoTopicCreation: false });
       // The coordinator's update about the deletion arrives later.
       const stop = harness.cluster.intercept(onMethod('ConsumerGroupHeartbeat', { kind: 'drop' }));
       harness.cluster.deleteTopic('t');
       if (isRecreated) harness.cluster.createTopic('t', 4);
       const { time } = harness.environment;
-      const begun = time.monotonic();
+      const startedMs = time.monotonic();
       const outcomes = await harness.run(
-        one.membership.commit([
-          { topic: 't', partition: 0, offset: 5, topicId: one.topicIds.get('t-0') ?? '' },
+        application.membership.commit([
+          { topic: 't', partition: 0, offset: 5, topicId: application.topicIds.get('t-0') ?? '' },
           { topic: 'other', partition: 0, offset: 6 },
         ]),
       );
       expect(outcomes.map(({ error }) => error?.errorName)).toEqual(['UNKNOWN_TOPIC_ID', undefined]);
       expect(outcomes[0]?.error?.message).toMatch(/t-0.*deleted/);
-      expect(time.monotonic() - begun).toBeLessThan(1_000);
+      expect(time.monotonic() - startedMs).toBeLessThan(1_000);
       expect(harness.cluster.groups.committed('g', 'other', 0)).toBe(6);
       stop();
-      await leave(one);
+      await leave(application);
     },
   );
 
@@ -319,60 +319,62 @@ describe('commits', () => {
       epochs.push((message as v1.CommitOffsetsRequest).memberEpoch ?? -1);
       return isHeld ? { kind: 'error', error: 'COORDINATOR_NOT_AVAILABLE' } : undefined;
     });
-    const asked = one.membership.identity.memberEpoch;
+    const requested = one.membership.identity.memberEpoch;
     const outcomes = [5, 6].map((offset) => one.membership.commit([{ topic: 't', partition: 0, offset }]));
     await until(() => epochs.length === 1);
     const two = new Application();
     await until(() => one.owned.size === 2 && two.owned.size === 2);
-    expect(one.membership.identity.memberEpoch).toBeGreaterThan(asked);
+    expect(one.membership.identity.memberEpoch).toBeGreaterThan(requested);
     isHeld = false;
     await harness.run(Promise.all(outcomes));
     expect(epochs.length).toBeGreaterThan(2);
-    expect(new Set(epochs)).toEqual(new Set([asked]));
+    expect(new Set(epochs)).toEqual(new Set([requested]));
     await leave(one, two);
   });
 
   test('retries the commit of an assigned partition that is not in the client metadata yet', async () => {
     start();
-    const one = new Application();
-    await until(() => one.owned.size === 4);
+    const application = new Application();
+    await until(() => application.owned.size === 4);
     const { view } = harness.client.router;
     await view.ensureTopic('t', { timeoutMs: 1_000, allowAutoTopicCreation: false });
     harness.cluster.freezeMetadata();
     harness.cluster.addPartitions('t', 5);
-    await until(() => one.owned.size === 5);
+    await until(() => application.owned.size === 5);
     expect(view.topic('t')?.partitions).toHaveLength(4);
-    const topicId = one.topicIds.get('t-4') ?? '';
-    const refusal: Interception = { kind: 'offsets', error: () => 'UNKNOWN_TOPIC_OR_PARTITION' };
-    harness.cluster.intercept(times(1, onMethod('CommitOffsets', refusal)));
-    const outcomes = await harness.run(one.membership.commit([{ topic: 't', topicId, partition: 4, offset: 5 }]));
+    const topicId = application.topicIds.get('t-4') ?? '';
+    const rejection: Interception = { kind: 'offsets', error: () => 'UNKNOWN_TOPIC_OR_PARTITION' };
+    harness.cluster.intercept(times(1, onMethod('CommitOffsets', rejection)));
+    const outcomes = await harness.run(
+      application.membership.commit([{ topic: 't', topicId, partition: 4, offset: 5 }]),
+    );
     expect(outcomes).toEqual([{ topic: 't', partition: 4, error: undefined }]);
     harness.cluster.thawMetadata();
-    await leave(one);
+    await leave(application);
   });
 
   test('stops retrying a commit when the membership is lost', async () => {
     start();
-    const one = new Application();
-    await until(() => one.owned.size === 4);
+    const application = new Application();
+    await until(() => application.owned.size === 4);
     harness.cluster.intercept(({ method }) =>
       method === 'CommitOffsets'
         ? { kind: 'offsets', error: ({ partition }) => (partition === 1 ? 'UNKNOWN_TOPIC_ID' : undefined) }
         : undefined,
     );
     const offsets = [0, 1].map((partition) => ({ topic: 't', partition, offset: 5 }));
-    const committing = one.membership.commit(offsets);
+    const committing = application.membership.commit(offsets);
     await until(() => harness.cluster.groups.committed('g', 't', 0) === 5);
-    harness.cluster.groups.remove('g', one.membership.identity.memberId);
+    harness.cluster.groups.remove('g', application.membership.identity.memberId);
     const outcomes = await harness.run(committing);
     expect(outcomes.map(({ error }) => error?.errorName)).toEqual([undefined, 'UNKNOWN_MEMBER_ID']);
-    await leave(one);
+    await leave(application);
   });
 
   test('does not send commits from a lost membership after rejoining', async () => {
     start();
-    const one = new Application();
-    await until(() => one.owned.size === 4);
+    const application = new Application();
+    await until(() => application.owned.size === 4);
     let release: () => void = () => undefined;
     const held = new Promise<void>((resolve) => {
       release = resolve;
@@ -380,16 +382,16 @@ describe('commits', () => {
     harness.cluster.intercept(
       times(1, ({ method }) => (method === 'CommitOffsets' ? { kind: 'hold', until: held } : undefined)),
     );
-    const first = one.membership.commit([{ topic: 't', partition: 0, offset: 1 }]);
-    const second = one.membership.commit([{ topic: 't', partition: 0, offset: 5 }]);
+    const first = application.membership.commit([{ topic: 't', partition: 0, offset: 1 }]);
+    const second = application.membership.commit([{ topic: 't', partition: 0, offset: 5 }]);
     await settle(10);
-    harness.cluster.groups.remove('g', one.membership.identity.memberId);
-    await until(() => one.told.includes('joined 2'));
+    harness.cluster.groups.remove('g', application.membership.identity.memberId);
+    await until(() => application.events.includes('joined 2'));
     release();
     const failures = await harness.run(Promise.allSettled([first, second]));
     expect(failures.map(({ status }) => status)).toEqual(['rejected', 'rejected']);
     expect(harness.cluster.groups.committed('g', 't')).toBeUndefined();
-    await leave(one);
+    await leave(application);
   });
 });
 
@@ -404,13 +406,13 @@ test('does not report a partition that is revoked before its committed offset wa
     method === 'FetchOffsets' ? { kind: 'hold', until: held } : undefined,
   );
   const one = new Application();
-  await until(() => one.told.length === 1);
+  await until(() => one.events.length === 1);
   const two = new Application();
   await until(() => cluster.groups.group('g').members.size === 2 && cluster.groups.group('g').isStable);
   stop();
   release();
   await until(() => one.owned.size === 2 && two.owned.size === 2);
-  expect(one.told.filter((line) => line.startsWith('revoked'))).toEqual([]);
+  expect(one.events.filter((line) => line.startsWith('revoked'))).toEqual([]);
   await leave(one, two);
 });
 
@@ -431,10 +433,10 @@ test('resumes a membership after its node fails, without moving partitions', asy
     isResumable: true,
     resume: { memberId, memberEpoch, incarnation: incarnation + 1, owned },
   });
-  await until(() => resumed.told.length === 2);
+  await until(() => resumed.events.length === 2);
   await until(() => false, 10_000).catch(() => undefined);
-  expect(resumed.told).toEqual(['joined 2', `assigned ${[...one.owned].sort().join(' ')}`]);
-  expect(other.told).toHaveLength(other.told.filter((line) => !line.startsWith('lost')).length);
+  expect(resumed.events).toEqual(['joined 2', `assigned ${[...one.owned].sort().join(' ')}`]);
+  expect(other.events).toHaveLength(other.events.filter((line) => !line.startsWith('lost')).length);
   expect(resumed.membership.identity.memberId).toBe(memberId);
   expect(cluster().members.size).toBe(2);
   await leave(resumed, other);
@@ -451,12 +453,12 @@ test('a static member that stops and returns keeps its partitions', async () => 
   await until(() => one.owned.size === 2 && other.owned.size === 2);
   const before = [...one.owned];
   await leave(one);
-  const again = new Application({ instanceId: 'i' });
-  await until(() => again.owned.size === 2);
-  expect([...again.owned].sort()).toEqual(before.sort());
-  expect(other.told.filter((line) => line.startsWith('assigned')).length).toBeLessThanOrEqual(2);
-  expect(again.membership.identity.memberId).not.toBe(one.membership.identity.memberId);
-  await leave(again, other);
+  const restarted = new Application({ instanceId: 'i' });
+  await until(() => restarted.owned.size === 2);
+  expect([...restarted.owned].sort()).toEqual(before.sort());
+  expect(other.events.filter((line) => line.startsWith('assigned')).length).toBeLessThanOrEqual(2);
+  expect(restarted.membership.identity.memberId).not.toBe(one.membership.identity.memberId);
+  await leave(restarted, other);
 });
 
 test('reports a fatal group error once', async () => {
@@ -464,20 +466,20 @@ test('reports a fatal group error once', async () => {
   harness.cluster.intercept(({ method }) =>
     method === 'ConsumerGroupHeartbeat' ? { kind: 'error', error: 'GROUP_AUTHORIZATION_FAILED' } : undefined,
   );
-  const one = new Application();
-  await until(() => one.fatal !== undefined);
-  expect(one.fatal?.errorName).toBe('GROUP_AUTHORIZATION_FAILED');
-  expect(one.told).toEqual([]);
+  const application = new Application();
+  await until(() => application.fatal !== undefined);
+  expect(application.fatal?.errorName).toBe('GROUP_AUTHORIZATION_FAILED');
+  expect(application.events).toEqual([]);
 });
 
 test('leave returns within its timeout', async () => {
   start();
-  const one = new Application();
-  await until(() => one.owned.size === 4);
+  const application = new Application();
+  await until(() => application.owned.size === 4);
   harness.cluster.stopBroker(1);
   harness.cluster.stopBroker(2);
   const { time } = harness.environment;
-  const begun = time.monotonic();
-  await harness.run(one.membership.leave(700));
-  expect(time.monotonic() - begun).toBeLessThan(800);
+  const startedMs = time.monotonic();
+  await harness.run(application.membership.leave(700));
+  expect(time.monotonic() - startedMs).toBeLessThan(800);
 });

@@ -55,14 +55,16 @@ export class PendingAssignments {
     readonly known: readonly GroupTopicPartition[];
     readonly unreported: readonly GroupTopicPartition[];
   } {
-    const arriving = partitions.filter((one) => this.#arriving.delete(groupPartitionKey(one)));
-    const unreported = arriving.filter((one) => !this.#isResumed(one));
-    return { known: partitions.filter((one) => !unreported.includes(one)), unreported };
+    const arriving = partitions.filter((partition) => this.#arriving.delete(groupPartitionKey(partition)));
+    const unreported = arriving.filter((partition) => !this.#isResumed(partition));
+    return { known: partitions.filter((partition) => !unreported.includes(partition)), unreported };
   }
 
   /** Called when all partitions are lost. Returns those that the application knows. */
   lost(partitions: readonly GroupTopicPartition[]): readonly GroupTopicPartition[] {
-    const known = partitions.filter((one) => !this.#arriving.has(groupPartitionKey(one)) || this.#isResumed(one));
+    const known = partitions.filter(
+      (partition) => !this.#arriving.has(groupPartitionKey(partition)) || this.#isResumed(partition),
+    );
     this.#arriving.clear();
     this.#resumed.clear();
     return known;
@@ -76,7 +78,7 @@ export class PendingAssignments {
   /** Fetches the committed offsets of assigned partitions, retrying as long as they are owned. */
   async #fetchCommittedOffsets(partitions: readonly GroupTopicPartition[]): Promise<void> {
     for (;;) {
-      const wanted = partitions.filter((one) => this.#arriving.get(groupPartitionKey(one)) === one);
+      const wanted = partitions.filter((partition) => this.#arriving.get(groupPartitionKey(partition)) === partition);
       if (wanted.length === 0 || this.#isStopped) return;
       const known = await this.#fetchFor(wanted);
       if (known.length === wanted.length) return;
@@ -90,7 +92,7 @@ export class PendingAssignments {
     try {
       const fetched = await this.#ports.fetch(wanted);
       const known = fetched.filter(({ error }) => error?.retriable !== true);
-      const arrived = known.filter((one) => this.#arriving.delete(groupPartitionKey(one)));
+      const arrived = known.filter((offset) => this.#arriving.delete(groupPartitionKey(offset)));
       for (const { topic, partition } of arrived) this.#resumed.delete(partitionName(topic, partition));
       if (arrived.length > 0 && !this.#isStopped) this.#ports.onArrived(arrived.map(toPartition), arrived);
       return known;

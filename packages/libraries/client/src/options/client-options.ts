@@ -3,7 +3,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { ClientInterceptor, ClientTls, Connector, Environment, SecuritySettings } from '@barnabas/rpc';
 import { CONNECTION_OPTIONS } from './connection-options.js';
 import type { ConnectionOptions } from './connection-options.js';
-import { flag, illegalOption, listOfObjects, optional, resolveOptions, such, text } from './option-table.js';
+import { flag, illegalOption, listOfObjects, optional, resolveOptions, customType, text } from './option-table.js';
 import type { OptionTable } from './option-table.js';
 
 export interface ClientOptions extends Partial<ConnectionOptions> {
@@ -47,13 +47,13 @@ export type AllClientOptions = ClientOptions;
 type Resolved = Omit<Required<ClientOptions>, 'bootstrap'> & { readonly bootstrap: readonly string[] };
 
 const ADDRESS = /^(\[[0-9A-Fa-f:.]+\]|[^\s:[\],]+):(\d{1,5})$/;
-const objectOption = such<object>('an object', (value) => typeof value === 'object' && value !== null);
+const objectOption = customType<object>('an object', (value) => typeof value === 'object' && value !== null);
 
 const CLIENT_OPTIONS: OptionTable<Required<ClientOptions>> = {
   ...CONNECTION_OPTIONS,
   bootstrap: {
     kafka: 'bootstrap.servers',
-    type: such<string | readonly string[]>(
+    type: customType<string | readonly string[]>(
       'addresses as host:port',
       (value) => typeof value === 'string' || Array.isArray(value),
     ),

@@ -15,7 +15,7 @@ import {
   MAX_MESSAGE_BYTES,
   oneOf,
   resolveOptions,
-  such,
+  customType,
   text,
 } from './option-table.js';
 import type { OptionTable, OptionType } from './option-table.js';
@@ -113,7 +113,7 @@ export type ResolvedConsumerOptions = Readonly<Required<ConsumerOptions>> & {
 const MAX_ID_LENGTH = 255;
 
 function id(allowed: string): OptionType<string> {
-  return such(allowed, (value) => typeof value === 'string' && value.length <= MAX_ID_LENGTH);
+  return customType(allowed, (value) => typeof value === 'string' && value.length <= MAX_ID_LENGTH);
 }
 
 export const CONSUMER_OPTIONS: OptionTable<Required<ConsumerOptions>> = {
@@ -131,7 +131,7 @@ export const CONSUMER_OPTIONS: OptionTable<Required<ConsumerOptions>> = {
   },
   autoOffsetReset: {
     kafka: 'auto.offset.reset',
-    type: such<OffsetReset>('one of earliest, latest, none, by_duration:PnDTnHnMnS', isOffsetReset),
+    type: customType<OffsetReset>('one of earliest, latest, none, by_duration:PnDTnHnMnS', isOffsetReset),
     default: 'latest',
   },
   fetchMaxBytes: { kafka: 'fetch.max.bytes', type: integer(1), default: 52_428_800 },
@@ -147,7 +147,7 @@ export const CONSUMER_OPTIONS: OptionTable<Required<ConsumerOptions>> = {
   clientRack: { kafka: 'client.rack', type: text, default: '' },
   defaultApiTimeoutMs: { kafka: 'default.api.timeout.ms', type: integer(1), default: 60_000 },
   filter: {
-    type: such<RecordFilter>(
+    type: customType<RecordFilter>(
       'an object with key, keyPrefix or headers, whose values are strings or bytes',
       isRecordFilter,
     ),

@@ -41,7 +41,7 @@ const SECURITY = /^(security\.protocol|ssl\.|sasl\.)/;
 
 /** Converts a Kafka key to an option name: `linger.ms` becomes `lingerMs`. */
 export function camelCase(kafkaName: string): string {
-  return kafkaName.replace(/[.-](\w)/g, (_, letter: string) => letter.toUpperCase());
+  return kafkaName.replace(/[.-](\w)/g, (_, character: string) => character.toUpperCase());
 }
 
 /**
@@ -52,7 +52,7 @@ export function answerTo(name: string): string | undefined {
   const known = Object.entries(HINTS).find(([kafkaName]) => kafkaName === name || camelCase(kafkaName) === name);
   if (known !== undefined) return known[1];
   // The name may be in either form.
-  const dotted = name.replace(/[A-Z]/g, (letter) => `.${letter.toLowerCase()}`);
+  const dotted = name.replace(/[A-Z]/g, (character) => `.${character.toLowerCase()}`);
   if (CONNECTION.test(dotted)) return `${CLIENT_OPTION_HINT} as ${camelCase(dotted)}`;
   if (dotted.startsWith('metrics.')) return HINTS['metric.reporters'];
   return SECURITY.test(dotted) ? `${CLIENT_OPTION_HINT} as security: { '${dotted}': … }` : undefined;

@@ -121,11 +121,14 @@ export function optional<T>(type: OptionType<T>): OptionType<T | undefined> {
 }
 
 /** Any value that satisfies a custom predicate. */
-export function such<T>(allowed: string, test: (value: unknown) => boolean): OptionType<T> {
+export function customType<T>(allowed: string, test: (value: unknown) => boolean): OptionType<T> {
   return { allowed, accepts: (value): value is T => test(value) };
 }
 
 /** A list of objects, for interceptors. */
 export function listOfObjects<T>(): OptionType<readonly T[]> {
-  return such('a list of objects', (value) => Array.isArray(value) && value.every((item) => typeof item === 'object'));
+  return customType(
+    'a list of objects',
+    (value) => Array.isArray(value) && value.every((item) => typeof item === 'object'),
+  );
 }

@@ -3,7 +3,7 @@ import { resolveClientOptions } from './client-options.js';
 import { CONSUMER_OPTIONS, resolveConsumerOptions } from './consumer-options.js';
 import { PRODUCER_OPTIONS, resolveProducerOptions } from './producer-options.js';
 
-function refusal(run: () => unknown): BarnabasError {
+function thrownBy(run: () => unknown): BarnabasError {
   try {
     run();
   } catch (error) {
@@ -42,12 +42,12 @@ test('consumer options have the same defaults as in Kafka', () => {
 });
 
 test('rejects an unknown option and suggests the closest known one', () => {
-  const nearest = (name: string): unknown => refusal(() => resolveProducerOptions({ [name]: 1 })).facts?.['nearest'];
+  const nearest = (name: string): unknown => thrownBy(() => resolveProducerOptions({ [name]: 1 })).facts?.['nearest'];
   expect(nearest('lingerMS')).toBe('lingerMs');
   expect(nearest('bachSize')).toBe('batchSize');
   expect(nearest('linger.ms')).toBe('lingerMs');
   expect(nearest('maxInFlightRequestsPerConnection')).toBe('maxInFlight');
-  expect(refusal(() => resolveProducerOptions({ lingerMS: 1 } as never)).message).toBe(
+  expect(thrownBy(() => resolveProducerOptions({ lingerMS: 1 } as never)).message).toBe(
     'Unknown producer option lingerMS: did you mean lingerMs?',
   );
 });
@@ -80,9 +80,9 @@ test.each([
   const names = new Set(Object.values(table).map(({ kafka }: { readonly kafka?: string }) => kafka));
   const missing = KAFKA_OPTIONS[owner].split(/\s+/).filter((name) => !names.has(name));
   expect(missing).toContain('client.dns.lookup');
-  const camelCased = missing.map((name) => name.replace(/\.(\w)/g, (_, letter: string) => letter.toUpperCase()));
+  const camelCased = missing.map((name) => name.replace(/\.(\w)/g, (_, character: string) => character.toUpperCase()));
   for (const name of [...missing, ...camelCased]) {
-    const { message } = refusal(() => resolve({ [name]: 1 } as never));
+    const { message } = thrownBy(() => resolve({ [name]: 1 } as never));
     expect([name, message]).toEqual([name, expect.not.stringContaining('nearest')]);
   }
 });
@@ -101,7 +101,7 @@ test.each([
   [{ enableIdempotence: true, retries: 0 }, 'retries must be greater than 0 when enableIdempotence is set, not 0'],
   [{ compressionType: 'lz4', compressionLevel: 3 }, 'lz4 does not support a compression level'],
 ])('rejects the producer options %j', (options, message) => {
-  const error = refusal(() => resolveProducerOptions(options as never));
+  const error = thrownBy(() => resolveProducerOptions(options as never));
   expect(error.errorName).toBe('INVALID_CONFIG');
   expect(error.message).toContain(message);
 });
@@ -127,11 +127,11 @@ test('accepts bootstrap addresses as an array or a comma-separated string', () =
   expect(bootstrap(['a:1', '[::1]:2'])).toEqual(['a:1', '[::1]:2']);
   expect(bootstrap(undefined)).toEqual(['127.0.0.1:7600']);
   for (const illegal of ['', 'a', 'a:0', 'a:99999', ['a:1', 'b']]) {
-    expect(refusal(() => bootstrap(illegal)).errorName).toBe('INVALID_CONFIG');
+    expect(thrownBy(() => bootstrap(illegal)).errorName).toBe('INVALID_CONFIG');
   }
 });
 
 test('rejects connection options that are passed together with a connector', () => {
-  const error = refusal(() => resolveClientOptions({ connector: {} as never, interceptors: [{} as never] }));
+  const error = thrownBy(() => resolveClientOptions({ connector: {} as never, interceptors: [{} as never] }));
   expect(error.message).toContain('Pass them to the connector');
 });

@@ -15,7 +15,7 @@ import {
   oneOf,
   optional,
   resolveOptions,
-  such,
+  customType,
   text,
 } from './option-table.js';
 import type { OptionTable } from './option-table.js';
@@ -143,7 +143,7 @@ export const PRODUCER_OPTIONS: OptionTable<Resolved> = {
   transactionTimeoutMs: { kafka: 'transaction.timeout.ms', type: integer(1), default: 60_000 },
   partitioner: {
     kafka: 'partitioner.class',
-    type: optional(such('a partitioner', (value) => typeof value === 'function')),
+    type: optional(customType('a partitioner', (value) => typeof value === 'function')),
     default: undefined,
   },
   partitionerIgnoreKeys: { kafka: 'partitioner.ignore.keys', type: flag, default: false },

@@ -1,7 +1,7 @@
 /** Options of a queue and its workers. Times are in milliseconds. Names are Kafka's share group keys in camel case. */
 import { isShareReset } from '@barnabas/protocol';
 import type { ShareReset } from '@barnabas/protocol';
-import { flag, integer, oneOf, optional, resolveOptions, such, text } from './option-table.js';
+import { flag, integer, oneOf, optional, resolveOptions, customType, text } from './option-table.js';
 import type { OptionTable } from './option-table.js';
 
 export interface QueueOptions {
@@ -51,7 +51,7 @@ export const QUEUE_OPTIONS: OptionTable<Required<QueueOptions>> = {
   order: { type: oneOf('key', 'none'), default: 'key' },
   autoOffsetReset: {
     kafka: 'share.auto.offset.reset',
-    type: such<ShareReset>('one of earliest, latest, by_duration:PnDTnHnMnS', isShareReset),
+    type: customType<ShareReset>('one of earliest, latest, by_duration:PnDTnHnMnS', isShareReset),
     default: 'earliest',
   },
   allowAutoCreateTopics: { kafka: 'allow.auto.create.topics', type: flag, default: true },

@@ -43,7 +43,7 @@ test.each([
   ['neither a partition nor a key', [{ topic: 't', value: 'v' }], { expectedEndOffset: 0 }],
   ['a key condition on a keyless record', [{ topic: 't', partition: 0, value: 'v' }], { expectedLastOffset: 0 }],
   ['a fractional offset', [event], { expectedEndOffset: 0.5 }],
-])('rejects a conditional append with %s before sending', async (_what, records, condition) => {
+])('rejects a conditional append with %s before sending', async (_name, records, condition) => {
   const appending = harness.client.producer().append(records, condition);
   const error = await harness.run(appending.catch((thrown: BarnabasError) => thrown.errorName));
   expect(error).toBe('INVALID_REQUEST');

@@ -117,11 +117,11 @@ describe('retries', () => {
     await harness.run(sendBatches(producer, 1));
     harness.cluster.freezeMetadata();
     harness.cluster.moveLeader('t', 0, 2);
-    const begunMs = harness.environment.clock.monotonic();
+    const startedMs = harness.environment.clock.monotonic();
     const results = await harness.run(sendBatches(producer, 5, 1));
     expect(values()).toEqual(numbers(6));
     expect(results.map(({ offset }) => offset)).toEqual([1, 2, 3, 4, 5]);
-    expect(harness.environment.clock.monotonic() - begunMs).toBeLessThan(50);
+    expect(harness.environment.clock.monotonic() - startedMs).toBeLessThan(50);
     harness.cluster.thawMetadata();
   });
 
@@ -136,12 +136,12 @@ describe('retries', () => {
     });
     const sent = sendBatches(producer, 7, 1);
     await settle(30);
-    const begunMs = harness.environment.clock.monotonic();
+    const startedMs = harness.environment.clock.monotonic();
     harness.cluster.moveLeader('t', 0, 2);
     const results = await harness.run(sent);
     expect(values()).toEqual(numbers(8));
     expect(results.map(({ offset }) => offset)).toEqual([1, 2, 3, 4, 5, 6, 7]);
-    expect(harness.environment.clock.monotonic() - begunMs).toBeLessThan(1_000);
+    expect(harness.environment.clock.monotonic() - startedMs).toBeLessThan(1_000);
   });
 
   test('ignores a late response from an abandoned leader', async () => {
@@ -201,12 +201,12 @@ describe('retries', () => {
     const gate = deferred<void>();
     const then = { kind: 'entries', error: (): ErrorName => 'INVALID_TIMESTAMP' } as const;
     harness.cluster.intercept(times(1, onMethod('ProduceStream', { kind: 'hold', until: gate.promise, then })));
-    const refused = failureOf(producer.send({ topic: 't', value: 'refused' }));
+    const rejected = failureOf(producer.send({ topic: 't', value: 'refused' }));
     await settle(3);
     const sent = sendBatches(producer, 3, 1);
     await settle(10);
     gate.resolve();
-    expect((await harness.run(refused)).errorName).toBe('INVALID_TIMESTAMP');
+    expect((await harness.run(rejected)).errorName).toBe('INVALID_TIMESTAMP');
     await harness.run(sent);
     expect(values()).toEqual(numbers(4));
     await harness.run(sendBatches(producer, 2, 4));
@@ -448,10 +448,10 @@ describe('batches rejected because of individual records', () => {
     await harness.run(producer.send({ topic: 't', value: 'first' }));
     harness.cluster.intercept(({ method, message }) => {
       if (method !== 'ProduceStream') return undefined;
-      const hasDamaged = (message as v1.ProduceStreamRequest).request?.entries.some(
+      const hasCorruptBatch = (message as v1.ProduceStreamRequest).request?.entries.some(
         ({ payload }) => payload?.$case === 'batch' && payload.batch.includes('damaged'),
       );
-      return hasDamaged === true ? { kind: 'entries', error: () => 'CORRUPT_MESSAGE' } : undefined;
+      return hasCorruptBatch === true ? { kind: 'entries', error: () => 'CORRUPT_MESSAGE' } : undefined;
     });
     const text = (value: string): string => value.padEnd(90, '.');
     const sent = ['a', 'damaged', 'b'].map((value) =>
@@ -507,9 +507,9 @@ describe('delivery.timeout.ms', () => {
     const producer = start(short);
     await harness.run(sendBatches(producer, 1));
     harness.cluster.intercept(refuseEntries(1_000, 'NOT_ENOUGH_REPLICAS'));
-    const began = harness.environment.time.monotonic();
+    const startedMs = harness.environment.time.monotonic();
     const failure = await harness.run(failureOf(producer.send({ topic: 't', value: 'v' })));
-    const took = harness.environment.time.monotonic() - began;
+    const took = harness.environment.time.monotonic() - startedMs;
     expect(failure.errorName).toBe('REQUEST_TIMED_OUT');
     expect(took).toBeGreaterThanOrEqual(3_000);
     expect(took).toBeLessThan(3_100);

@@ -16,7 +16,7 @@ const BROKERS = 3;
 const RECORDS = 60;
 const RUNS = 40;
 
-const REFUSALS: readonly ErrorName[] = [
+const INJECTED_ERRORS: readonly ErrorName[] = [
   'NOT_LEADER_OR_FOLLOWER',
   'NOT_ENOUGH_REPLICAS',
   'NOT_ENOUGH_REPLICAS_AFTER_APPEND',
@@ -46,7 +46,7 @@ function fault(random: SeededRandom, until: () => Promise<void>): Interception |
       return { kind: 'hold-answer', until: until() };
     case 5:
     case 6: {
-      const name = REFUSALS[random.below(REFUSALS.length)];
+      const name = INJECTED_ERRORS[random.below(INJECTED_ERRORS.length)];
       return { kind: 'entries', error: () => (random.below(2) === 0 ? name : undefined) };
     }
     default:
@@ -97,8 +97,8 @@ function isAcknowledged(entry: Sent): entry is Sent & { outcome: RecordMetadata 
 function check({ harness, sent }: { harness: Harness; sent: readonly Sent[] }, mayRepeat: boolean): void {
   for (let partition = 0; partition < PARTITIONS; partition++) {
     const stored = harness.cluster.records('t', partition).map(({ value }) => Buffer.from(value ?? '').toString());
-    const mine = sent.filter((entry) => entry.partition === partition);
-    for (const entry of mine.filter(isAcknowledged)) {
+    const ofPartition = sent.filter((entry) => entry.partition === partition);
+    for (const entry of ofPartition.filter(isAcknowledged)) {
       expect(stored[entry.outcome.offset]).toBe(entry.value);
     }
     if (!mayRepeat) expect(new Set(stored).size).toBe(stored.length);

@@ -5,11 +5,11 @@ import type { ProducerId, ProducerIds } from './producer-ids.js';
 /** Producer ids that the test provides. */
 class Ids {
   current: ProducerId | undefined;
-  asked = 0;
+  requestCount = 0;
 
   get(stale?: number): ProducerId | undefined {
     if (this.current !== undefined && this.current.producerId !== stale) return this.current;
-    this.asked++;
+    this.requestCount++;
     return undefined;
   }
 }
@@ -48,7 +48,7 @@ test('assigns no sequence numbers before it has a producer id', () => {
   const { ids, sequences } = make();
   ids.current = undefined;
   expect(sequences.isBlocked).toBe(true);
-  expect(ids.asked).toBe(1);
+  expect(ids.requestCount).toBe(1);
   ids.current = { producerId: 8, producerEpoch: 0 };
   sequences.idReady([]);
   expect(sequences.isBlocked).toBe(false);
@@ -94,10 +94,10 @@ test('a sequence restart waits until no batch is in flight, and then renumbers t
 test.each<[string, number, 'next-epoch' | 'new-id']>([
   ['its epoch is fenced', 0, 'new-id'],
   ['its epoch reaches the maximum', 32_767, 'next-epoch'],
-])('requests a new producer id after %s', (_, epoch, how) => {
+])('requests a new producer id after %s', (_, epoch, restartMode) => {
   const { ids, sequences } = make(epoch);
   sequences.assign(1);
-  sequences.restart(how);
+  sequences.restart(restartMode);
   const batch = new Batch(1);
   sequences.drained([batch]);
   expect(sequences.isBlocked).toBe(true);

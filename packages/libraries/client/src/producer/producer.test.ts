@@ -151,8 +151,8 @@ describe('sending', () => {
     await harness.run(producer.send({ topic: 't', value: 'known' }));
     const own = await failureOf(producer.send({ topic: 't', value: Buffer.alloc(30_000) }));
     expect(own.message).toMatch(/record of 300\d\d bytes .*the producer's max.request.size \(20000 bytes\)/);
-    const ofTopic = await harness.run(failureOf(producer.send({ topic: 't', value: Buffer.alloc(15_000) })));
-    expect(ofTopic.message).toMatch(/batch of 150\d\d bytes .*the topic's max.message.bytes \(10000 bytes\)/);
+    const topicLimitError = await harness.run(failureOf(producer.send({ topic: 't', value: Buffer.alloc(15_000) })));
+    expect(topicLimitError.message).toMatch(/batch of 150\d\d bytes .*the topic's max.message.bytes \(10000 bytes\)/);
   });
 
   test.each(['gzip', 'snappy', 'lz4', 'zstd'] as const)(
@@ -374,8 +374,8 @@ describe('backpressure', () => {
     const stop = harness.cluster.intercept(onMethod('ProduceStream', { kind: 'hold', until: gate.promise }));
     const kept = producer.send({ topic: 't', value: 'kept' });
     await settle();
-    const refused = failureOf(producer.send({ topic: 't', value: Buffer.alloc(990) }));
-    const failure = await harness.run(refused);
+    const rejected = failureOf(producer.send({ topic: 't', value: Buffer.alloc(990) }));
+    const failure = await harness.run(rejected);
     expect(failure.errorName).toBe('REQUEST_TIMED_OUT');
     expect(failure.message).toContain('buffer.memory');
     stop();
@@ -448,10 +448,10 @@ describe('flush and close', () => {
     await harness.run(producer.send({ topic: 't', value: 'before' }));
     const failures = Promise.all(['a', 'b'].map((value) => failureOf(producer.send({ topic: 't', value }))));
     harness.cluster.hideTopic('t');
-    const began = harness.environment.time.monotonic();
+    const startedMs = harness.environment.time.monotonic();
     const names = (await harness.run(failures)).map(({ errorName }) => errorName);
     expect(names).toEqual(['TOPIC_AUTHORIZATION_FAILED', 'TOPIC_AUTHORIZATION_FAILED']);
-    expect(harness.environment.time.monotonic() - began).toBeLessThan(5_000);
+    expect(harness.environment.time.monotonic() - startedMs).toBeLessThan(5_000);
     harness.cluster.showTopic('t');
     await harness.run(producer.send({ topic: 't', value: 'after' }));
     expect(values()).toEqual(['before', 'after']);

@@ -6,12 +6,12 @@ import { ClusterTime } from './cluster-time.js';
 const HOUR = 3_600_000;
 
 /** A node with a correct clock, and a client whose clock is an hour slow. */
-function clientOf(tellsTime: boolean) {
+function clientOf(reportsTime: boolean) {
   const environment = testEnvironment();
   const { clock } = environment;
   const right = (): number => clock.now() + HOUR;
   const getMetadata = () =>
-    Promise.resolve(v1.GetMetadataResponse.create({ clusterId: 'c', timeMs: tellsTime ? right() : undefined }));
+    Promise.resolve(v1.GetMetadataResponse.create({ clusterId: 'c', timeMs: reportsTime ? right() : undefined }));
   const channel = { client: () => ({ getMetadata }) } as unknown as Channel;
   const callAnyNode = <T>(run: (channel: Channel, options: object) => Promise<T>): Promise<T> => run(channel, {});
   return { environment, right, time: new ClusterTime({ environment, callAnyNode }) };

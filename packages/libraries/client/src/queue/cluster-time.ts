@@ -20,7 +20,7 @@ export class ClusterTime {
   /** Waits only during the first fetch. Concurrent senders wait too, which preserves their order. */
   async ready(isNeeded: boolean): Promise<void> {
     const isOld = this.router.environment.clock.monotonic() - this.#requestedAtMs > REFRESH_INTERVAL_MS;
-    if (isNeeded && isOld) this.#pendingRequest ??= this.#ask().finally(() => (this.#pendingRequest = undefined));
+    if (isNeeded && isOld) this.#pendingRequest ??= this.#fetchTime().finally(() => (this.#pendingRequest = undefined));
     if (this.#clockOffsetMs === undefined) await this.#pendingRequest;
   }
 
@@ -30,7 +30,7 @@ export class ClusterTime {
     return this.#clockOffsetMs === undefined ? clock.now() : Math.round(clock.monotonic() + this.#clockOffsetMs);
   }
 
-  async #ask(): Promise<void> {
+  async #fetchTime(): Promise<void> {
     const { clock } = this.router.environment;
     const startedMs = clock.monotonic();
     this.#requestedAtMs = startedMs;

@@ -53,9 +53,9 @@ export class QueueConsumer implements AsyncIterable<QueueRecord> {
       },
       onDone: ({ topic, partition, offset }) => {
         if (!this.#mayHaveDuplicates) return;
-        const isMatch = (one: QueueRecord): boolean =>
-          one.offset === offset && one.partition === partition && one.topic === topic;
-        if (this.#records.some(isMatch)) this.#records = this.#records.filter((one) => !isMatch(one));
+        const isMatch = (record: QueueRecord): boolean =>
+          record.offset === offset && record.partition === partition && record.topic === topic;
+        if (this.#records.some(isMatch)) this.#records = this.#records.filter((record) => !isMatch(record));
       },
       onBroken: () => {
         this.#mayHaveDuplicates = true;

@@ -111,7 +111,7 @@ export class Queue {
   async request(message: QueueMessage, { timeoutMs = REQUEST_MS }: QueueRequestOptions = {}): Promise<ConsumerRecord> {
     this.#checkOpen();
     this.#replies ??= new Replies(this.router, `${this.name}.replies`);
-    const { topic, correlationId, answer } = await this.#replies.expect(timeoutMs);
+    const { topic, correlationId, reply } = await this.#replies.expect(timeoutMs);
     await this.#time.ready(true);
     const record = toProducerRecord(this.name, { expiresInMs: timeoutMs, ...message }, this.#time.now());
     const headers = [
@@ -120,7 +120,7 @@ export class Queue {
       { key: QUEUE_HEADERS.correlationId, value: correlationId },
     ];
     await this.#sender().send({ ...record, headers });
-    return answer;
+    return reply;
   }
 
   /** Waits for running handlers and pending sends, for at most `timeoutMs` if given, and closes the queue. */
@@ -130,7 +130,7 @@ export class Queue {
   }
 
   async #close(timeoutMs: number | undefined): Promise<void> {
-    await Promise.all([...this.#open].map((one) => one.close(timeoutMs)));
+    await Promise.all([...this.#open].map((item) => item.close(timeoutMs)));
     await this.#replies?.close();
     await this.#producer?.close(timeoutMs);
     this.onClosed();

@@ -58,18 +58,18 @@ export async function redrive(groupId: string, { router, admin, timeoutMs }: Red
   });
   let sent = 0;
   const endOf = new Map(ends.map(({ partition, offset }) => [partition, offset]));
-  const republish = async (letter: QueueRecord): Promise<void> => {
+  const republish = async (deadLetter: QueueRecord): Promise<void> => {
     // The record was dead-lettered after this call began, possibly for a second time. Leave it for the next call.
-    if (letter.offset >= (endOf.get(letter.partition) ?? 0)) return consumer.acknowledge(letter, 'RELEASE');
+    if (deadLetter.offset >= (endOf.get(deadLetter.partition) ?? 0)) return consumer.acknowledge(deadLetter, 'RELEASE');
     // A letter that only refers to an oversized record has nothing to resend.
     if (
-      headerOf(letter, `${DEAD_LETTER}group`) === groupId &&
-      headerOf(letter, `${DEAD_LETTER}omitted`) === undefined
+      headerOf(deadLetter, `${DEAD_LETTER}group`) === groupId &&
+      headerOf(deadLetter, `${DEAD_LETTER}omitted`) === undefined
     ) {
-      await producer.send(toOriginal(letter, groupId));
+      await producer.send(toOriginal(deadLetter, groupId));
       sent += 1;
     }
-    await consumer.acknowledge(letter, 'ACCEPT');
+    await consumer.acknowledge(deadLetter, 'ACCEPT');
   };
   const isDone = async (): Promise<boolean> => {
     const [progress] = await admin.describe([own]).catch(() => []);
@@ -78,9 +78,9 @@ export async function redrive(groupId: string, { router, admin, timeoutMs }: Red
   };
   try {
     const working = (async () => {
-      for await (const letter of consumer) {
+      for await (const deadLetter of consumer) {
         // A record that fails is redelivered.
-        republish(letter).catch(() => consumer.acknowledge(letter, 'RELEASE').catch(() => undefined));
+        republish(deadLetter).catch(() => consumer.acknowledge(deadLetter, 'RELEASE').catch(() => undefined));
       }
     })();
     const failed = working.then(() => true);
@@ -92,16 +92,16 @@ export async function redrive(groupId: string, { router, admin, timeoutMs }: Red
   }
 }
 
-function toOriginal(letter: QueueRecord, groupId: string) {
-  const { key, value } = letter;
-  const headers = letter.headers.filter(
+function toOriginal(deadLetter: QueueRecord, groupId: string) {
+  const { key, value } = deadLetter;
+  const headers = deadLetter.headers.filter(
     (header) => !header.key.startsWith(DEAD_LETTER) && !CONSUMED_HEADERS.has(header.key),
   );
   return {
-    topic: headerOf(letter, `${DEAD_LETTER}topic`) ?? '',
+    topic: headerOf(deadLetter, `${DEAD_LETTER}topic`) ?? '',
     key,
     value,
-    partition: Number(headerOf(letter, `${DEAD_LETTER}partition`)),
+    partition: Number(headerOf(deadLetter, `${DEAD_LETTER}partition`)),
     headers: [...headers, { key: QUEUE_HEADERS.groupId, value: groupId }],
   };
 }

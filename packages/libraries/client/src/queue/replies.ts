@@ -8,14 +8,14 @@ import type { ConsumerRecord } from '../records.js';
 import { QUEUE_HEADERS, headerOf } from './queue-records.js';
 
 interface Waiting {
-  readonly answer: Deferred<ConsumerRecord>;
+  readonly reply: Deferred<ConsumerRecord>;
   readonly timer: Timer;
 }
 
 export interface ExpectedReply {
   readonly topic: string;
   readonly correlationId: string;
-  readonly answer: Promise<ConsumerRecord>;
+  readonly reply: Promise<ConsumerRecord>;
 }
 
 export class Replies {
@@ -41,14 +41,14 @@ export class Replies {
       throw error;
     }
     const correlationId = Array.from({ length: 4 }, () => random.below(2 ** 32).toString(36)).join('-');
-    const answer = deferred<ConsumerRecord>();
+    const response = deferred<ConsumerRecord>();
     const timer = timers.after(timeoutMs, () => {
       this.#waiting.delete(correlationId);
-      answer.reject(new BarnabasError('REQUEST_TIMED_OUT', `No reply was received within ${timeoutMs} ms`));
+      response.reject(new BarnabasError('REQUEST_TIMED_OUT', `No reply was received within ${timeoutMs} ms`));
     });
-    answer.promise.catch(() => undefined);
-    this.#waiting.set(correlationId, { answer, timer });
-    return { topic: this.topic, correlationId, answer: answer.promise };
+    response.promise.catch(() => undefined);
+    this.#waiting.set(correlationId, { reply: response, timer });
+    return { topic: this.topic, correlationId, reply: response.promise };
   }
 
   async close(): Promise<void> {
@@ -61,7 +61,9 @@ export class Replies {
     const { partitions } = await this.router.view.ensureTopic(topic, { timeoutMs, allowAutoTopicCreation: true });
     const all = partitions.map(({ partition }) => ({ topic, partition }));
     const ends = await this.#consumer.endOffsets(all);
-    await this.#consumer.assign(all.map((one, index) => ({ ...one, position: { offset: ends[index]?.offset ?? 0 } })));
+    await this.#consumer.assign(
+      all.map((item, index) => ({ ...item, position: { offset: ends[index]?.offset ?? 0 } })),
+    );
     void this.#read();
   }
 
@@ -73,7 +75,7 @@ export class Replies {
         if (waiting === undefined) continue;
         this.#waiting.delete(correlationId);
         waiting.timer.cancel();
-        waiting.answer.resolve(record);
+        waiting.reply.resolve(record);
       }
     } catch (error) {
       this.#fail(toBarnabasError(error));
@@ -82,9 +84,9 @@ export class Replies {
   }
 
   #fail(error: BarnabasError): void {
-    for (const { answer, timer } of this.#waiting.values()) {
+    for (const { reply, timer } of this.#waiting.values()) {
       timer.cancel();
-      answer.reject(error);
+      reply.reject(error);
     }
     this.#waiting.clear();
   }

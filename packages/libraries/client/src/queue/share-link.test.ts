@@ -9,19 +9,19 @@ let harness: Harness;
 /** The requests that the consumer has sent. */
 let requests: v1.ShareConsumeRequest['request'][];
 let stream: Partial<Stream>;
-let answer: (response: v1.ShareConsumeResponse['response']) => void;
+let respond: (response: v1.ShareConsumeResponse['response']) => void;
 
 /** A consumer's stream to a share group that accepts it. */
 function shareConsume(): Stream {
   const started = { memberId: 'm', recordLockDurationMs: 30_000 };
   stream = {
     handle: (listener: StreamListener<v1.ShareConsumeResponse>) => {
-      answer = (response) => listener.onMessage({ response });
+      respond = (response) => listener.onMessage({ response });
       stream.end = () => listener.onClose(undefined);
     },
     write: ({ request }) => {
       requests.push(request);
-      if (request?.$case === 'start') queueMicrotask(() => answer({ $case: 'started', started }));
+      if (request?.$case === 'start') queueMicrotask(() => respond({ $case: 'started', started }));
       return true;
     },
     cancel: () => {},
@@ -53,18 +53,19 @@ test('batches acknowledgements, and sends them immediately once no records are o
     record: v1.ConsumedRecord.create({ topic: 'jobs', offset }),
     deliveryCount: 1,
   }));
-  answer({ $case: 'records', records: { records } });
+  respond({ $case: 'records', records: { records } });
   const accept = (offset: number) => void consumer.acknowledge({ topic: 'jobs', partition: 0, offset }).catch(() => {});
-  const told = () => requests.flatMap((one) => (one?.$case === 'acknowledge' ? [one.acknowledge.offsets] : []));
+  const acknowledged = () =>
+    requests.flatMap((request) => (request?.$case === 'acknowledge' ? [request.acknowledge.offsets] : []));
   accept(0);
   accept(2);
-  expect(told()).toEqual([]);
+  expect(acknowledged()).toEqual([]);
   accept(1);
-  expect(told()).toEqual([[0, 2, 1]]);
-  answer({ $case: 'records', records: { records: records.slice(0, 2) } });
+  expect(acknowledged()).toEqual([[0, 2, 1]]);
+  respond({ $case: 'records', records: { records: records.slice(0, 2) } });
   accept(1);
-  await harness.until(() => told().length === 2);
-  expect(told()[1]).toEqual([1]);
+  await harness.until(() => acknowledged().length === 2);
+  expect(acknowledged()[1]).toEqual([1]);
 });
 
 test('when two deliveries of one record are acknowledged together, only one acknowledgement succeeds', async () => {
@@ -78,16 +79,17 @@ test('when two deliveries of one record are acknowledged together, only one ackn
     { record: other, deliveryCount: 1 },
     { record, deliveryCount: 2 },
   ]) {
-    answer({ $case: 'records', records: { records: [shared] } });
+    respond({ $case: 'records', records: { records: [shared] } });
   }
   const accepts = [1, 2].map(() => consumer.acknowledge({ topic: 'jobs', partition: 0, offset: 7 }));
-  const told = () => requests.flatMap((one) => (one?.$case === 'acknowledge' ? [one.acknowledge] : []));
-  await harness.until(() => told().length === 2);
-  expect(told().map(({ offsets }) => offsets)).toEqual([[7], [7]]);
+  const acknowledged = () =>
+    requests.flatMap((request) => (request?.$case === 'acknowledge' ? [request.acknowledge] : []));
+  await harness.until(() => acknowledged().length === 2);
+  expect(acknowledged().map(({ offsets }) => offsets)).toEqual([[7], [7]]);
   const error = errorToProto(new BarnabasError('INVALID_RECORD_STATE', 'it is done with'));
-  const [first, second] = told().map(({ correlationId }) => correlationId);
-  answer({ $case: 'acknowledged', acknowledged: { correlationId: first ?? 0, refusedOffsets: [], error: undefined } });
-  answer({ $case: 'acknowledged', acknowledged: { correlationId: second ?? 0, refusedOffsets: [7], error } });
+  const [first, second] = acknowledged().map(({ correlationId }) => correlationId);
+  respond({ $case: 'acknowledged', acknowledged: { correlationId: first ?? 0, refusedOffsets: [], error: undefined } });
+  respond({ $case: 'acknowledged', acknowledged: { correlationId: second ?? 0, refusedOffsets: [7], error } });
   await expect(accepts[0]).resolves.toBeUndefined();
   await expect(accepts[1]).rejects.toMatchObject({ errorName: 'INVALID_RECORD_STATE' });
 });
@@ -99,7 +101,7 @@ test("drains the stream before a proxy's size limit, and replaces it once its re
     record: v1.ConsumedRecord.create({ topic: 'jobs', offset }),
     deliveryCount: 1,
   }));
-  answer({ $case: 'records', records: { records } });
+  respond({ $case: 'records', records: { records } });
   Object.assign(stream, { remainingBytes: 300_000 });
   const acknowledge = async (offset: number, type: 'ACCEPT' | 'RENEW'): Promise<void> => {
     consumer.acknowledge({ topic: 'jobs', partition: 0, offset }, type).catch(() => {});
@@ -107,7 +109,7 @@ test("drains the stream before a proxy's size limit, and replaces it once its re
   };
   await acknowledge(0, 'ACCEPT');
   await acknowledge(1, 'RENEW');
-  expect(requests.map((one) => one?.$case)).toEqual(['start', 'acknowledge', 'drain', 'acknowledge']);
+  expect(requests.map((request) => request?.$case)).toEqual(['start', 'acknowledge', 'drain', 'acknowledge']);
   await acknowledge(1, 'ACCEPT');
   expect(requests.slice(4, 6)).toMatchObject([{ $case: 'acknowledge' }, { start: { replacesMemberId: 'm' } }]);
 });

@@ -148,7 +148,7 @@ export class ShareLink {
         const error = await ended.promise;
         if (error !== undefined && !error.retriable) throw error;
         if (error === undefined && this.#drainTimer !== undefined) {
-          this.#broken();
+          this.#onStreamBroken();
           continue;
         }
       } catch (thrown) {
@@ -161,7 +161,7 @@ export class ShareLink {
           return;
         }
       }
-      this.#broken();
+      this.#onStreamBroken();
       await Promise.race([
         sleep(environment.timers, backoffMs(policy, failures + 1, environment.random)),
         this.#closed.promise,
@@ -220,7 +220,7 @@ export class ShareLink {
     return started.promise;
   }
 
-  #broken(): void {
+  #onStreamBroken(): void {
     this.#stream = undefined;
     this.#held = 0;
     this.#drainTimer?.cancel();

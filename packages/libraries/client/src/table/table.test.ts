@@ -28,14 +28,14 @@ test('a table loads existing rows, and reflects later writes and deletions', asy
 
 test('opening a table on a missing topic fails within seconds, unless a timeout is given', async () => {
   const { client, environment } = harness;
-  const patient = client.table('later', { timeoutMs: 20_000 });
-  const began = environment.time.monotonic();
+  const opening = client.table('later', { timeoutMs: 20_000 });
+  const startedMs = environment.time.monotonic();
   const missing = { errorName: 'UNKNOWN_TOPIC_OR_PARTITION', message: expect.stringContaining('later') as string };
   await expect(harness.run(client.table('later'))).rejects.toMatchObject(missing);
   await expect(harness.run(client.history('later', 'key').next())).rejects.toMatchObject(missing);
-  expect(environment.time.monotonic() - began).toBeLessThanOrEqual(10_000);
+  expect(environment.time.monotonic() - startedMs).toBeLessThanOrEqual(10_000);
   harness.cluster.createTopic('later', 1);
-  expect((await harness.run(patient)).size).toBe(0);
+  expect((await harness.run(opening)).size).toBe(0);
 });
 
 test('two tables on one topic converge and report changes', async () => {

@@ -140,7 +140,9 @@ export class FakeCluster {
   addPartitions(name: string, totalCount: number): void {
     const topic = this.#topic(name);
     for (let index = topic.partitions.length; index < totalCount; index++)
-      topic.partitions.push(this.#place({ topic: name, topicId: topic.id, partition: index }, [this.#brokerAt(index)]));
+      topic.partitions.push(
+        this.#createPartition({ topic: name, topicId: topic.id, partition: index }, [this.#brokerAt(index)]),
+      );
     this.#changed();
   }
 
@@ -242,8 +244,8 @@ export class FakeCluster {
   #services(node: FakeNode): ServiceRegistration[] {
     return [
       fakeLogService(node, {
-        find: (asked, topic, partition) => this.#find(asked, topic, partition),
-        findReadable: (asked, topic, partition, rack) => this.#findReadable(asked, topic, partition, rack),
+        find: (requested, topic, partition) => this.#find(requested, topic, partition),
+        findReadable: (requested, topic, partition, rack) => this.#findReadable(requested, topic, partition, rack),
         onLeadership: (listener) => this.#leadershipChanged.add(listener),
         nextProducerId: () => this.#producerIds++,
       }),
@@ -277,12 +279,12 @@ export class FakeCluster {
     const node = this.#node(nodeId);
     node.disconnect();
     this.network.unregister(node.address);
-    const refuse = {
+    const reject = {
       admit: () => {
         throw lost();
       },
     };
-    this.network.register(node.address, this.#services(node), isReachable ? {} : { interceptors: [refuse] });
+    this.network.register(node.address, this.#services(node), isReachable ? {} : { interceptors: [reject] });
   }
 
   #node(id: number): FakeNode {
@@ -332,7 +334,7 @@ export class FakeCluster {
     if (validateOnly) return '';
     const id = `topic-id-${this.#topicIds++}`;
     const partitions = replicaSets.map((replicas, index) =>
-      this.#place({ topic: name, topicId: id, partition: index }, replicas),
+      this.#createPartition({ topic: name, topicId: id, partition: index }, replicas),
     );
     this.#topics.set(name, { id, partitions, configs: new Map() });
     this.#changed();
@@ -373,12 +375,12 @@ export class FakeCluster {
     this.#createTopic(name, this.#placement(this.#options.defaultPartitions ?? 1, 1), false);
   }
 
-  #place({ topic, topicId, partition }: FakeTopicPartition, replicas: readonly number[]): FakePartition {
+  #createPartition({ topic, topicId, partition }: FakeTopicPartition, replicas: readonly number[]): FakePartition {
     const leader = present(replicas[0], 'a leader');
     const maxMessageBytes = this.#options.maxMessageBytes ?? 1_048_576;
-    const placed = new FakePartition(topic, partition, leader, { topicId, maxMessageBytes });
-    this.replicas.set(placed, replicas);
-    return placed;
+    const created = new FakePartition(topic, partition, leader, { topicId, maxMessageBytes });
+    this.replicas.set(created, replicas);
+    return created;
   }
 
   /** Places replicas round-robin, starting one broker further for each partition. */
@@ -441,9 +443,9 @@ function toTopic(name: string, { id, partitions }: FakeTopic, sets: FakeReplicaS
     name,
     topicId: id,
     internal: name.startsWith('__'),
-    partitions: partitions.map((one) => {
-      const { partition, leader, leaderEpoch } = one;
-      const { replicas, isr, eligibleLeaderReplicas } = sets.of(one);
+    partitions: partitions.map((fakePartition) => {
+      const { partition, leader, leaderEpoch } = fakePartition;
+      const { replicas, isr, eligibleLeaderReplicas } = sets.of(fakePartition);
       return {
         partition,
         leader,
@@ -451,8 +453,8 @@ function toTopic(name: string, { id, partitions }: FakeTopic, sets: FakeReplicaS
         replicas: [...replicas],
         isr: [...isr],
         eligibleLeaderReplicas: [...eligibleLeaderReplicas],
-        addingReplicas: [...sets.addingReplicas(one)],
-        removingReplicas: [...sets.removingReplicas(one)],
+        addingReplicas: [...sets.addingReplicas(fakePartition)],
+        removingReplicas: [...sets.removingReplicas(fakePartition)],
         partitionEpoch: 0,
         lostReplicas: [],
       };

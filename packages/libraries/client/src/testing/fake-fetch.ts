@@ -101,9 +101,9 @@ class FakeFetchSession {
       if (Math.max(leaderEpoch, lastFetchedEpoch) > partition.leaderEpoch) {
         throw new BarnabasError('UNKNOWN_LEADER_EPOCH', 'that epoch has not begun here');
       }
-      const parting = partingOf(partition, subscribe);
-      if (parting !== undefined) {
-        this.#write(id, { ended: true, error: errorToProto(outOfRange(offset)), diverging: parting });
+      const divergence = findDivergence(partition, subscribe);
+      if (divergence !== undefined) {
+        this.#write(id, { ended: true, error: errorToProto(outOfRange(offset)), diverging: divergence });
         return;
       }
       if (offset < partition.logStartOffset || offset > partition.logEndOffset) throw outOfRange(offset);
@@ -186,7 +186,7 @@ function stateOf({ logEndOffset, logStartOffset, leaderEpoch }: FakePartition) {
 }
 
 /** Detects log divergence by the same rules as a real leader. */
-function partingOf(partition: FakePartition, { offset, lastFetchedEpoch = -1 }: v1.FetchSubscribe) {
+function findDivergence(partition: FakePartition, { offset, lastFetchedEpoch = -1 }: v1.FetchSubscribe) {
   if (lastFetchedEpoch < 0 || offset <= partition.logStartOffset) return undefined;
   const found = partition.endOffsetForEpoch(lastFetchedEpoch);
   if (found?.leaderEpoch === lastFetchedEpoch && found.endOffset >= offset) return undefined;

@@ -58,7 +58,7 @@ export class FakeGroups {
   /** The committed offset; undefined if there is none. */
   committed(groupId: string, topic: string, partition = 0): number | undefined {
     const commits = [...this.group(groupId).commits.values()];
-    return commits.find((one) => one.topic === topic && one.partition === partition)?.offset;
+    return commits.find((commit) => commit.topic === topic && commit.partition === partition)?.offset;
   }
 
   /** Deletes the committed offsets of a deleted topic. */
@@ -187,12 +187,12 @@ export class FakeGroups {
     request: v1.ConsumerGroupHeartbeatRequest,
     signal: AbortSignal,
   ): Promise<v1.ConsumerGroupHeartbeatResponse> {
-    const answer = this.#answer(node, request);
+    const response = this.#respond(node, request);
     this.nudge();
-    const isNews = answer.error !== undefined || answer.assignment !== undefined;
+    const hasUpdate = response.error !== undefined || response.assignment !== undefined;
     const { timers } = this.#ports;
-    if (isNews || answer.memberEpoch !== request.memberEpoch || request.maxWaitMs <= 0 || timers === undefined) {
-      return answer;
+    if (hasUpdate || response.memberEpoch !== request.memberEpoch || request.maxWaitMs <= 0 || timers === undefined) {
+      return response;
     }
     return new Promise((resolve, reject) => {
       const end = (run: () => void): void => {
@@ -204,7 +204,7 @@ export class FakeGroups {
       const held: Held = {
         groupId: request.groupId,
         request,
-        answer: () => end(() => resolve(this.#answer(node, request))),
+        answer: () => end(() => resolve(this.#respond(node, request))),
       };
       const timer = timers.after(request.maxWaitMs, () => held.answer());
       const forget = node.addStream({ cancel: () => end(() => reject(lost())) });
@@ -213,7 +213,7 @@ export class FakeGroups {
     });
   }
 
-  #answer(node: FakeNode, request: v1.ConsumerGroupHeartbeatRequest): v1.ConsumerGroupHeartbeatResponse {
+  #respond(node: FakeNode, request: v1.ConsumerGroupHeartbeatRequest): v1.ConsumerGroupHeartbeatResponse {
     try {
       return this.#at(node, request.groupId).heartbeat(request);
     } catch (error) {

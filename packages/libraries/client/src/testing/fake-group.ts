@@ -103,15 +103,15 @@ export class FakeGroup {
       epoch: member.epoch,
       assignment: [...assigned.values(), ...pending.values()].map(named),
       target: this.#topics()
-        .filter((one) => this.#target.get(keyOf(one)) === id)
+        .filter((partition) => this.#target.get(keyOf(partition)) === id)
         .map(named),
     }));
   }
 
   /** Deletes offsets. Rejects partitions of topics that members subscribe to. */
   deleteOffsets(partitions: readonly v1.GroupPartition[]): (BarnabasError | undefined)[] {
-    return partitions.map((asked) => {
-      const found = this.#find(asked);
+    return partitions.map((requested) => {
+      const found = this.#find(requested);
       if (found === undefined) return new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', 'there is no such partition');
       if ([...this.members.values()].some((member) => subscribes(member, found.topic))) {
         return new BarnabasError('GROUP_SUBSCRIBED_TO_TOPIC', `members subscribe to ${found.topic}`);
@@ -181,8 +181,8 @@ export class FakeGroup {
       if (member.epoch !== request.memberEpoch) throw new BarnabasError('STALE_MEMBER_EPOCH', 'an old epoch');
     }
     if (request.partitions.length === 0) return [...this.commits.values()];
-    return request.partitions.map((asked) => {
-      const found = this.#find(asked) ?? asked;
+    return request.partitions.map((requested) => {
+      const found = this.#find(requested) ?? requested;
       return this.commits.get(keyOf(found)) ?? { ...found, offset: -1, leaderEpoch: -1, metadata: '', rewinds: 0 };
     });
   }
@@ -206,7 +206,7 @@ export class FakeGroup {
       known.isAway = false;
       return known;
     }
-    const holder = [...this.members.values()].find((one) => instanceId !== '' && one.instanceId === instanceId);
+    const holder = [...this.members.values()].find((member) => instanceId !== '' && member.instanceId === instanceId);
     if (holder !== undefined && !holder.isAway) {
       throw new BarnabasError('UNRELEASED_INSTANCE_ID', `member ${holder.id} has the instance id`);
     }
@@ -247,7 +247,7 @@ export class FakeGroup {
     readonly instanceId?: string | undefined;
   }) {
     const { memberId, incarnation, instanceId = '' } = request;
-    const holder = [...this.members.values()].find((one) => instanceId !== '' && one.instanceId === instanceId);
+    const holder = [...this.members.values()].find((member) => instanceId !== '' && member.instanceId === instanceId);
     if (holder !== undefined && holder.id !== memberId) {
       throw new BarnabasError('FENCED_INSTANCE_ID', `member ${holder.id} has taken over`);
     }
@@ -259,7 +259,7 @@ export class FakeGroup {
 
   #checkEpoch(member: FakeGroupMember, { memberEpoch, owned }: v1.ConsumerGroupHeartbeatRequest): void {
     if (memberEpoch === member.epoch) return;
-    const ownsNoMore = owned?.partitions.every((one) => member.assigned.has(keyOf(one))) === true;
+    const ownsNoMore = owned?.partitions.every((partition) => member.assigned.has(keyOf(partition))) === true;
     if (memberEpoch === member.previousEpoch && memberEpoch < member.epoch && ownsNoMore) return;
     throw new BarnabasError('FENCED_MEMBER_EPOCH', `member ${member.id} is at epoch ${member.epoch}`);
   }
@@ -321,7 +321,9 @@ export class FakeGroup {
       member.version++;
       return;
     }
-    const owned = new Set([...this.members.values()].flatMap((one) => [...one.assigned.keys(), ...one.pending.keys()]));
+    const owned = new Set(
+      [...this.members.values()].flatMap((member) => [...member.assigned.keys(), ...member.pending.keys()]),
+    );
     for (const partition of this.#topics()) {
       const key = keyOf(partition);
       if (this.#target.get(key) !== member.id || owned.has(key)) continue;
@@ -377,41 +379,42 @@ export class FakeGroup {
     const counts = new Map(members.map(({ id }) => [id, 0]));
     const target = new Map<string, string>();
     const all = this.#topics().filter(({ topic }) => members.some((member) => subscribes(member, topic)));
-    const give = (key: string, id: string): void => {
+    const assign = (key: string, id: string): void => {
       target.set(key, id);
       counts.set(id, (counts.get(id) ?? 0) + 1);
     };
     const quota = Math.ceil(all.length / Math.max(1, this.members.size));
     const floor = Math.floor(all.length / Math.max(1, this.members.size));
-    let roomy = all.length - floor * this.members.size;
+    let membersWithExtra = all.length - floor * this.members.size;
     for (const partition of all) {
       const key = keyOf(partition);
       const owner = this.members.get(before.get(key) ?? '');
       const count = counts.get(owner?.id ?? '') ?? 0;
       if (owner === undefined || !subscribes(owner, partition.topic) || count >= quota) continue;
-      if (count >= floor && roomy-- <= 0) continue;
-      give(key, owner.id);
+      if (count >= floor && membersWithExtra-- <= 0) continue;
+      assign(key, owner.id);
     }
     for (const partition of all) {
       const key = keyOf(partition);
       if (target.has(key)) continue;
       const able = [...this.members.values()].filter((member) => subscribes(member, partition.topic));
       able.sort((one, other) => (counts.get(one.id) ?? 0) - (counts.get(other.id) ?? 0));
-      if (able[0] !== undefined) give(key, able[0].id);
+      if (able[0] !== undefined) assign(key, able[0].id);
     }
     this.#target = target;
   }
 
-  #find(asked: v1.GroupPartition | undefined): FakeTopicPartition | undefined {
+  #find(requested: v1.GroupPartition | undefined): FakeTopicPartition | undefined {
     return this.#topics().find(
       ({ topic, topicId, partition }) =>
-        partition === asked?.partition && (asked.topicId === '' ? topic === asked.topic : topicId === asked.topicId),
+        partition === requested?.partition &&
+        (requested.topicId === '' ? topic === requested.topic : topicId === requested.topicId),
     );
   }
 }
 
-function unknown(asked: v1.GroupPartition | undefined): BarnabasError {
-  const isById = (asked?.topicId ?? '') !== '';
+function unknown(requested: v1.GroupPartition | undefined): BarnabasError {
+  const isById = (requested?.topicId ?? '') !== '';
   return new BarnabasError(isById ? 'UNKNOWN_TOPIC_ID' : 'UNKNOWN_TOPIC_OR_PARTITION', 'there is no such partition');
 }
 

@@ -48,12 +48,12 @@ function getMetadata(ports: FakeMetadataPorts, request: v1.GetMetadataRequest): 
   if (request.allowAutoTopicCreation) request.topics.forEach(ports.autoCreate);
   const { clusterId, metadataOffset, brokers, topics } = ports.current();
   const seen = topics.filter(({ name }) => !ports.isHidden(name));
-  const asked = request.topics.length === 0 ? seen : request.topics.map((name) => find(ports, seen, name));
+  const requested = request.topics.length === 0 ? seen : request.topics.map((name) => find(ports, seen, name));
   return {
     clusterId,
     controllerId: 1,
     brokers: [...brokers],
-    topics: request.brokersOnly ? [] : [...asked],
+    topics: request.brokersOnly ? [] : [...requested],
     metadataOffset,
   };
 }

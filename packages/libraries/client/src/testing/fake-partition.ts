@@ -53,9 +53,9 @@ export class FakePartition {
   }
 
   /** Throws if the id belongs to another topic with the same name. */
-  checkTopicId(asked = ''): void {
-    if (asked === '' || asked === this.topicId) return;
-    throw new BarnabasError('INCONSISTENT_TOPIC_ID', `${this.topic} has id ${this.topicId} here, not ${asked}`);
+  checkTopicId(requested = ''): void {
+    if (requested === '' || requested === this.topicId) return;
+    throw new BarnabasError('INCONSISTENT_TOPIC_ID', `${this.topic} has id ${this.topicId} here, not ${requested}`);
   }
 
   get logStartOffset(): number {
@@ -179,12 +179,12 @@ export class FakePartition {
     if (producerId < 0) return undefined;
     const state = this.#producers.get(producerId);
     if (state === undefined) {
-      if (baseSequence !== 0) throw this.#refusal('UNKNOWN_PRODUCER_ID', header);
+      if (baseSequence !== 0) throw this.#sequenceError('UNKNOWN_PRODUCER_ID', header);
       return undefined;
     }
-    if (producerEpoch < state.epoch) throw this.#refusal('INVALID_PRODUCER_EPOCH', header);
+    if (producerEpoch < state.epoch) throw this.#sequenceError('INVALID_PRODUCER_EPOCH', header);
     if (producerEpoch > state.epoch) {
-      if (baseSequence !== 0) throw this.#refusal('OUT_OF_ORDER_SEQUENCE_NUMBER', header);
+      if (baseSequence !== 0) throw this.#sequenceError('OUT_OF_ORDER_SEQUENCE_NUMBER', header);
       return undefined;
     }
     const duplicate = state.batches.find((batch) => batch.baseSequence === baseSequence);
@@ -192,7 +192,7 @@ export class FakePartition {
     const last = state.batches.at(-1);
     if (baseSequence === (last === undefined ? 0 : (last.lastSequence + 1) % SEQUENCES)) return undefined;
     const isOld = last !== undefined && baseSequence <= last.lastSequence;
-    throw this.#refusal(isOld ? 'DUPLICATE_SEQUENCE_NUMBER' : 'OUT_OF_ORDER_SEQUENCE_NUMBER', header);
+    throw this.#sequenceError(isOld ? 'DUPLICATE_SEQUENCE_NUMBER' : 'OUT_OF_ORDER_SEQUENCE_NUMBER', header);
   }
 
   #store(header: BatchHeader, bytes: Buffer): void {
@@ -213,7 +213,7 @@ export class FakePartition {
     this.#producers.set(producerId, { epoch: producerEpoch, batches: batches.slice(-REMEMBERED_BATCHES) });
   }
 
-  #refusal(
+  #sequenceError(
     name:
       | 'UNKNOWN_PRODUCER_ID'
       | 'INVALID_PRODUCER_EPOCH'

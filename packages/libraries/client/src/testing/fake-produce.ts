@@ -71,13 +71,13 @@ function handle(
     return;
   }
   if (request.acks === v1.Acks.NONE || action?.kind === 'drop-answer') return;
-  const answer = { correlationId, response, error: undefined, more: false };
+  const result = { correlationId, response, error: undefined, more: false };
   if (action?.kind === 'answer-in-parts') {
     const [first, ...others] = response.results;
-    stream.write({ ...answer, response: { results: first === undefined ? [] : [first] }, more: true });
-    void action.until.then(() => stream.write({ ...answer, response: { results: others } }));
-  } else if (action?.kind === 'hold-answer') void action.until.then(() => stream.write(answer));
-  else stream.write(answer);
+    stream.write({ ...result, response: { results: first === undefined ? [] : [first] }, more: true });
+    void action.until.then(() => stream.write({ ...result, response: { results: others } }));
+  } else if (action?.kind === 'hold-answer') void action.until.then(() => stream.write(result));
+  else stream.write(result);
 }
 
 function append(

@@ -20,10 +20,10 @@ export class FakeQuorum {
 
   /** Lists only the controllers. */
   describeNodes(): v1.DescribeNodesResponse {
-    const nodes = [...this.voters, ...this.observers].map((one) => ({
+    const nodes = [...this.voters, ...this.observers].map((replica) => ({
       role: v1.NodeRole.CONTROLLER,
-      id: one.id,
-      address: `${one.host}:${one.port}`,
+      id: replica.id,
+      address: `${replica.host}:${replica.port}`,
       version: VERSION,
     }));
     return { nodes };
@@ -33,17 +33,17 @@ export class FakeQuorum {
     if (this.voters.some((voter) => voter.id === id)) {
       throw new BarnabasError('DUPLICATE_VOTER', `controller ${id} votes already`);
     }
-    const observer = this.observers.find((one) => matches(one, id, directoryId));
+    const observer = this.observers.find((observer) => matches(observer, id, directoryId));
     if (observer === undefined) throw notFound(id);
-    this.observers = this.observers.filter((one) => one !== observer);
+    this.observers = this.observers.filter((replica) => replica !== observer);
     this.voters = [...this.voters, host === '' ? observer : { ...observer, host, port }];
   }
 
   removeVoter({ id, directoryId }: v1.RemoveVoterRequest): void {
-    const voter = this.voters.find((one) => matches(one, id, directoryId));
+    const voter = this.voters.find((voter) => matches(voter, id, directoryId));
     if (voter === undefined) throw notFound(id);
     if (this.voters.length === 1) throw new BarnabasError('INVALID_REQUEST', 'the last voter cannot be removed');
-    this.voters = this.voters.filter((one) => one !== voter);
+    this.voters = this.voters.filter((replica) => replica !== voter);
     this.observers = [...this.observers, voter];
     if (this.leaderId === id) this.#lead(this.voters[0]?.id ?? -1);
   }
@@ -63,10 +63,10 @@ export class FakeQuorum {
   updateFeatures({ updates, validateOnly }: v1.UpdateFeaturesRequest): void {
     for (const { name, level, allowDowngrade } of updates) {
       const feature = this.features.get(name);
-      const refuse = (text: string) => new BarnabasError('FEATURE_UPDATE_FAILED', `${name}: ${text}`);
-      if (feature === undefined) throw refuse('there is no such feature');
-      if (level > feature.maxSupported || level < feature.minSupported) throw refuse(`level ${level} is not supported`);
-      if (level < feature.level && !allowDowngrade) throw refuse('a downgrade must be allowed');
+      const reject = (text: string) => new BarnabasError('FEATURE_UPDATE_FAILED', `${name}: ${text}`);
+      if (feature === undefined) throw reject('there is no such feature');
+      if (level > feature.maxSupported || level < feature.minSupported) throw reject(`level ${level} is not supported`);
+      if (level < feature.level && !allowDowngrade) throw reject('a downgrade must be allowed');
     }
     if (validateOnly) return;
     for (const { name, level } of updates) {

@@ -37,15 +37,15 @@ export class FakeReplicaSets {
   of(partition: FakePartition): FakeReplicaSet {
     const known = this.#sets.get(partition);
     if (known !== undefined) return known;
-    const alone = [partition.leader];
-    return this.set(partition, alone);
+    const leaderOnly = [partition.leader];
+    return this.set(partition, leaderOnly);
   }
 
   set(partition: FakePartition, replicas: readonly number[], isr: readonly number[] = replicas): FakeReplicaSet {
     const lag = new Map<number, number>();
-    const made = { replicas, isr, eligibleLeaderReplicas: [], target: undefined, before: replicas, lag };
-    this.#sets.set(partition, made);
-    return made;
+    const created = { replicas, isr, eligibleLeaderReplicas: [], target: undefined, before: replicas, lag };
+    this.#sets.set(partition, created);
+    return created;
   }
 
   addingReplicas(partition: FakePartition): readonly number[] {
@@ -98,8 +98,8 @@ export class FakeReplicaSets {
       return { topic: partition.topic, partition: partition.partition, leader: partition.leader, error };
     });
     this.ports.changed(true);
-    const needless = v1.ErrorCode.ELECTION_NOT_NEEDED;
-    return topics.length > 0 ? results : results.filter(({ error }) => error?.code !== needless);
+    const notNeeded = v1.ErrorCode.ELECTION_NOT_NEEDED;
+    return topics.length > 0 ? results : results.filter(({ error }) => error?.code !== notNeeded);
   }
 
   describe(topics: readonly v1.TopicPartitions[]): v1.DescribeReplicasResult[] {
@@ -109,7 +109,7 @@ export class FakeReplicaSets {
   /** Returns one log directory for each running broker, without disk usage. */
   logDirs(): v1.BrokerLogDirs[] {
     return this.ports.brokers().map((brokerId) => {
-      const held = this.ports.partitions().filter((one) => this.of(one).replicas.includes(brokerId));
+      const held = this.ports.partitions().filter((partition) => this.of(partition).replicas.includes(brokerId));
       const replicas = held.map(({ topic, partition, batches }) => {
         return { topic, partition, sizeBytes: batches.reduce((sum, { length }) => sum + length, 0), isFuture: false };
       });
@@ -127,7 +127,7 @@ export class FakeReplicaSets {
     else this.decommissioning.add(brokerId);
     this.ports.changed(false);
     const error = errorToProto(new BarnabasError('INVALID_REPLICATION_FACTOR', 'no other broker may take it'));
-    const stuck = this.stuck.map((one) => ({ ...one, error }));
+    const stuck = this.stuck.map((item) => ({ ...item, error }));
     return { remainingPartitions: this.#held(brokerId), stuck };
   }
 
@@ -188,10 +188,10 @@ export class FakeReplicaSets {
     const { replicas, isr, lag } = this.of(partition);
     const isKnown = this.ports.isRunning(leader);
     const states = replicas.map((brokerId) => {
-      const behind = isKnown ? (lag.get(brokerId) ?? 0) : -1;
-      const caughtUpMs = behind === 0 ? 0 : -1;
-      const end = isKnown ? logEndOffset - behind : -1;
-      return { brokerId, logEndOffset: end, lag: behind, caughtUpMs, inSync: isr.includes(brokerId) };
+      const replicaLag = isKnown ? (lag.get(brokerId) ?? 0) : -1;
+      const caughtUpMs = replicaLag === 0 ? 0 : -1;
+      const end = isKnown ? logEndOffset - replicaLag : -1;
+      return { brokerId, logEndOffset: end, lag: replicaLag, caughtUpMs, inSync: isr.includes(brokerId) };
     });
     const ends = isKnown ? { logStartOffset, logEndOffset, highWatermark: logEndOffset } : UNKNOWN_ENDS;
     const error = isKnown ? undefined : errorToProto(new BarnabasError('LEADER_NOT_AVAILABLE', 'no leader'));
@@ -204,12 +204,14 @@ export class FakeReplicaSets {
     return topics.flatMap(({ topic, partitions }) =>
       partitions.length > 0
         ? partitions.map((partition) => this.#partition(topic, partition))
-        : all.filter((one) => one.topic === topic),
+        : all.filter((partition) => partition.topic === topic),
     );
   }
 
   #partition(topic: string, partition: number): FakePartition {
-    const found = this.ports.partitions().find((one) => one.topic === topic && one.partition === partition);
+    const found = this.ports
+      .partitions()
+      .find((fakePartition) => fakePartition.topic === topic && fakePartition.partition === partition);
     if (found !== undefined) return found;
     throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `there is no ${topic}-${partition}`);
   }

@@ -33,29 +33,34 @@ export class FakeTransactions {
   }
 
   service(node: FakeNode): ServiceRegistration {
-    const refuse = () =>
+    const reject = () =>
       Promise.reject(new BarnabasError('UNSUPPORTED_VERSION', 'the fake cluster does not serve this'));
     return service(v1.TransactionServiceDefinition, {
-      initTransactions: (request) => node.unary('InitTransactions', request, () => answer(() => this.#init(request))),
-      endTransaction: (request) => node.unary('EndTransaction', request, () => answer(() => this.#end(request))),
-      addParticipants: refuse,
-      prepareTransaction: refuse,
-      completeTransaction: refuse,
-      transact: refuse,
+      initTransactions: (request) => node.unary('InitTransactions', request, () => respond(() => this.#init(request))),
+      endTransaction: (request) => node.unary('EndTransaction', request, () => respond(() => this.#end(request))),
+      addParticipants: reject,
+      prepareTransaction: reject,
+      completeTransaction: reject,
+      transact: reject,
       transactStream: (stream) => stream.end(new BarnabasError('UNSUPPORTED_VERSION', 'the fake cluster does not')),
-      listTransactions: refuse,
-      describeTransactions: refuse,
-      describeProducers: refuse,
-      abortTransaction: refuse,
+      listTransactions: reject,
+      describeTransactions: reject,
+      describeProducers: reject,
+      abortTransaction: reject,
     });
   }
 
   #init({ transactionalId }: v1.InitTransactionsRequest): FakeTransaction {
     const known = this.#ids.get(transactionalId);
     const producerId = known?.producerId ?? FIRST_PRODUCER_ID + this.#ids.size;
-    const begun = { producerId, producerEpoch: (known?.producerEpoch ?? -1) + 1, wasCommitted: undefined, parts: [] };
-    this.#ids.set(transactionalId, begun);
-    return begun;
+    const initialized = {
+      producerId,
+      producerEpoch: (known?.producerEpoch ?? -1) + 1,
+      wasCommitted: undefined,
+      parts: [],
+    };
+    this.#ids.set(transactionalId, initialized);
+    return initialized;
   }
 
   #end({ transactionalId, producerId, producerEpoch, commit }: v1.EndTransactionRequest): FakeTransaction {
@@ -82,7 +87,7 @@ export class FakeTransactions {
   }
 }
 
-function answer(decide: () => FakeTransaction): v1.InitTransactionsResponse & v1.EndTransactionResponse {
+function respond(decide: () => FakeTransaction): v1.InitTransactionsResponse & v1.EndTransactionResponse {
   try {
     const { producerId, producerEpoch } = decide();
     return { producerId, producerEpoch, error: undefined, directCommits: true, leaderCommits: true };

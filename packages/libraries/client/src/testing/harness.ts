@@ -38,16 +38,16 @@ export class Harness {
   }
 
   /** Advances time in small steps until the condition holds, and returns the elapsed time. */
-  async until(isSo: () => boolean, limitMs = 100_000): Promise<number> {
+  async until(condition: () => boolean, limitMs = 100_000): Promise<number> {
     const { time } = this.environment;
-    const begun = time.monotonic();
-    while (!isSo()) {
+    const startedMs = time.monotonic();
+    while (!condition()) {
       await settle(3);
-      if (isSo()) break;
-      if (time.monotonic() - begun > limitMs) throw new Error(`it does not become so: ${String(isSo)}`);
+      if (condition()) break;
+      if (time.monotonic() - startedMs > limitMs) throw new Error(`it does not become so: ${String(condition)}`);
       time.advance(STEP_MS);
     }
-    return time.monotonic() - begun;
+    return time.monotonic() - startedMs;
   }
 
   /** Advances time by `ms`, running pending work after each step. */

@@ -13,7 +13,7 @@ export function testEnvironment(seed = 1): TestEnvironment {
 
 /** Runs pending work in this process until it is finished or waits for a timer. */
 export async function settle(turns = 5): Promise<void> {
-  for (let turn = 0; turn < turns; turn++) await new Promise<void>((resolve) => setImmediate(resolve));
+  for (let iteration = 0; iteration < turns; iteration++) await new Promise<void>((resolve) => setImmediate(resolve));
 }
 
 /**

@@ -7,7 +7,7 @@ import { Harness, onMethod, refuseEntries, times, watchBatches } from '../testin
 let harness: Harness;
 let producer: Producer;
 /** Calls to the coordinator since the last check. */
-let asked: string[];
+let requested: string[];
 let batches: ReturnType<typeof watchBatches>;
 
 beforeEach(async () => {
@@ -20,9 +20,9 @@ beforeEach(async () => {
   });
   // The first transaction registers the producer with the coordinator.
   await transact('first');
-  asked = [];
+  requested = [];
   harness.cluster.intercept(({ method }) => {
-    if (method.endsWith('Transaction') || method.endsWith('Transactions')) asked.push(method);
+    if (method.endsWith('Transaction') || method.endsWith('Transactions')) requested.push(method);
     return undefined;
   });
   batches = watchBatches(harness.cluster);
@@ -41,7 +41,7 @@ function transact(...values: string[]): Promise<void> {
 test('writes records that are sent and committed together as one batch, without calling the coordinator', async () => {
   await transact('a', 'b');
   await transact('c');
-  expect(asked).toEqual([]);
+  expect(requested).toEqual([]);
   expect(batches).toMatchObject([
     { isTransactional: false, recordCount: 2, baseSequence: 0 },
     { isTransactional: false, recordCount: 1, baseSequence: 2 },
@@ -57,10 +57,10 @@ const inBoth = async (open: Transaction) => {
 test('uses the coordinator for a transaction on two partitions, but not for the next one on one partition', async () => {
   await transact('before');
   await harness.run(producer.transaction(inBoth));
-  expect(asked).toEqual(['EndTransaction']);
+  expect(requested).toEqual(['EndTransaction']);
   expect(batches[1]).toMatchObject({ isTransactional: true });
   await transact('behind');
-  expect(asked).toEqual(['EndTransaction']);
+  expect(requested).toEqual(['EndTransaction']);
   expect(batches.at(-1)).toMatchObject({ isTransactional: false, baseSequence: 0 });
 });
 
@@ -76,7 +76,7 @@ test.each<[string, (open: Transaction) => Promise<unknown>, number]>([
   await transact('before');
   await harness.run(producer.transaction(async (open) => void (await work(open))));
   await transact('behind');
-  expect(asked).toEqual([]);
+  expect(requested).toEqual([]);
   const written = harness.cluster
     .partition('out', 0)
     .batches.slice(1)
@@ -119,11 +119,11 @@ test('keeps the keyless records of a transaction in one partition, even across b
 
 describe('commit marker', () => {
   /** Writes one record first, so that the fault affects the marker. */
-  const commitAfter = (happens: () => void) =>
+  const commitAfter = (injectFault: () => void) =>
     harness.run(
       producer.transaction(async (open) => {
         await open.send({ topic: 'out', value: 'a' });
-        happens();
+        injectFault();
       }),
     );
 
@@ -132,7 +132,7 @@ describe('commit marker', () => {
       harness.cluster.intercept(times(1, onMethod('ProduceStream', { kind: 'disconnect-after' }))),
     );
     expect(harness.cluster.partition('out', 0).batches).toHaveLength(3);
-    expect(asked).toEqual([]);
+    expect(requested).toEqual([]);
   });
 
   test('an ambiguous response to a commit marker leaves the outcome unknown until the epoch is bumped', async () => {
@@ -142,18 +142,18 @@ describe('commit marker', () => {
     });
     await expect(committed).rejects.toThrow(/may or may not have been committed/);
     stop();
-    expect(asked).toEqual([]);
+    expect(requested).toEqual([]);
     await transact('b');
-    expect(asked).toEqual(['InitTransactions']);
+    expect(requested).toEqual(['InitTransactions']);
   });
 
   test('rejects the commit marker of an aborted transaction, and the next transaction succeeds', async () => {
     const { producerId = 0 } = readBatchHeader(harness.cluster.partition('out', 0).batches[0] as Buffer);
     const committed = commitAfter(() => harness.cluster.partition('out', 0).bumpProducerEpoch(producerId));
     await expect(committed).rejects.toMatchObject({ errorName: 'INVALID_TXN_STATE' });
-    expect(asked).toEqual(['InitTransactions']);
+    expect(requested).toEqual(['InitTransactions']);
     await transact('b');
-    expect(asked).toEqual(['InitTransactions']);
+    expect(requested).toEqual(['InitTransactions']);
   });
 
   test('commits nothing if a batch before the marker was rejected', async () => {
@@ -163,7 +163,7 @@ describe('commit marker', () => {
       void open.send({ topic: 'out', value: 'b' });
     });
     await expect(harness.run(failed)).rejects.toMatchObject({ errorName: 'TOPIC_AUTHORIZATION_FAILED' });
-    expect(asked).toEqual(['EndTransaction']);
+    expect(requested).toEqual(['EndTransaction']);
     expect(harness.cluster.partition('out', 0).batches).toHaveLength(1);
   });
 });
@@ -177,13 +177,13 @@ test('splits a transactional batch that the topic rejects as too large', async (
     [true, 1],
     [true, 1],
   ]);
-  expect(asked).toEqual(['EndTransaction']);
+  expect(requested).toEqual(['EndTransaction']);
 });
 
 test('aborts a transaction after a non-retriable error, and the next transaction succeeds', async () => {
   harness.cluster.intercept(refuseEntries(1, 'TOPIC_AUTHORIZATION_FAILED'));
   await expect(transact('a')).rejects.toMatchObject({ errorName: 'TOPIC_AUTHORIZATION_FAILED' });
-  expect(asked).toEqual(['EndTransaction']);
+  expect(requested).toEqual(['EndTransaction']);
   await transact('b');
   expect(batches.at(-1)).toMatchObject({ isTransactional: false, baseSequence: 0 });
 });
@@ -192,10 +192,10 @@ test('after an ambiguous response, reports an unknown outcome and bumps the epoc
   const stop = harness.cluster.intercept(onMethod('ProduceStream', { kind: 'drop-answer' }));
   await expect(transact('a')).rejects.toThrow(/may or may not have been committed/);
   stop();
-  expect(asked).toEqual([]);
+  expect(requested).toEqual([]);
   const { producerEpoch = 0 } = batches[0] ?? {};
   await transact('b');
-  expect(asked).toEqual(['InitTransactions']);
+  expect(requested).toEqual(['InitTransactions']);
   expect(batches.at(-1)?.producerEpoch).toBeGreaterThan(producerEpoch);
 });
 
@@ -203,13 +203,13 @@ test('commits despite one lost response, because the leader deduplicates the bat
   harness.cluster.intercept(times(1, onMethod('ProduceStream', { kind: 'disconnect-after' })));
   await transact('a');
   expect(harness.cluster.partition('out', 0).batches).toHaveLength(2);
-  expect(asked).toEqual([]);
+  expect(requested).toEqual([]);
 });
 
 test('restarts sequence numbers after an idle period in which the producer state may have expired', async () => {
   await transact('a');
   harness.environment.time.advance(600_001);
   await transact('b');
-  expect(asked).toEqual(['InitTransactions']);
+  expect(requested).toEqual(['InitTransactions']);
   expect(batches.at(-1)).toMatchObject({ baseSequence: 0 });
 });

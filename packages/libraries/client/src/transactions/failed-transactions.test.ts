@@ -25,7 +25,7 @@ function sendMany(topic: string, count: number): Promise<(ErrorName | undefined)
   return Promise.all(sent);
 }
 
-const refuse = (error: ErrorName): Interception => ({ kind: 'entries', error: () => error });
+const reject = (error: ErrorName): Interception => ({ kind: 'entries', error: () => error });
 
 test.each<ErrorName>(['INVALID_TXN_STATE', 'PRODUCER_FENCED', 'INVALID_PRODUCER_EPOCH', 'TOPIC_AUTHORIZATION_FAILED'])(
   'after %s, immediately fails the queued batches and the transaction',
@@ -33,15 +33,15 @@ test.each<ErrorName>(['INVALID_TXN_STATE', 'PRODUCER_FENCED', 'INVALID_PRODUCER_
     const { time } = harness.environment;
     await harness.run(producer.initTransactions());
     producer.beginTransaction();
-    harness.cluster.intercept(times(1, ({ method }) => (method === 'ProduceStream' ? refuse(error) : undefined)));
-    const beganMs = time.monotonic();
+    harness.cluster.intercept(times(1, ({ method }) => (method === 'ProduceStream' ? reject(error) : undefined)));
+    const startedMs = time.monotonic();
     const outcomes = sendMany('out', 50);
     await expect(harness.run(producer.commitTransaction())).rejects.toMatchObject({ errorName: error });
     const names = await harness.run(outcomes);
     expect(new Set(names.slice(10))).toEqual(new Set([error]));
     // Later records are not sent either, not even to other partitions.
     expect(await harness.run(sendMany('other', 1))).toEqual([error]);
-    expect(time.monotonic() - beganMs).toBeLessThan(1_000);
+    expect(time.monotonic() - startedMs).toBeLessThan(1_000);
 
     await harness.run(producer.abortTransaction());
     producer.beginTransaction();

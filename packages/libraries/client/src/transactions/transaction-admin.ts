@@ -68,14 +68,16 @@ export class TransactionAdmin {
           const { transactions, errors } = await stub.listTransactions(request, call);
           const [error] = errors;
           return entries.map(({ partition }) => ({
-            listed: transactions.filter((one) => coordinatorPartition(one.transactionalId, count) === partition),
+            listed: transactions.filter(
+              (transaction) => coordinatorPartition(transaction.transactionalId, count) === partition,
+            ),
             ...(error === undefined ? {} : { error }),
           }));
         },
       },
     );
     return allOf(outcomes)
-      .flatMap(({ listed }) => listed.map((one) => ({ ...one, state: stateOf(one.state) })))
+      .flatMap(({ listed }) => listed.map((transaction) => ({ ...transaction, state: stateOf(transaction.state) })))
       .sort((one, other) => (one.transactionalId < other.transactionalId ? -1 : 1));
   }
 
@@ -130,8 +132,8 @@ export class TransactionAdmin {
   async findHanging(partitions: readonly TopicPartition[], maxOpenMs: number): Promise<readonly HangingTransaction[]> {
     const now = this.#router.environment.clock.now();
     const open = (await this.producers(partitions)).filter(
-      (one): one is HangingTransaction =>
-        one.transactionStartOffset !== undefined && now - one.lastTimestampMs >= maxOpenMs,
+      (description): description is HangingTransaction =>
+        description.transactionStartOffset !== undefined && now - description.lastTimestampMs >= maxOpenMs,
     );
     if (open.length === 0) return [];
     const listed = await this.list({ producerIds: [...new Set(open.map(({ producerId }) => producerId))] });

@@ -34,18 +34,18 @@ async function begin(options: HarnessOptions = {}): Promise<void> {
 afterEach(() => harness.close());
 
 /** Keeps consuming after any transaction error until all records are committed. Returns the number of attempts. */
-async function workThrough(onTurn: (turn: number) => void = () => undefined): Promise<number> {
-  let turns = 0;
+async function processAll(onAttempt: (attempt: number) => void = () => undefined): Promise<number> {
+  let attempts = 0;
   for await (const batch of consumer.batches()) {
-    onTurn(turns++);
+    onAttempt(attempts++);
     const work = producer.transaction(async (transaction) => {
       await transaction.sendOffsets(consumer);
       for (const { value } of batch) void transaction.send({ topic: 'out', value });
     });
     await work.catch(() => undefined);
-    if (harness.cluster.groups.committed('g', 'in') === 3 || turns > 12) break;
+    if (harness.cluster.groups.committed('g', 'in') === 3 || attempts > 12) break;
   }
-  return turns;
+  return attempts;
 }
 
 /** The records that a read_committed consumer sees. */
@@ -58,41 +58,44 @@ function committed(): string {
 
 test('commits each record in exactly one transaction', async () => {
   await begin();
-  expect(await harness.run(workThrough())).toBe(3);
+  expect(await harness.run(processAll())).toBe(3);
   expect(committed()).toBe('abc');
 });
 
 /** A non-retriable error, for cases in which only one request should fail. */
-const REFUSED: Interception = { kind: 'error', error: 'CLUSTER_AUTHORIZATION_FAILED' };
+const REJECTED: Interception = { kind: 'error', error: 'CLUSTER_AUTHORIZATION_FAILED' };
 
 interface Fault {
   readonly method: string;
-  readonly how: Interception;
+  readonly interception: Interception;
   /** The number of transactions that the fault lasts, after the first. */
   readonly turns: number;
 }
 
 test.each<[string, Fault[]]>([
-  ['the offset commit is rejected', [{ method: 'CommitOffsets', how: REFUSED, turns: 1 }]],
-  ['a commit request is lost', [{ method: 'EndTransaction', how: { kind: 'drop' }, turns: 1 }]],
-  ['a commit response is lost', [{ method: 'EndTransaction', how: { kind: 'drop-answer' }, turns: 1 }]],
-  ['commit responses are lost repeatedly', [{ method: 'EndTransaction', how: { kind: 'drop-answer' }, turns: 3 }]],
+  ['the offset commit is rejected', [{ method: 'CommitOffsets', interception: REJECTED, turns: 1 }]],
+  ['a commit request is lost', [{ method: 'EndTransaction', interception: { kind: 'drop' }, turns: 1 }]],
+  ['a commit response is lost', [{ method: 'EndTransaction', interception: { kind: 'drop-answer' }, turns: 1 }]],
+  [
+    'commit responses are lost repeatedly',
+    [{ method: 'EndTransaction', interception: { kind: 'drop-answer' }, turns: 3 }],
+  ],
   [
     'an abort is lost and the next transaction cannot begin',
     [
-      { method: 'CommitOffsets', how: REFUSED, turns: 1 },
-      { method: 'EndTransaction', how: { kind: 'drop' }, turns: 1 },
-      { method: 'InitTransactions', how: REFUSED, turns: 2 },
+      { method: 'CommitOffsets', interception: REJECTED, turns: 1 },
+      { method: 'EndTransaction', interception: { kind: 'drop' }, turns: 1 },
+      { method: 'InitTransactions', interception: REJECTED, turns: 2 },
     ],
   ],
 ])('skips no record and commits none twice when %s', async (_, faults) => {
   await begin();
   const stops = new Map<string, () => void>();
   await harness.run(
-    workThrough((turn) => {
-      for (const { method, how, turns } of faults) {
-        if (turn === 1) stops.set(method, harness.cluster.intercept(onMethod(method, how)));
-        if (turn === 1 + turns) stops.get(method)?.();
+    processAll((attempt) => {
+      for (const { method, interception, turns } of faults) {
+        if (attempt === 1) stops.set(method, harness.cluster.intercept(onMethod(method, interception)));
+        if (attempt === 1 + turns) stops.get(method)?.();
       }
     }),
   );

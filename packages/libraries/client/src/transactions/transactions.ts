@@ -100,7 +100,7 @@ export class Transactions {
   #sending: Promise<unknown>[] = [];
   /** The last commit received no response. */
   #isInDoubt = false;
-  #beginning: Promise<void> | undefined;
+  #starting: Promise<void> | undefined;
   #ending: Promise<void> = Promise.resolve();
   /** The coordinator supports single-batch transactions. */
   #supportsDirect = false;
@@ -145,10 +145,10 @@ export class Transactions {
    * succeeded after consumers had rewound: the consumers are then at the correct position, but the application is not.
    */
   init(): Promise<void> {
-    this.#beginning ??= this.#init().finally(() => {
-      this.#beginning = undefined;
+    this.#starting ??= this.#init().finally(() => {
+      this.#starting = undefined;
     });
-    return this.#beginning;
+    return this.#starting;
   }
 
   async #init(): Promise<void> {

@@ -14,7 +14,7 @@ export function allKeys(
     ...(type === 'source' ? topicGroupKeys(config) : []),
     ...own,
     ...Object.keys(config)
-      .filter((name) => dynamicKeys?.test(name) === true && !own.some((one) => one.name === name))
+      .filter((name) => dynamicKeys?.test(name) === true && !own.some((key) => key.name === name))
       .map(
         (name): ConfigKey => ({
           name,

@@ -94,14 +94,14 @@ test.each([
   ['None', ['linger.ms', 'sasl.jaas.config']],
   ['org.apache.kafka.connect.connector.policy.PrincipalConnectorClientConfigOverridePolicy', ['linger.ms']],
   ['Allowlist', ['sasl.jaas.config']],
-])('the client override policy %s rejects %j', (name, refused) => {
+])('the client override policy %s rejects %j', (name, rejected) => {
   const { overridePolicy } = workerSettings({
     'connector.client.config.override.policy': name,
     'connector.client.config.override.allowlist': 'acks,linger.ms',
   });
   const keys = ['linger.ms', 'sasl.jaas.config'];
-  const isRefused = (option: string) => overrideProblem(`producer.override.${option}`, overridePolicy) !== undefined;
-  expect(keys.filter(isRefused)).toEqual(refused);
+  const isRejected = (option: string) => overrideProblem(`producer.override.${option}`, overridePolicy) !== undefined;
+  expect(keys.filter(isRejected)).toEqual(rejected);
   expect(overrideProblem('tasks.max', overridePolicy)).toBeUndefined();
 });
 

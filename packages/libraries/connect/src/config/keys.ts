@@ -54,7 +54,7 @@ export function checkKey(key: ConfigKey, config: ConnectorConfig): KeyReport {
     return { key, text, errors: [`Missing required configuration "${key.name}" which has no default value.`] };
   }
   const shown = key.type === 'password' ? '[hidden]' : text;
-  const invalid = (why: string) => `Invalid value ${shown} for configuration ${key.name}: ${why}`;
+  const invalid = (reason: string) => `Invalid value ${shown} for configuration ${key.name}: ${reason}`;
   try {
     const value = parseValue(key.type, text);
     const problem = key.validate?.(value, config);
@@ -129,9 +129,9 @@ export const key = (
 });
 
 export const atLeast =
-  (least: number) =>
+  (min: number) =>
   (value: unknown): string | undefined =>
-    Number(value) >= least ? undefined : `Value must be at least ${least}`;
+    Number(value) >= min ? undefined : `Value must be at least ${min}`;
 
 export const oneOf =
   (...allowed: readonly string[]) =>

@@ -21,17 +21,17 @@ const INITIAL: Readonly<Record<string, TargetState>> = { RUNNING: 'STARTED', PAU
 /** Parses a connector definition. `fallbackName` is used if the definition has no name. */
 export function toNewConnector(body: unknown, fallbackName?: string): NewConnector {
   if (!isObject(body)) throw badRequest('The request body must be a JSON object with the fields "name" and "config"');
-  const isAlone = body['connector.class'] !== undefined && !isObject(body['config']);
-  if (isAlone && body['initial_state'] !== undefined) {
+  const isBareConfig = body['connector.class'] !== undefined && !isObject(body['config']);
+  if (isBareConfig && body['initial_state'] !== undefined) {
     throw badRequest(
       'initial_state is not a configuration key. Use the form {"name": …, "config": {…}, "initial_state": …}.',
     );
   }
-  const { name: given, config: inner, initial_state: initial } = isAlone ? { config: body } : body;
-  const unknown = isAlone ? undefined : Object.keys(body).find((field) => !FIELDS.includes(field));
+  const { name: given, config: inner, initial_state: initial } = isBareConfig ? { config: body } : body;
+  const unknown = isBareConfig ? undefined : Object.keys(body).find((field) => !FIELDS.includes(field));
   if (unknown !== undefined) {
-    const meant = meantName(unknown, FIELDS);
-    const hint = meant === undefined ? `expected one of ${FIELDS.join(', ')}` : `did you mean ${meant}?`;
+    const suggestion = meantName(unknown, FIELDS);
+    const hint = suggestion === undefined ? `expected one of ${FIELDS.join(', ')}` : `did you mean ${suggestion}?`;
     throw badRequest(`Unrecognized field "${unknown}": ${hint}`);
   }
   const config = toConfig(inner);

@@ -69,14 +69,17 @@ function make(name: string, keys: ConnectorConfig): Provider {
     case 'EnvVarConfigProvider':
       return environment(new JavaPattern(pattern));
     default: {
-      const why = `config.providers.${name}.class must be FileConfigProvider, DirectoryConfigProvider or EnvVarConfigProvider`;
-      return { read: () => Promise.reject(new Error(why)) };
+      const reason = `config.providers.${name}.class must be FileConfigProvider, DirectoryConfigProvider or EnvVarConfigProvider`;
+      return { read: () => Promise.reject(new Error(reason)) };
     }
   }
 }
 
 const isWithin = (roots: readonly string[]) => (place: string) =>
   roots.some((root) => {
-    const way = path.relative(path.resolve(root), path.resolve(place));
-    return way === '' || !(way === '..' || way.startsWith(`..${path.sep}`) || path.isAbsolute(way));
+    const relativePath = path.relative(path.resolve(root), path.resolve(place));
+    return (
+      relativePath === '' ||
+      !(relativePath === '..' || relativePath.startsWith(`..${path.sep}`) || path.isAbsolute(relativePath))
+    );
   });

@@ -44,7 +44,7 @@ export async function referencesIn(
 }
 
 /** Shorter values are not treated as secrets, because they would match almost any text. */
-const LEAST_SECRET = 3;
+const MIN_SECRET_LENGTH = 3;
 
 async function resolveText(text: string, providers: Providers): Promise<string> {
   let resolved = '';
@@ -73,7 +73,7 @@ export function withReferences(
   resolved: ConnectorConfig,
   references: ReadonlyMap<string, string>,
 ): readonly ConnectorConfig[] {
-  const secrets = [...references].filter(([, value]) => value.length >= LEAST_SECRET);
+  const secrets = [...references].filter(([, value]) => value.length >= MIN_SECRET_LENGTH);
   const restore = (name: string, text: string): string => {
     if (text === resolved[name] && original[name] !== undefined) return original[name];
     return secrets.reduce((stored, [reference, value]) => stored.replaceAll(value, () => reference), text);
@@ -100,7 +100,7 @@ export function withoutPasswords(keys: readonly ConfigKey[], config: ConnectorCo
 }
 
 function isPassword(keys: readonly ConfigKey[], name: string): boolean {
-  const key = keys.find((one) => one.name === name);
+  const key = keys.find((key) => key.name === name);
   return key === undefined ? isSecretName(name) : key.type === 'password';
 }
 
@@ -151,7 +151,7 @@ export function redactor(
     });
   }
   const secrets = found
-    .filter((value) => value.length >= LEAST_SECRET && value !== HIDDEN)
+    .filter((value) => value.length >= MIN_SECRET_LENGTH && value !== HIDDEN)
     .flatMap((value) => [value, encodeURIComponent(value)])
     .sort((left, right) => right.length - left.length);
   return (text) => secrets.reduce((shown, secret) => shown.replaceAll(secret, HIDDEN), text);

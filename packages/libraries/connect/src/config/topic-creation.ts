@@ -54,23 +54,23 @@ export function topicGroupKeys(config: ConnectorConfig): readonly ConfigKey[] {
 
 function problemOf(patterns: readonly string[]): string | undefined {
   try {
-    wholeName(patterns);
+    fullMatchPattern(patterns);
     return undefined;
   } catch (error) {
     return error instanceof Error ? error.message : String(error);
   }
 }
 
-const wholeName = (patterns: readonly string[]) => new JavaPattern(patterns.join('|'));
+const fullMatchPattern = (patterns: readonly string[]) => new JavaPattern(patterns.join('|'));
 
 /** Returns the settings with which to create topic `name`. */
 export function topicToCreate(name: string, config: ConnectorConfig): CreatedTopic {
   const groupKeys = topicGroupKeys(config);
   const read = new ConfigReader([...SOURCE_KEYS, ...groupKeys], config);
   const group = groupsOf(config).find(
-    (one) =>
-      wholeName(read.list(`${PREFIX}${one}.include`)).test(name) &&
-      !wholeName(read.list(`${PREFIX}${one}.exclude`)).test(name),
+    (item) =>
+      fullMatchPattern(read.list(`${PREFIX}${item}.include`)).test(name) &&
+      !fullMatchPattern(read.list(`${PREFIX}${item}.exclude`)).test(name),
   );
   const prefix = group === undefined ? DEFAULT : `${PREFIX}${group}.`;
   const partitions = read.number(`${prefix}partitions`);

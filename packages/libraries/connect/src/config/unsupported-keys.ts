@@ -8,32 +8,39 @@ import type { ConnectorConfig, UnsupportedKeys } from '../api.js';
 import type { KeyReport } from './keys.js';
 
 /** Prefixes names with each converter's prefix. */
-const ofConverters = (...names: readonly string[]): readonly string[] =>
+const converterKeyNames = (...names: readonly string[]): readonly string[] =>
   ['key', 'value', 'header'].flatMap((use) => names.map((name) => `${use}.converter.${name}`));
 
 const USE_BASIC_AUTH = "Set the converter's basic.auth.user.info, or put the credentials in its schema.registry.url";
 
 const CONVERTER_KEYS: readonly UnsupportedKeys[] = [
   {
-    names: ofConverters('bearer.auth.*', 'schema.registry.bearer.auth.*', 'schema.registry.basic.auth.user.info'),
+    names: converterKeyNames('bearer.auth.*', 'schema.registry.bearer.auth.*', 'schema.registry.basic.auth.user.info'),
     remedy: USE_BASIC_AUTH,
   },
-  { names: ofConverters('basic.auth.credentials.source'), remedy: USE_BASIC_AUTH, harmless: /^(URL|USER_INFO)$/i },
+  { names: converterKeyNames('basic.auth.credentials.source'), remedy: USE_BASIC_AUTH, harmless: /^(URL|USER_INFO)$/i },
   {
-    names: ofConverters('schema.registry.ssl.*'),
+    names: converterKeyNames('schema.registry.ssl.*'),
     remedy: 'To trust a private CA, set NODE_EXTRA_CA_CERTS on the worker. Client certificates cannot be used',
   },
-  { names: ofConverters('proxy.host', 'schema.registry.proxy.host'), remedy: 'Connect to the registry directly' },
-  { names: ofConverters('rule.executors*'), remedy: 'Converters do not run rules, such as field-level encryption' },
-  { names: ofConverters('use.schema.id'), remedy: "Use the converter's use.latest.version", harmless: /^-1$/ },
-  { names: ofConverters('use.latest.with.metadata'), remedy: "Use the converter's use.latest.version" },
-  { names: ofConverters('normalize.schemas'), remedy: 'Enable normalization in the registry', harmless: /^false$/i },
+  { names: converterKeyNames('proxy.host', 'schema.registry.proxy.host'), remedy: 'Connect to the registry directly' },
   {
-    names: ofConverters('context.name.strategy'),
+    names: converterKeyNames('rule.executors*'),
+    remedy: 'Converters do not run rules, such as field-level encryption',
+  },
+  { names: converterKeyNames('use.schema.id'), remedy: "Use the converter's use.latest.version", harmless: /^-1$/ },
+  { names: converterKeyNames('use.latest.with.metadata'), remedy: "Use the converter's use.latest.version" },
+  {
+    names: converterKeyNames('normalize.schemas'),
+    remedy: 'Enable normalization in the registry',
+    harmless: /^false$/i,
+  },
+  {
+    names: converterKeyNames('context.name.strategy'),
     remedy: 'Use the default context',
     harmless: /NullContextNameStrategy$/,
   },
-  { names: ofConverters('converter.encoding'), remedy: 'Use UTF-8, or ByteArrayConverter', harmless: /^utf-?8$/i },
+  { names: converterKeyNames('converter.encoding'), remedy: 'Use UTF-8, or ByteArrayConverter', harmless: /^utf-?8$/i },
 ];
 
 function matches(pattern: string, name: string): boolean {
@@ -44,11 +51,11 @@ function matches(pattern: string, name: string): boolean {
 
 /** Returns an error report for each unsupported key that `config` sets. The keys in `declared` are supported. */
 export function checkUnsupportedKeys(
-  ofConnector: readonly UnsupportedKeys[],
+  connectorUnsupported: readonly UnsupportedKeys[],
   declared: ReadonlySet<string>,
   config: ConnectorConfig,
 ): readonly KeyReport[] {
-  const groups = [...ofConnector, ...CONVERTER_KEYS];
+  const groups = [...connectorUnsupported, ...CONVERTER_KEYS];
   return Object.entries(config).flatMap(([name, text]): KeyReport[] => {
     const value = text.trim();
     if (declared.has(name) || value === '') return [];

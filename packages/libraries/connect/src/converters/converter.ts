@@ -10,7 +10,7 @@ export interface SchemaAndValue {
 }
 
 export interface Converter {
-  /** Returns null for a tombstone. Throws an Error if the value cannot be serialized, or SchemaOnItsWay. */
+  /** Returns null for a tombstone. Throws an Error if the value cannot be serialized, or SchemaPending. */
   toBytes(topic: string, schema: Schema | undefined, value: unknown): Uint8Array | null;
   fromBytes(topic: string, bytes: Uint8Array | null): SchemaAndValue;
 }
@@ -19,7 +19,7 @@ export interface Converter {
  * Thrown while a converter is fetching a schema from the registry. Repeat the call once `arrived` resolves: it then
  * succeeds or reports the record's error. `arrived` rejects if the registry does not respond.
  */
-export class SchemaOnItsWay extends Error {
+export class SchemaPending extends Error {
   override readonly name = 'SchemaOnItsWay';
   constructor(readonly arrived: Promise<void>) {
     super('The schema is still being fetched');

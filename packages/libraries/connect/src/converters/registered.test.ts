@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Schema } from '../api.js';
 import { LOGICAL } from '../data/schema.js';
-import { SchemaOnItsWay } from './converter.js';
+import { SchemaPending } from './converter.js';
 import type { Converter } from './converter.js';
 import { findConverter } from './index.js';
 
@@ -23,22 +23,22 @@ const server = createServer((request, response) => {
   const parts: Buffer[] = [];
   request.on('data', (part: Buffer) => parts.push(part));
   request.on('end', () => {
-    const say = (status: number, body: object) => response.writeHead(status).end(JSON.stringify(body));
+    const respond = (status: number, body: object) => response.writeHead(status).end(JSON.stringify(body));
     credentials = request.headers.authorization;
     const [, kind, name = '', versions, version] = (request.url ?? '').split('/').map(decodeURIComponent);
-    if (isDown) say(500, { message: 'down' });
+    if (isDown) respond(500, { message: 'down' });
     else if (request.method === 'POST') {
       const given = JSON.parse(Buffer.concat(parts).toString()) as Omit<Registered, 'subject'>;
       const known = registered.findIndex(({ subject, schema }) => subject === name && schema === given.schema);
-      if (known === -1 && versions === undefined) say(404, { error_code: 40403, message: 'Schema not found' });
-      else say(200, { id: known === -1 ? registered.push({ subject: name, ...given }) : known + 1 });
+      if (known === -1 && versions === undefined) respond(404, { error_code: 40403, message: 'Schema not found' });
+      else respond(200, { id: known === -1 ? registered.push({ subject: name, ...given }) : known + 1 });
     } else {
       const found =
         kind === 'schemas'
           ? registered[Number(versions) - 1]
           : registered.findLast(({ subject }) => subject === name && version !== undefined);
-      if (found === undefined) say(404, { error_code: 40403, message: 'Schema not found' });
-      else say(200, { ...found, id: registered.indexOf(found) + 1 });
+      if (found === undefined) respond(404, { error_code: 40403, message: 'Schema not found' });
+      else respond(200, { ...found, id: registered.indexOf(found) + 1 });
     }
   });
 });
@@ -65,7 +65,7 @@ async function settled<T>(converter: Converter, work: (converter: Converter) => 
     try {
       return work(converter);
     } catch (error) {
-      if (!(error instanceof SchemaOnItsWay)) throw error;
+      if (!(error instanceof SchemaPending)) throw error;
       await error.arrived;
     }
   }
@@ -118,8 +118,8 @@ test.each(['AvroConverter', 'JsonSchemaConverter', 'ProtobufConverter'])(
     expect(read.value).toEqual(value);
     expect(read.schema).toMatchObject({ type: 'struct', name: 'shop.Order' });
     // The decoded value can be encoded again with its own schema.
-    const again = await settled(make(name), (it) => it.toBytes('copies', read.schema, read.value));
-    expect((await settled(make(name), (it) => it.fromBytes('copies', again))).value).toEqual(value);
+    const reencoded = await settled(make(name), (it) => it.toBytes('copies', read.schema, read.value));
+    expect((await settled(make(name), (it) => it.fromBytes('copies', reencoded))).value).toEqual(value);
     expect(writer.toBytes('orders', undefined, null)).toBeNull();
   },
 );
@@ -252,9 +252,9 @@ test('treats a rejected schema as a record error, but not a registry outage', as
   expect(credentials).toBe(`Basic ${Buffer.from('ann:secret').toString('base64')}`);
   expect(() => converter.fromBytes('t', Buffer.from('{}'))).toThrow('does not start with a schema id');
   isDown = true;
-  const asked = () => converter.fromBytes('t', Buffer.from('0000000007', 'hex'));
-  expect(asked).toThrow(SchemaOnItsWay);
-  await expect(settled(converter, asked)).rejects.toThrow('500');
+  const decode = () => converter.fromBytes('t', Buffer.from('0000000007', 'hex'));
+  expect(decode).toThrow(SchemaPending);
+  await expect(settled(converter, decode)).rejects.toThrow('500');
   isDown = false;
-  await expect(settled(converter, asked)).rejects.toThrow('404');
+  await expect(settled(converter, decode)).rejects.toThrow('404');
 });

@@ -1,14 +1,14 @@
 /**
  * The converters' schema registry client, which uses Confluent's REST paths and configuration keys.
  *
- * Converters are synchronous, so a schema that is not cached yet throws SchemaOnItsWay. Rejections from the registry
+ * Converters are synchronous, so a schema that is not cached yet throws SchemaPending. Rejections from the registry
  * are cached temporarily and thrown as record errors.
  */
 import { readTextFile } from '@barnabas/common/text';
 import { headerOf } from '@barnabas/schemas';
 import type { ConnectorConfig } from '../api.js';
 import { ConfigReader } from '../config/keys.js';
-import { SchemaOnItsWay } from './converter.js';
+import { SchemaPending } from './converter.js';
 import { REGISTRY_KEYS, shortName } from './registry-keys.js';
 
 /** A schema definition and the definitions that it references, dependencies first. */
@@ -18,9 +18,9 @@ export interface RegisteredSchema {
   readonly references: readonly { readonly name: string; readonly text: string }[];
 }
 
-type Found = { readonly schema: RegisteredSchema } | { readonly refused: Error; readonly untilMs: number };
+type Found = { readonly schema: RegisteredSchema } | { readonly rejected: Error; readonly untilMs: number };
 
-interface Answer {
+interface RegistryResponse {
   readonly id?: number;
   readonly schema?: string;
   readonly schemaType?: string;
@@ -38,11 +38,11 @@ const TIMEOUT_MS = 10_000;
 const TRIES = 3;
 const PAUSE_MS = 200;
 /** How long a rejection is cached. The schema may be registered later. */
-const REFUSED_MS = 10_000;
+const REJECTION_CACHE_MS = 10_000;
 const CONTENT_TYPE = 'application/vnd.schemaregistry.v1+json';
 
 /** The registry rejected the request, as opposed to being unavailable. */
-class Refusal extends Error {}
+class RegistryRejection extends Error {}
 
 export class SchemaRegistry {
   readonly #urls: readonly string[];
@@ -51,7 +51,7 @@ export class SchemaRegistry {
   readonly #usesLatest: boolean;
   readonly #strategy: string;
   readonly #found = new Map<string, Found>();
-  readonly #asked = new Map<string, Promise<void>>();
+  readonly #pendingRequests = new Map<string, Promise<void>>();
 
   constructor(
     config: ConnectorConfig,
@@ -77,7 +77,9 @@ export class SchemaRegistry {
 
   /** Returns the schema that a record was written with. */
   byId(id: number): RegisteredSchema {
-    return this.#get(`id ${id}`, async () => this.#withReferences(id, await this.#ask('GET', `/schemas/ids/${id}`)));
+    return this.#get(`id ${id}`, async () =>
+      this.#withReferences(id, await this.#request('GET', `/schemas/ids/${id}`)),
+    );
   }
 
   /** Returns the schema to write a record with, or the latest one if `text` is undefined. `name` is the record name. */
@@ -86,13 +88,13 @@ export class SchemaRegistry {
     const path = `/subjects/${encodeURIComponent(subject)}`;
     if (this.#usesLatest || text === undefined) {
       return this.#get(`latest ${subject}`, async () => {
-        const latest = await this.#ask('GET', `${path}/versions/latest`);
+        const latest = await this.#request('GET', `${path}/versions/latest`);
         return this.#withReferences(latest.id ?? 0, latest);
       });
     }
     return this.#get(`${subject} ${text}`, async () => {
       const body = { schema: text, ...(this.type === 'AVRO' ? {} : { schemaType: this.type }) };
-      const { id = 0 } = await this.#ask('POST', this.#registers ? `${path}/versions` : path, body);
+      const { id = 0 } = await this.#request('POST', this.#registers ? `${path}/versions` : path, body);
       return { id, text, references: [] };
     });
   }
@@ -106,46 +108,46 @@ export class SchemaRegistry {
   #get(what: string, load: () => Promise<RegisteredSchema>): RegisteredSchema {
     const found = this.#found.get(what);
     if (found !== undefined && 'schema' in found) return found.schema;
-    if (found !== undefined && performance.now() < found.untilMs) throw found.refused;
-    const asked = this.#asked.get(what) ?? this.#load(what, load);
-    this.#asked.set(what, asked);
+    if (found !== undefined && performance.now() < found.untilMs) throw found.rejected;
+    const requested = this.#pendingRequests.get(what) ?? this.#load(what, load);
+    this.#pendingRequests.set(what, requested);
     // Prevent an unhandled rejection if the caller stops waiting.
-    asked.catch(() => undefined);
-    throw new SchemaOnItsWay(asked);
+    requested.catch(() => undefined);
+    throw new SchemaPending(requested);
   }
 
   async #load(what: string, load: () => Promise<RegisteredSchema>): Promise<void> {
     try {
       this.#found.set(what, { schema: await load() });
     } catch (error) {
-      if (!(error instanceof Refusal)) throw error;
-      this.#found.set(what, { refused: error, untilMs: performance.now() + REFUSED_MS });
+      if (!(error instanceof RegistryRejection)) throw error;
+      this.#found.set(what, { rejected: error, untilMs: performance.now() + REJECTION_CACHE_MS });
     } finally {
-      this.#asked.delete(what);
+      this.#pendingRequests.delete(what);
     }
   }
 
-  async #withReferences(id: number, answer: Answer): Promise<RegisteredSchema> {
-    const { schema: text, schemaType = 'AVRO' } = answer;
-    if (text === undefined) throw new Refusal(`The schema registry returned no definition for schema ${id}`);
+  async #withReferences(id: number, response: RegistryResponse): Promise<RegisteredSchema> {
+    const { schema: text, schemaType = 'AVRO' } = response;
+    if (text === undefined) throw new RegistryRejection(`The schema registry returned no definition for schema ${id}`);
     if (schemaType !== this.type)
-      throw new Refusal(`Schema ${id} has type ${schemaType}, but the converter expects ${this.type}`);
+      throw new RegistryRejection(`Schema ${id} has type ${schemaType}, but the converter expects ${this.type}`);
     const references = new Map<string, string>();
-    await this.#refer(answer.references ?? [], references);
+    await this.#refer(response.references ?? [], references);
     return { id, text, references: [...references].map(([name, of]) => ({ name, text: of })) };
   }
 
   async #refer(references: readonly Reference[], found: Map<string, string>): Promise<void> {
     for (const { name, subject, version } of references) {
       if (found.has(name)) continue;
-      const answer = await this.#ask('GET', `/subjects/${encodeURIComponent(subject)}/versions/${version}`);
-      await this.#refer(answer.references ?? [], found);
-      found.set(name, answer.schema ?? '');
+      const response = await this.#request('GET', `/subjects/${encodeURIComponent(subject)}/versions/${version}`);
+      await this.#refer(response.references ?? [], found);
+      found.set(name, response.schema ?? '');
     }
   }
 
   /** Tries each registry in turn, for several rounds. */
-  async #ask(method: 'GET' | 'POST', path: string, body?: object): Promise<Answer> {
+  async #request(method: 'GET' | 'POST', path: string, body?: object): Promise<RegistryResponse> {
     let failure = new Error('No schema registry is configured');
     for (let attempt = 0; attempt < TRIES * this.#urls.length; attempt++) {
       const url = this.#urls[attempt % this.#urls.length] ?? '';
@@ -158,14 +160,14 @@ export class SchemaRegistry {
           ...(body === undefined ? {} : { body: JSON.stringify(body) }),
         });
         const text = await response.text();
-        if (response.ok) return JSON.parse(text) as Answer;
+        if (response.ok) return JSON.parse(text) as RegistryResponse;
         const message = `Schema registry request ${method} ${path} failed with status ${response.status}: ${text.slice(0, 500)}`;
         // Schema errors are record errors. Authentication and server failures are not.
-        if ([404, 409, 422].includes(response.status)) throw new Refusal(message);
+        if ([404, 409, 422].includes(response.status)) throw new RegistryRejection(message);
         failure = new Error(message);
         if (response.status < 500 && response.status !== 429) throw failure;
       } catch (error) {
-        if (error instanceof Refusal || error === failure) throw error;
+        if (error instanceof RegistryRejection || error === failure) throw error;
         failure = new Error(`Cannot reach the schema registry at ${url}`, { cause: error });
       }
     }

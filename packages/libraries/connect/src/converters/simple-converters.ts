@@ -52,7 +52,7 @@ function numberConverter({ type, size, write, read }: NumberForm): Converter {
   };
 }
 
-const wholeNumber = (value: bigint): number | bigint => {
+const narrowInteger = (value: bigint): number | bigint => {
   const number = Number(value);
   return Number.isSafeInteger(number) ? number : value;
 };
@@ -86,7 +86,7 @@ export const longConverter = numberConverter({
   type: 'int64',
   size: 8,
   write: (value, to) => to.writeBigInt64BE(BigInt(value as number | bigint)),
-  read: (from) => wholeNumber(from.readBigInt64BE()),
+  read: (from) => narrowInteger(from.readBigInt64BE()),
 });
 export const floatConverter = numberConverter({
   type: 'float32',

@@ -16,12 +16,12 @@ export class DateFormat {
   readonly #parts: readonly Part[];
 
   constructor(pattern: string) {
-    this.#parts = [...pattern.matchAll(TOKEN)].map(([text, quoted, letter]) => {
+    this.#parts = [...pattern.matchAll(TOKEN)].map(([text, quoted, character]) => {
       if (quoted !== undefined) return { letter: '', text: quoted === '' ? "'" : quoted.replaceAll("''", "'") };
-      if (letter !== undefined && !'yMdHhmsSaEDXZz'.includes(letter)) {
-        throw new Error(`Illegal pattern character '${letter}'`);
+      if (character !== undefined && !'yMdHhmsSaEDXZz'.includes(character)) {
+        throw new Error(`Illegal pattern character '${character}'`);
       }
-      return { letter: letter ?? '', text };
+      return { letter: character ?? '', text };
     });
   }
 
@@ -37,7 +37,7 @@ export class DateFormat {
     const fields = new Map<string, string>();
     this.#parts
       .filter(({ letter }) => letter !== '')
-      .forEach(({ letter }, at) => fields.set(letter, found[at + 1] ?? ''));
+      .forEach(({ letter }, index) => fields.set(letter, found[index + 1] ?? ''));
     return toDate(fields);
   }
 }
@@ -88,12 +88,12 @@ function parsePattern({ letter, text }: Part): string {
 }
 
 function toDate(fields: ReadonlyMap<string, string>): Date {
-  const number = (letter: string, fallback: number) => Number(fields.get(letter) ?? fallback);
+  const number = (character: string, fallback: number) => Number(fields.get(character) ?? fallback);
   const year = number('y', 1970);
   const month = fields.get('M') ?? '1';
   const monthIndex = /^\d/.test(month)
     ? Number(month) - 1
-    : MONTHS.findIndex((name) => [name, name.slice(0, 3)].some((one) => one.toLowerCase() === month.toLowerCase()));
+    : MONTHS.findIndex((name) => [name, name.slice(0, 3)].some((item) => item.toLowerCase() === month.toLowerCase()));
   if (!/^\d/.test(month) && monthIndex === -1) throw new Error(`Unparseable month: "${month}"`);
   const isAfternoon = fields.get('a')?.toLowerCase() === 'pm';
   const hours = fields.has('H') ? number('H', 0) : (number('h', 0) % 12) + (isAfternoon ? 12 : 0);

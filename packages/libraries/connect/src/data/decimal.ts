@@ -27,13 +27,13 @@ export function decimalFromBytes(bytes: Uint8Array, scale: number): string {
 }
 
 /** More digits than any decimal may have. It keeps an exponent from producing an arbitrarily long string. */
-const MOST_DIGITS = 10_000;
+const MAX_DIGITS = 10_000;
 
 /** Expands an exponent, so that 1.5e3 becomes 1500. Other strings are returned unchanged. */
 export function plainDecimal(text: string): string {
   const [, sign = '', whole = '', part = '', exponent] =
     /^\s*([+-]?)(\d+)(?:\.(\d*))?e([+-]?\d+)\s*$/i.exec(text) ?? [];
-  if (exponent === undefined || Math.abs(Number(exponent)) > MOST_DIGITS) return text;
+  if (exponent === undefined || Math.abs(Number(exponent)) > MAX_DIGITS) return text;
   const point = whole.length + Number(exponent);
   const digits = (whole + part).padEnd(point, '0');
   const fraction = point < 0 ? '0'.repeat(-point) + digits : digits.slice(point);

@@ -19,7 +19,7 @@ import { errorBody } from './shapes.js';
 
 const REQUEST_TIMEOUT_MS = 30_000;
 /** A configuration is stored as one record in the connector topic, which limits its size. */
-const MOST_BYTES = 1_048_576;
+const MAX_BODY_BYTES = 1_048_576;
 
 /** Called for each request to a route that is not a GET, and for each failed login. */
 type OnEvent = (event: RestEvent) => void;
@@ -48,7 +48,7 @@ export async function startRestServer({ listener, certificates, access }: RestSe
   let onEvent: OnEvent | undefined;
   const server = makeServer(certificates);
   server.on('request', (request: IncomingMessage, response: ServerResponse) => {
-    answer(() => respond(routes, access, request, onEvent), request, response).catch(() => response.destroy());
+    restResponse(() => respond(routes, access, request, onEvent), request, response).catch(() => response.destroy());
   });
   server.listen(listener.port, hostToListenOn(listener.host.replace(/^\[|\]$/g, '')));
   await once(server, 'listening').catch((error: unknown) => {
@@ -79,7 +79,7 @@ function makeServer(certificates: ServerCertificates | undefined): Server {
   return server;
 }
 
-async function answer(
+async function restResponse(
   work: () => Promise<RestResponse>,
   request: IncomingMessage,
   response: ServerResponse,
@@ -134,7 +134,7 @@ async function respond(
     throw new ConnectError(415, 'HTTP 415 Unsupported Media Type: send application/json');
   }
   const [, path, handler] = route;
-  const [name = '', id = ''] = segments.filter((_, at) => path.split('/')[at] === '*');
+  const [name = '', id = ''] = segments.filter((_, index) => path.split('/')[index] === '*');
   const restRequest: RestRequest = {
     method,
     segments,
@@ -152,7 +152,7 @@ async function respond(
 
 function matches(path: string, segments: readonly string[]): boolean {
   const parts = path === '' ? [] : path.split('/');
-  return parts.length === segments.length && parts.every((part, at) => part === '*' || part === segments[at]);
+  return parts.length === segments.length && parts.every((part, index) => part === '*' || part === segments[index]);
 }
 
 function decoded(segment: string): string {
@@ -168,7 +168,8 @@ async function bodyOf(request: IncomingMessage): Promise<string> {
   let bytes = 0;
   for await (const chunk of request as AsyncIterable<Buffer>) {
     bytes += chunk.length;
-    if (bytes > MOST_BYTES) throw new ConnectError(413, `The request body exceeds the limit of ${MOST_BYTES} bytes`);
+    if (bytes > MAX_BODY_BYTES)
+      throw new ConnectError(413, `The request body exceeds the limit of ${MAX_BODY_BYTES} bytes`);
     chunks.push(chunk);
   }
   try {

@@ -49,8 +49,8 @@ export function validationOf(className: string, reports: readonly KeyReport[]): 
     name: className,
     error_count: reports.reduce((count, { errors }) => count + errors.length, 0),
     groups: [...new Set(groups)],
-    configs: reports.map(({ key, text, errors }, at) => ({
-      definition: definitions[at],
+    configs: reports.map(({ key, text, errors }, index) => ({
+      definition: definitions[index],
       value: {
         name: key.name,
         value:

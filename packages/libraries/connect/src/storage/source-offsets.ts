@@ -7,7 +7,7 @@ import type { BarnabasClient, ProducerRecord } from '@barnabas/client';
 import { parseJson, stringifyJson } from '@barnabas/protocol';
 import type { SourcePosition } from '../api.js';
 import { isObject } from '../data/schema.js';
-import { readWhole } from './topics.js';
+import { readToEnd } from './topics.js';
 
 export interface SourceOffset {
   readonly partition: SourcePosition;
@@ -48,7 +48,7 @@ export async function readSourceOffsets(
 ): Promise<Map<string, SourceOffset>> {
   const found = new Map<string, SourceOffset>();
   const prefix = `[${JSON.stringify(connector)},`;
-  await readWhole(client, topic, ({ key, value }) => {
+  await readToEnd(client, topic, ({ key, value }) => {
     const text = key?.toString('utf8') ?? '';
     if (!text.startsWith(prefix)) return;
     const id = text.slice(prefix.length, -1);

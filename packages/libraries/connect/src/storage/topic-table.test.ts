@@ -28,14 +28,14 @@ test('an update completes after the topic reader fails and recovers', async () =
   table.onChange(() => seen.push(table.get('one')));
 
   // 1. The reader loses its stream and another worker writes, so the update has to wait.
-  const hear = harness.cluster.intercept(onMethod('Fetch', { kind: 'drop' }));
+  const stopDropping = harness.cluster.intercept(onMethod('Fetch', { kind: 'drop' }));
   harness.cluster.disconnect(1);
   await harness.run(harness.client.producer().send({ topic: 'configs', key: 'one', value: '2' }));
   const update = table.update(() => ({ two: Number(table.get('one')) + 1 }));
   await harness.pass(1_000);
   expect(table.get('one')).toBe(1);
   // 2. One request of the reader is rejected.
-  hear();
+  stopDropping();
   const isSubscribe = (message: unknown) => (message as v1.FetchRequest).request?.$case === 'subscribe';
   harness.cluster.intercept(
     times(1, ({ method, message }) =>

@@ -21,9 +21,9 @@ const FENCED: readonly BarnabasError['errorName'][] = [
   'INVALID_PRODUCER_EPOCH',
   'INVALID_TXN_STATE',
 ];
-const MOST_TRIES = 20;
+const MAX_ATTEMPTS = 20;
 const BACKOFF_MS = 50;
-const AGAIN_MS = 1_000;
+const RETRY_DELAY_MS = 1_000;
 
 export interface TopicTableOptions {
   readonly client: BarnabasClient;
@@ -80,9 +80,9 @@ export class TopicTable implements Table {
   }
 
   update(decide: () => Changes): Promise<void> {
-    const turn = this.#updates.then(() => this.#update(decide));
-    this.#updates = turn.catch(() => undefined);
-    return turn;
+    const queued = this.#updates.then(() => this.#update(decide));
+    this.#updates = queued.catch(() => undefined);
+    return queued;
   }
 
   async put(changes: Changes): Promise<void> {
@@ -122,7 +122,7 @@ export class TopicTable implements Table {
         this.#locked = undefined;
         await producer.close(1_000);
         const isFenced = error instanceof BarnabasError && FENCED.includes(error.errorName);
-        if (!isFenced || tries === MOST_TRIES) throw error;
+        if (!isFenced || tries === MAX_ATTEMPTS) throw error;
         // Add jitter, because two workers that retry at the same time would fence each other again.
         await this.#sleep(Math.random() * BACKOFF_MS * tries);
       }
@@ -160,7 +160,7 @@ export class TopicTable implements Table {
         });
         // Retry with the same consumer. Updates wait on its position, and rereading from the start would expose stale
         // connectors, tasks and plans.
-        await this.#sleep(AGAIN_MS);
+        await this.#sleep(RETRY_DELAY_MS);
       }
     }
   }

@@ -35,31 +35,31 @@ export async function partitionsOf(client: BarnabasClient, topic: string): Promi
 /**
  * Resolves once the consumer has passed all records written before the call, whose transactions must have committed or
  * aborted. The current last stable offset is not enough, because one writer's committed records may follow another's
- * open transaction. `isOver` ends the wait early. Rejects with REQUEST_TIMED_OUT if the consumer stalls for
+ * open transaction. `isStopped` ends the wait early. Rejects with REQUEST_TIMED_OUT if the consumer stalls for
  * default.api.timeout.ms.
  */
 export async function reachEnd(
   client: BarnabasClient,
   consumer: Consumer,
   partitions: readonly TopicPartition[],
-  isOver: () => boolean = () => false,
+  isStopped: () => boolean = () => false,
 ): Promise<void> {
   const { clock, timers } = client.router.environment;
   const ends = await client.admin().listOffsets(partitions.map((partition) => ({ ...partition, spec: 'latest' })));
-  let lastPlace = '';
+  let lastPosition = '';
   let movedMs = clock.monotonic();
-  while (!isOver()) {
+  while (!isStopped()) {
     const positions = partitions.map((partition) => positionOf(consumer, partition));
-    if (positions.every((position, at) => position >= (ends[at]?.offset ?? 0))) return;
+    if (positions.every((position, index) => position >= (ends[index]?.offset ?? 0))) return;
     const place = positions.join();
-    if (place !== lastPlace) movedMs = clock.monotonic();
-    else if (clock.monotonic() - movedMs > client.router.options.defaultApiTimeoutMs) throw standsStill(partitions);
-    lastPlace = place;
+    if (place !== lastPosition) movedMs = clock.monotonic();
+    else if (clock.monotonic() - movedMs > client.router.options.defaultApiTimeoutMs) throw stalledError(partitions);
+    lastPosition = place;
     await new Promise<void>((resolve) => timers.after(CHECK_MS, resolve));
   }
 }
 
-function standsStill([first]: readonly TopicPartition[]): BarnabasError {
+function stalledError([first]: readonly TopicPartition[]): BarnabasError {
   const topic = first?.topic ?? '';
   const advice = `Check it with "barnabas topics describe ${topic}", then retry.`;
   return new BarnabasError('REQUEST_TIMED_OUT', `Timed out reading topic ${topic} to its end. ${advice}`, { topic });
@@ -76,7 +76,7 @@ function positionOf(consumer: Consumer, partition: TopicPartition): number {
 }
 
 /** Reads every committed record of a topic up to its current end. */
-export async function readWhole(
+export async function readToEnd(
   client: BarnabasClient,
   topic: string,
   see: (record: ConsumerRecord) => void,

@@ -23,24 +23,24 @@ export type Counts = Partial<Record<(typeof COUNTS)[number], number>>;
 /** Increments a counter. */
 export type Count = (name: (typeof COUNTS)[number], amount?: number) => void;
 
-const TELL_MS = 500;
+const REPORT_INTERVAL_MS = 500;
 
 export class TaskCounter {
   #counts: Counts = {};
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(private readonly tell: (counts: Counts) => void) {}
+  constructor(private readonly report: (counts: Counts) => void) {}
 
   readonly add: Count = (name, amount = 1) => {
     if (amount === 0) return;
     this.#counts[name] = (this.#counts[name] ?? 0) + amount;
-    this.#timer ??= setTimeout(() => this.flush(), TELL_MS);
+    this.#timer ??= setTimeout(() => this.flush(), REPORT_INTERVAL_MS);
   };
 
   flush(): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
-    if (Object.keys(this.#counts).length > 0) this.tell(this.#counts);
+    if (Object.keys(this.#counts).length > 0) this.report(this.#counts);
     this.#counts = {};
   }
 }

@@ -4,7 +4,7 @@
  */
 import { COMMON_KEYS } from '../config/connector-keys.js';
 import { ConfigReader } from '../config/keys.js';
-import { SchemaOnItsWay } from '../converters/converter.js';
+import { SchemaPending } from '../converters/converter.js';
 import { isRetriable, toError } from '../errors.js';
 import { newBackoff } from '../backoff.js';
 import { sleep } from './pace.js';
@@ -42,7 +42,7 @@ export function inStage<T>(stage: Stage, work: () => T): T {
 
 export class ErrorPolicy {
   readonly #timeoutMs: number;
-  readonly #mostMs: number;
+  readonly #maxMs: number;
   readonly #isTolerant: boolean;
   readonly #logs: boolean;
   readonly #logsRecords: boolean;
@@ -50,7 +50,7 @@ export class ErrorPolicy {
   constructor(private readonly run: Pick<TaskRun, 'config' | 'signal' | 'listener' | 'count'>) {
     const read = new ConfigReader(COMMON_KEYS, run.config);
     this.#timeoutMs = read.number('errors.retry.timeout');
-    this.#mostMs = read.number('errors.retry.delay.max.ms');
+    this.#maxMs = read.number('errors.retry.delay.max.ms');
     this.#isTolerant = read.text('errors.tolerance').toLowerCase() === 'all';
     this.#logs = read.flag('errors.log.enable');
     this.#logsRecords = read.flag('errors.log.include.messages');
@@ -61,12 +61,12 @@ export class ErrorPolicy {
     const { signal, count } = this.run;
     let error = first;
     const endMs = this.#timeoutMs < 0 ? Number.POSITIVE_INFINITY : Date.now() + this.#timeoutMs;
-    const backoff = newBackoff(FIRST_RETRY_MS, this.#mostMs);
+    const backoff = newBackoff(FIRST_RETRY_MS, this.#maxMs);
     for (;;) {
       const cause = error instanceof StageError ? error.error : error;
       const leftMs = endMs - Date.now();
       // An unavailable registry is not a record error, so the task fails and restarts.
-      if (cause instanceof SchemaOnItsWay) await cause.arrived;
+      if (cause instanceof SchemaPending) await cause.arrived;
       else if (!isRetriable(cause) || leftMs <= 0 || signal.aborted) throw error;
       else {
         await sleep(Math.min(leftMs, backoff.next()), signal);
@@ -74,8 +74,8 @@ export class ErrorPolicy {
       }
       try {
         return work();
-      } catch (again) {
-        error = again;
+      } catch (retryError) {
+        error = retryError;
       }
     }
   }

@@ -30,9 +30,9 @@ export class RecordSizes {
     const bytes = BATCH_BYTES + parts.reduce((sum, part) => sum + lengthOf(part), 0);
     // Most records are far below any topic's limit.
     if (bytes < 10_000) return undefined;
-    const most = await this.#limitOf(topic);
-    if (bytes <= most || this.#compressed(parts) <= most) return undefined;
-    return `The record has ${bytes} bytes, but topic ${topic} accepts at most ${most}. Increase the topic’s ${KEY}, or remove a field.`;
+    const max = await this.#limitOf(topic);
+    if (bytes <= max || this.#compressed(parts) <= max) return undefined;
+    return `The record has ${bytes} bytes, but topic ${topic} accepts at most ${max}. Increase the topic’s ${KEY}, or remove a field.`;
   }
 
   #compressed(parts: readonly ProducerRecord['value'][]): number {

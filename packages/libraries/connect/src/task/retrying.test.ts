@@ -2,18 +2,18 @@ import { Retrying } from './retrying';
 
 test('reports a retry message once, and clears it after the task has run without errors for a while', () => {
   jest.useFakeTimers();
-  const told: (string | undefined)[] = [];
-  const retrying = new Retrying((text) => told.push(text), 1_000);
+  const reported: (string | undefined)[] = [];
+  const retrying = new Retrying((text) => reported.push(text), 1_000);
   retrying.set('runtime');
   for (const text of ['retrying put: full', undefined, 'retrying put: full', undefined]) {
     retrying.set('runtime', text);
     jest.advanceTimersByTime(999);
   }
-  expect(told).toEqual(['retrying put: full']);
+  expect(reported).toEqual(['retrying put: full']);
   retrying.set('connector', 'the broker is blocked');
   jest.advanceTimersByTime(5_000);
   retrying.set('connector');
   jest.advanceTimersByTime(1_000);
-  expect(told).toEqual(['retrying put: full', 'the broker is blocked', undefined]);
+  expect(reported).toEqual(['retrying put: full', 'the broker is blocked', undefined]);
   jest.useRealTimers();
 });

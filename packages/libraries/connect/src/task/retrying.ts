@@ -13,11 +13,11 @@ const HOLD_MS = 10_000;
 
 export class Retrying {
   readonly #texts = new Map<RetryingPart, string>();
-  #told: string | undefined;
+  #reported: string | undefined;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(
-    private readonly tell: (text: string | undefined) => void,
+    private readonly report: (text: string | undefined) => void,
     private readonly holdMs = HOLD_MS,
   ) {}
 
@@ -27,11 +27,11 @@ export class Retrying {
     else this.#texts.set(part, text);
     const [now] = this.#texts.values();
     if (now === undefined) {
-      if (this.#told !== undefined) this.#timer ??= setTimeout(() => this.#say(undefined), this.holdMs);
+      if (this.#reported !== undefined) this.#timer ??= setTimeout(() => this.#publish(undefined), this.holdMs);
       return;
     }
     this.end();
-    if (now !== this.#told) this.#say(now);
+    if (now !== this.#reported) this.#publish(now);
   }
 
   end(): void {
@@ -39,9 +39,9 @@ export class Retrying {
     this.#timer = undefined;
   }
 
-  #say(text: string | undefined): void {
+  #publish(text: string | undefined): void {
     this.end();
-    this.#told = text;
-    this.tell(text);
+    this.#reported = text;
+    this.report(text);
   }
 }

@@ -35,7 +35,7 @@ export class SinkRun {
   readonly #converters: Converters;
   readonly #transform: Transform;
   readonly #policy: ErrorPolicy;
-  readonly #letters: DeadLetters;
+  readonly #deadLetters: DeadLetters;
   readonly #consumer: Consumer;
   readonly #backoff: Backoff;
   /** The offset after the last record passed to `put`, for each assigned partition. */
@@ -60,7 +60,7 @@ export class SinkRun {
     this.#converters = makeConverters(config, spec.workerConfig);
     this.#transform = makeTransforms(config);
     this.#policy = new ErrorPolicy(run);
-    this.#letters = new DeadLetters(client, spec, config, run.count);
+    this.#deadLetters = new DeadLetters(client, spec, config, run.count);
     this.#backoff = newBackoff(FIRST_RETRY_MS, Number(config['errors.retry.delay.max.ms'] ?? 60_000));
     this.#consumer = client.consumer({
       autoOffsetReset: 'earliest',
@@ -125,13 +125,13 @@ export class SinkRun {
 
   async close(): Promise<void> {
     await this.#consumer.close(5_000);
-    await this.#letters.close();
+    await this.#deadLetters.close();
   }
 
   #inLine<T>(work: () => Promise<T>): Promise<T> {
-    const turn = this.#line.then(work);
-    this.#line = turn.catch(() => undefined);
-    return turn;
+    const queued = this.#line.then(work);
+    this.#line = queued.catch(() => undefined);
+    return queued;
   }
 
   async #open(partitions: readonly GivenPartition[]): Promise<void> {
@@ -194,9 +194,9 @@ export class SinkRun {
   async #deliver(batch: readonly SinkRecord[]): Promise<void> {
     const { signal, listener, count, retrying } = this.#run;
     for (let left = batch; left.length > 0; ) {
-      const beganMs = performance.now();
+      const startedMs = performance.now();
       try {
-        await this.task.put(left).finally(() => count('putSeconds', (performance.now() - beganMs) / 1_000));
+        await this.task.put(left).finally(() => count('putSeconds', (performance.now() - startedMs) / 1_000));
         count('sent', left.length);
         break;
       } catch (error) {
@@ -225,7 +225,7 @@ export class SinkRun {
     );
     if (offsets.length === 0) return;
     const { count } = this.#run;
-    const beganMs = performance.now();
+    const startedMs = performance.now();
     try {
       await this.#consumer.commit(
         offsets.map(({ topic, partition, offset }) => ({ topic, partition, offset: Number(offset) })),
@@ -235,7 +235,7 @@ export class SinkRun {
       throw error;
     }
     count('commits');
-    count('commitSeconds', (performance.now() - beganMs) / 1_000);
+    count('commitSeconds', (performance.now() - startedMs) / 1_000);
     for (const place of offsets) this.#committed.set(nameOf(place), place.offset);
   }
 
@@ -247,7 +247,7 @@ export class SinkRun {
         return await this.#policy.retry(() => this.#convert(raw), first);
       } catch (error) {
         if (!(error instanceof StageError)) throw error;
-        await this.#refuse(raw, error);
+        await this.#reject(raw, error);
         return undefined;
       }
     }
@@ -259,7 +259,10 @@ export class SinkRun {
     const key = inStage('KEY_CONVERTER', () => keys.fromBytes(topic, raw.key));
     const value = inStage('VALUE_CONVERTER', () => values.fromBytes(topic, raw.value));
     const headers = inStage('HEADER_CONVERTER', () =>
-      raw.headers.map((one) => ({ key: one.key, ...header.fromBytes(topic, one.value) })),
+      raw.headers.map((consumerHeader) => ({
+        key: consumerHeader.key,
+        ...header.fromBytes(topic, consumerHeader.value),
+      })),
     );
     const record = inStage('TRANSFORMATION', () =>
       this.#transform({
@@ -287,17 +290,17 @@ export class SinkRun {
       value: record.value,
       headers: record.headers,
     };
-    this.#letters.remember(sinkRecord, raw);
+    this.#deadLetters.remember(sinkRecord, raw);
     return sinkRecord;
   }
 
   async #report(record: SinkRecord, error: Error): Promise<void> {
-    await this.#refuse(this.#letters.originalOf(record), new StageError('TASK_PUT', toError(error)));
+    await this.#reject(this.#deadLetters.originalOf(record), new StageError('TASK_PUT', toError(error)));
     this.#taken.add(record);
   }
 
-  async #refuse(raw: ConsumerRecord, error: StageError): Promise<void> {
+  async #reject(raw: ConsumerRecord, error: StageError): Promise<void> {
     this.#policy.tolerate(error, `topic ${raw.topic}, partition ${raw.partition}, offset ${raw.offset}`);
-    await this.#letters.write(raw, error);
+    await this.#deadLetters.write(raw, error);
   }
 }

@@ -23,7 +23,7 @@ import type { WrittenRecord } from './source-writer.js';
 import type { TaskRun } from './spec.js';
 
 const FIRST_RETRY_MS = 100;
-const MOST_RETRY_MS = 10_000;
+const MAX_RETRY_MS = 10_000;
 /** Delay before polling again if `poll` returns no records without waiting. */
 const IDLE_MS = 50;
 
@@ -46,7 +46,7 @@ export class SourceRun {
   readonly #producer: Producer;
   readonly #writer: SourceWriter;
   readonly #topics = new Set<string>();
-  readonly #backoff = newBackoff(FIRST_RETRY_MS, MOST_RETRY_MS);
+  readonly #backoff = newBackoff(FIRST_RETRY_MS, MAX_RETRY_MS);
   readonly #sizes: RecordSizes;
   #offsets = new Map<string, SourceOffset>();
 
@@ -120,7 +120,7 @@ export class SourceRun {
       const records = await this.#poll();
       if (records.length > 0) await this.#write(records);
       else this.#writer.check();
-      await this.#tellCommitted();
+      await this.#notifyCommitted();
     }
     await this.#commit();
   }
@@ -132,10 +132,10 @@ export class SourceRun {
 
   async #commit(): Promise<void> {
     await this.#writer.commit();
-    await this.#tellCommitted();
+    await this.#notifyCommitted();
   }
 
-  async #tellCommitted(): Promise<void> {
+  async #notifyCommitted(): Promise<void> {
     for (const record of this.#writer.takeCommitted()) {
       this.#offsets.set(partitionId(record.sourcePartition), {
         partition: record.sourcePartition,
@@ -149,13 +149,13 @@ export class SourceRun {
     const { signal, listener, count, retrying } = this.#run;
     for (;;) {
       try {
-        const beganMs = performance.now();
+        const startedMs = performance.now();
         // A source that is waiting for data may ignore its signal.
         const records = await orAborted(this.task.poll(), this.#writer.failed);
         count('polled', records.length);
-        if (records.length > 0) count('pollSeconds', (performance.now() - beganMs) / 1_000);
+        if (records.length > 0) count('pollSeconds', (performance.now() - startedMs) / 1_000);
         retrying.set('runtime');
-        if (records.length === 0 && performance.now() - beganMs < IDLE_MS) await sleep(IDLE_MS, signal);
+        if (records.length === 0 && performance.now() - startedMs < IDLE_MS) await sleep(IDLE_MS, signal);
         return records;
       } catch (error) {
         if (signal.aborted) return [];
@@ -212,7 +212,10 @@ export class SourceRun {
       key: inStage('KEY_CONVERTER', () => keys.toBytes(record.topic, record.keySchema, record.key)),
       value: inStage('VALUE_CONVERTER', () => values.toBytes(record.topic, record.valueSchema, record.value)),
       headers: inStage('HEADER_CONVERTER', () =>
-        record.headers.map((one) => ({ key: one.key, value: header.toBytes(record.topic, one.schema, one.value) })),
+        record.headers.map((connectHeader) => ({
+          key: connectHeader.key,
+          value: header.toBytes(record.topic, connectHeader.schema, connectHeader.value),
+        })),
       ),
       ...(record.partition === undefined ? {} : { partition: record.partition }),
       ...(record.timestampMs === undefined ? {} : { timestamp: record.timestampMs }),

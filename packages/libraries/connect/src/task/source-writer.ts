@@ -17,7 +17,7 @@ import type { Count } from './counts.js';
 import { offsetRecord, partitionId } from '../storage/source-offsets.js';
 
 /** Maximum records queued while the previous transaction completes. */
-const MOST_QUEUED = 5_000;
+const MAX_QUEUED = 5_000;
 
 export interface SourceWriterOptions {
   readonly producer: Producer;
@@ -60,8 +60,8 @@ export class SourceWriter {
   async write(batch: readonly WrittenRecord[]): Promise<void> {
     this.check();
     for (const record of batch) this.#queue.push(record);
-    if (!this.#isSending) void this.#inTurn(() => this.#sendQueued()).catch(() => undefined);
-    if (this.#queue.length > MOST_QUEUED) await this.#tail;
+    if (!this.#isSending) void this.#enqueue(() => this.#sendQueued()).catch(() => undefined);
+    if (this.#queue.length > MAX_QUEUED) await this.#tail;
     this.check();
   }
 
@@ -86,7 +86,7 @@ export class SourceWriter {
 
   /** Commits the records written so far. */
   commit(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       await this.#sendQueued();
       await this.#commit();
     });
@@ -120,16 +120,16 @@ export class SourceWriter {
     if (this.#isOpen) await this.#producer.abortTransaction().catch(() => undefined);
   }
 
-  #inTurn(work: () => Promise<void>): Promise<void> {
-    const turn = this.#tail.then(async () => {
+  #enqueue(work: () => Promise<void>): Promise<void> {
+    const queued = this.#tail.then(async () => {
       this.check();
       await work();
       this.check();
     });
-    this.#tail = turn.catch((error: unknown) => {
+    this.#tail = queued.catch((error: unknown) => {
       this.#fail(error);
     });
-    return turn;
+    return queued;
   }
 
   #commitInTime(): void {
@@ -153,7 +153,7 @@ export class SourceWriter {
     this.#timer = undefined;
     if (this.#uncommitted.length === 0) return;
     const { count } = this.#options;
-    const beganMs = performance.now();
+    const startedMs = performance.now();
     try {
       await this.#commitOffsets();
     } catch (error) {
@@ -161,7 +161,7 @@ export class SourceWriter {
       throw error;
     }
     count('commits');
-    count('commitSeconds', (performance.now() - beganMs) / 1_000);
+    count('commitSeconds', (performance.now() - startedMs) / 1_000);
     this.#committed.push(...this.#uncommitted);
     this.#uncommitted = [];
     this.#offsets = new Map<string, SourceRecord>();

@@ -21,19 +21,19 @@ export function startTask(spec: TaskSpec, connector: Connector, listener: TaskLi
   const stop = new AbortController();
   const gate = new Gate();
   let isStarted = false;
-  const tell = () => {
+  const notify = () => {
     if (isStarted && !stop.signal.aborted) listener.onState(gate.isOpen ? 'RUNNING' : 'PAUSED');
   };
   const started = () => {
     isStarted = true;
-    tell();
+    notify();
   };
   return {
     done: run(spec, connector, { signal: stop.signal, gate, listener, started }),
     setPaused: (isPaused) => {
       if (gate.isOpen !== isPaused) return;
       gate.set(!isPaused);
-      tell();
+      notify();
     },
     stop: () => {
       stop.abort();

@@ -34,7 +34,7 @@ export function startInThread(data: ThreadData, listener: TaskListener, stopTime
   const workerData: ThreadData = { ...data, spec: plainSpec(data.spec) };
   const thread = new Worker(path.join(__dirname, 'thread-main.js'), { workerData });
   let killing: NodeJS.Timeout | undefined;
-  const say = (message: ToThread) => thread.postMessage(message);
+  const postMessage = (message: ToThread) => thread.postMessage(message);
   const done = new Promise<void>((resolve, reject) => {
     thread.on('message', (message: FromThread) => {
       switch (message.kind) {
@@ -72,9 +72,9 @@ export function startInThread(data: ThreadData, listener: TaskListener, stopTime
       clearTimeout(killing);
       await thread.terminate();
     }),
-    setPaused: (isPaused) => say({ kind: 'pause', isPaused }),
+    setPaused: (isPaused) => postMessage({ kind: 'pause', isPaused }),
     stop: () => {
-      say({ kind: 'stop' });
+      postMessage({ kind: 'stop' });
       killing ??= setTimeout(() => {
         listener.onLog(
           'warn',

@@ -54,9 +54,13 @@ export const insertField: SideTransform = (side) => ({
     const fills = config.flag(FILLS_DEFAULTS);
     return onSide(side, (value, record) => {
       const added = inserted.map(({ name, schema, read }) => {
-        const made = read(record) ?? null;
+        const created = read(record) ?? null;
         // Without a schema, nothing identifies a timestamp, so it becomes a number, as in Kafka Connect.
-        return { name, schema, value: made instanceof Date && value.schema === undefined ? made.getTime() : made };
+        return {
+          name,
+          schema,
+          value: created instanceof Date && value.schema === undefined ? created.getTime() : created,
+        };
       });
       const names = new Set(added.map(({ name }) => name));
       return withFields(value, [
@@ -228,7 +232,7 @@ export const setSchemaMetadata: SideTransform = (side) => ({
     const name = config.text('schema.name');
     const version = config.number('schema.version');
     const changes = { ...(name === '' ? {} : { name }), ...(version === 0 ? {} : { version }) };
-    const made = new WeakMap<Schema, Schema>();
+    const created = new WeakMap<Schema, Schema>();
     const fills = config.flag(FILLS_DEFAULTS);
     return (record) => {
       const { schema, value } = take(record, side);
@@ -236,8 +240,8 @@ export const setSchemaMetadata: SideTransform = (side) => ({
         if (isAbsent(value)) return record;
         throw new Error('Schema required for [updating schema metadata]');
       }
-      const changed = made.get(schema) ?? { ...schema, ...changes };
-      made.set(schema, changed);
+      const changed = created.get(schema) ?? { ...schema, ...changes };
+      created.set(schema, changed);
       const isFilled = fills && isObject(value) && schema.fields?.some((field) => field.schema.default !== undefined);
       const fields = isFilled === true ? fieldsOf({ schema, value }, 'updating schema metadata') : [];
       const filled = Object.fromEntries(fields.map((field) => [field.name, field.value]));
@@ -264,12 +268,12 @@ export const headerFrom: SideTransform = (side) => ({
       const value = take(record, side);
       if (isAbsent(value.value)) return record;
       const all = fieldsOf(value, 'header from', fills);
-      const added = fields.flatMap((name, at) => {
+      const added = fields.flatMap((name, index) => {
         const field = all.find((other) => other.name === name);
         if (field === undefined) return [];
         return [
           {
-            key: headers[at] ?? '',
+            key: headers[index] ?? '',
             value: field.value,
             ...(field.schema === undefined ? {} : { schema: field.schema }),
           },

@@ -31,23 +31,25 @@ export function fieldsOf({ schema, value }: SideValue, purpose: string, fillsDef
  * Caches the schema last derived from each schema. Most records of a topic share one, and converters serialize each
  * only once.
  */
-const madeFrom = new WeakMap<Schema, Schema>();
+const derivedFrom = new WeakMap<Schema, Schema>();
 
 /** Returns the value with its fields replaced, and with an updated schema if it had one. */
 export function withFields({ schema }: SideValue, fields: readonly Field[]): SideValue {
   const value = Object.fromEntries(fields.map(({ name, value: member }) => [name, member]));
   if (schema?.fields === undefined) return { schema, value };
-  const known = madeFrom.get(schema);
+  const known = derivedFrom.get(schema);
   const isSame = (of: Schema) =>
     of.fields?.length === fields.length &&
-    of.fields.every(({ name, schema: member }, at) => name === fields[at]?.name && member === fields[at]?.schema);
+    of.fields.every(
+      ({ name, schema: member }, index) => name === fields[index]?.name && member === fields[index]?.schema,
+    );
   if (known !== undefined && isSame(known)) return { schema: known, value };
-  const made: Schema = {
+  const created: Schema = {
     ...schema,
     fields: fields.map(({ name, schema: of }) => ({ name, schema: of ?? { type: 'string', optional: true } })),
   };
-  madeFrom.set(schema, made);
-  return { schema: made, value };
+  derivedFrom.set(schema, created);
+  return { schema: created, value };
 }
 
 /**
@@ -56,11 +58,11 @@ export function withFields({ schema }: SideValue, fields: readonly Field[]): Sid
  */
 export function fieldPath(text: string): readonly string[] {
   const names: string[] = [];
-  for (let at = 0; at <= text.length; ) {
-    const [found, quoted] = /^`(.*?[^\\]|)`(?=\.|$)|^[^.]*/.exec(text.slice(at)) ?? [''];
+  for (let index = 0; index <= text.length; ) {
+    const [found, quoted] = /^`(.*?[^\\]|)`(?=\.|$)|^[^.]*/.exec(text.slice(index)) ?? [''];
     if (quoted === undefined && found.startsWith('`')) throw new Error(`Incomplete backtick pair in path: [${text}]`);
     names.push(quoted === undefined ? found : quoted.replaceAll('\\`', '`'));
-    at += found.length + 1;
+    index += found.length + 1;
   }
   return names;
 }

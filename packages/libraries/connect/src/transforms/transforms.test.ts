@@ -45,7 +45,7 @@ function apply({ class: type, config, record: given }: Vector): unknown {
   const own = Object.entries(config).map(([key, value]) => [`transforms.t.${key}`, value]);
   const transform = makeTransforms({ transforms: 't', 'transforms.t.type': type, ...Object.fromEntries(own) });
   const [key, value] = [read(given.key), read(given.value)];
-  const made = transform({
+  const created = transform({
     topic: given.topic,
     partition: given.partition,
     timestampMs: given.timestamp,
@@ -55,16 +55,16 @@ function apply({ class: type, config, record: given }: Vector): unknown {
     value: value.value,
     headers: [],
   });
-  if (made === undefined) return null;
+  if (created === undefined) return null;
   return {
-    topic: made.topic,
-    key: write(made.keySchema, made.key),
-    value: write(made.valueSchema, made.value),
-    headers: Object.fromEntries(made.headers.map((header) => [header.key, write(header.schema, header.value)])),
+    topic: created.topic,
+    key: write(created.keySchema, created.key),
+    value: write(created.valueSchema, created.value),
+    headers: Object.fromEntries(created.headers.map((header) => [header.key, write(header.schema, header.value)])),
   };
 }
 
-test.each(vectors.map((vector, at) => [`${at} ${vector.class.split('.').at(-1)}`, vector] as const))(
+test.each(vectors.map((vector, index) => [`${index} ${vector.class.split('.').at(-1)}`, vector] as const))(
   'matches the result of Kafka Connect for vector %s',
   (_, vector) => {
     // A tombstone has no fields to mask. It passes through here, whereas Kafka fails.
@@ -90,14 +90,14 @@ test.each([
       { name: 'b', schema: { type: 'string' } },
     ],
   };
-  const made = (more: object): unknown => {
+  const created = (more: object): unknown => {
     const keys = Object.entries({ ...own, ...more }).map(([key, value]) => [`transforms.t.${key}`, String(value)]);
     const type = `org.apache.kafka.connect.transforms.${name}`;
     const transform = makeTransforms({ transforms: 't', 'transforms.t.type': type, ...Object.fromEntries(keys) });
     return transform({ ...record('t', { a: null, b: 'x' }), valueSchema: schema })?.value;
   };
-  expect(made({ 'replace.null.with.default': false })).toEqual(expected);
-  expect(made({})).toEqual(expected === null ? 'filled' : { ...expected, a: 'filled' });
+  expect(created({ 'replace.null.with.default': false })).toEqual(expected);
+  expect(created({})).toEqual(expected === null ? 'filled' : { ...expected, a: 'filled' });
 });
 
 test.each([

@@ -57,10 +57,10 @@ function castValue({ schema, value }: SideValue, type: SchemaType): SideValue {
 }
 
 function castSchema(schema: Schema, type: SchemaType): Schema {
-  const made = castSchemas.get(schema) ?? new Map<SchemaType, Schema>();
-  castSchemas.set(schema, made);
-  const known = made.get(type) ?? { type, ...(schema.optional === true ? { optional: true } : {}) };
-  made.set(type, known);
+  const created = castSchemas.get(schema) ?? new Map<SchemaType, Schema>();
+  castSchemas.set(schema, created);
+  const known = created.get(type) ?? { type, ...(schema.optional === true ? { optional: true } : {}) };
+  created.set(type, known);
   return known;
 }
 
@@ -168,7 +168,7 @@ function fromDate(target: string, date: Date, format: DateFormat | undefined, pe
     case 'string':
       return format?.format(date);
     case 'unix':
-      return wholeNumber(perMs >= 1 ? BigInt(time) * BigInt(perMs) : BigInt(Math.floor(time * perMs)));
+      return narrowInteger(perMs >= 1 ? BigInt(time) * BigInt(perMs) : BigInt(Math.floor(time * perMs)));
     case 'date':
       return new Date(Math.floor(time / DAY_MS) * DAY_MS);
     case 'time':
@@ -178,7 +178,7 @@ function fromDate(target: string, date: Date, format: DateFormat | undefined, pe
   }
 }
 
-const wholeNumber = (value: bigint): number | bigint => (Number.isSafeInteger(Number(value)) ? Number(value) : value);
+const narrowInteger = (value: bigint): number | bigint => (Number.isSafeInteger(Number(value)) ? Number(value) : value);
 
 const targetSchemas = new Map<string, Schema>();
 
@@ -187,11 +187,11 @@ function targetSchema(target: string, isOptional: boolean): Schema {
   const known = targetSchemas.get(id);
   if (known !== undefined) return known;
   const logical = { date: LOGICAL.date, time: LOGICAL.time, timestamp: LOGICAL.timestamp }[target];
-  const made: Schema = {
+  const created: Schema = {
     type: target === 'string' ? 'string' : target === 'date' || target === 'time' ? 'int32' : 'int64',
     ...(logical === undefined ? {} : { name: logical, version: 1 }),
     ...(isOptional ? { optional: true } : {}),
   };
-  targetSchemas.set(id, made);
-  return made;
+  targetSchemas.set(id, created);
+  return created;
 }

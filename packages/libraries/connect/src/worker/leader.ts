@@ -33,7 +33,7 @@ export interface LeaderParts {
 }
 
 /** Interval at which the leader checks group membership. */
-const LOOK_MS = 1_000;
+const CHECK_INTERVAL_MS = 1_000;
 
 interface Attempt {
   readonly version: string;
@@ -47,31 +47,31 @@ export class Leader {
   readonly #attempts = new Map<string, Attempt>();
   #pass: Promise<void> | undefined;
   #isDue = false;
-  #isOver = false;
+  #isEnded = false;
   #timer: NodeJS.Timeout;
 
   constructor(private readonly parts: LeaderParts) {
-    this.#timer = setInterval(() => this.look(), LOOK_MS);
+    this.#timer = setInterval(() => this.reconcile(), CHECK_INTERVAL_MS);
   }
 
   /** Re-evaluates the state after a change. */
-  look(): void {
-    if (this.#isOver || !this.parts.members.isLeader) return;
+  reconcile(): void {
+    if (this.#isEnded || !this.parts.members.isLeader) return;
     this.#isDue = true;
     this.#pass ??= this.#passes().finally(() => (this.#pass = undefined));
   }
 
   async close(): Promise<void> {
-    this.#isOver = true;
+    this.#isEnded = true;
     clearInterval(this.#timer);
     await this.#pass;
   }
 
   async #passes(): Promise<void> {
-    while (this.#isDue && !this.#isOver) {
+    while (this.#isDue && !this.#isEnded) {
       this.#isDue = false;
       try {
-        this.#divideAll();
+        this.#computeAllTaskConfigs();
         await this.#share();
         await this.#forget();
       } catch (error) {
@@ -86,7 +86,7 @@ export class Leader {
 
   // --- task configurations ---
 
-  #divideAll(): void {
+  #computeAllTaskConfigs(): void {
     const { connectors } = this.parts;
     for (const name of connectors.names()) {
       const stored = connectors.connector(name);
@@ -99,11 +99,11 @@ export class Leader {
       const { failures, backoff } = isNew ? { failures: 0, backoff: newBackoff(restartMs, mostRestartMs) } : attempt;
       const next = { version: stored.version, failures, backoff, nextMs: Number.POSITIVE_INFINITY };
       this.#attempts.set(name, next);
-      void this.#divide(name, stored, next);
+      void this.#computeTaskConfigs(name, stored, next);
     }
   }
 
-  async #divide(name: string, { properties, version }: StoredConnector, attempt: Attempt): Promise<void> {
+  async #computeTaskConfigs(name: string, { properties, version }: StoredConnector, attempt: Attempt): Promise<void> {
     const { connectors, status, members, plugins, settings } = this.parts;
     let redact = (text: string): string => text;
     try {
@@ -120,13 +120,13 @@ export class Leader {
       }
       const references = await referencesIn(properties, settings.providers);
       redact = redactor(keys, config, references);
-      const most = new ConfigReader(keys, config).number('tasks.max');
-      const made = await connector.taskConfigs(config, most);
-      if (made.length > most)
+      const maxTasks = new ConfigReader(keys, config).number('tasks.max');
+      const created = await connector.taskConfigs(config, maxTasks);
+      if (created.length > maxTasks)
         throw new Error(
-          `The connector ${name} has generated ${made.length} tasks, which is greater than ${most}, the maximum number of tasks it is configured to create.`,
+          `The connector ${name} has generated ${created.length} tasks, which is greater than ${maxTasks}, the maximum number of tasks it is configured to create.`,
         );
-      const tasks = withReferences(made, properties, config, references);
+      const tasks = withReferences(created, properties, config, references);
       if (connector.type === 'source' && settings.isExactlyOnce) await this.#fenceLost(name);
       await connectors.table.update(
         (): Record<string, StoredTasks> =>
@@ -198,11 +198,11 @@ export class Leader {
   async #forget(): Promise<void> {
     const { connectors, status } = this.parts;
     const { workers } = connectors.plan;
-    const gone = status.table.keys().filter((key) => {
+    const obsolete = status.table.keys().filter((key) => {
       const [, name = '', task = ''] = /^status-task-(.*)-(\d+)$/.exec(key) ?? [];
       if (name === '' || Number(task) < connectors.lastTasks(name).length) return false;
       return !workers.includes(status.task(name, Number(task))?.worker ?? '');
     });
-    if (gone.length > 0) await status.table.put(Object.fromEntries(gone.map((key) => [key, null])));
+    if (obsolete.length > 0) await status.table.put(Object.fromEntries(obsolete.map((key) => [key, null])));
   }
 }

@@ -41,17 +41,17 @@ export class Loggers {
 
   /** Returns a logger that drops messages below the level set for its name. */
   wrap(logger: Logger): Logger {
-    const isOn = (level: Level, facts: LogFacts = {}) => {
+    const isEnabled = (level: Level, facts: LogFacts = {}) => {
       const own =
         typeof facts['connector'] === 'string' ? this.#levels.get(`connector.${facts['connector']}`) : undefined;
-      const least = own ?? this.#levels.get(ROOT);
-      return LEVELS.indexOf(level) >= LEVELS.indexOf(least?.level ?? 'INFO');
+      const minLevel = own ?? this.#levels.get(ROOT);
+      return LEVELS.indexOf(level) >= LEVELS.indexOf(minLevel?.level ?? 'INFO');
     };
     return {
-      debug: (message, facts) => isOn('DEBUG', facts) && logger.debug(message, facts),
-      info: (message, facts) => isOn('INFO', facts) && logger.info(message, facts),
-      warn: (message, facts) => isOn('WARN', facts) && logger.warn(message, facts),
-      error: (message, facts) => isOn('ERROR', facts) && logger.error(message, facts),
+      debug: (message, facts) => isEnabled('DEBUG', facts) && logger.debug(message, facts),
+      info: (message, facts) => isEnabled('INFO', facts) && logger.info(message, facts),
+      warn: (message, facts) => isEnabled('WARN', facts) && logger.warn(message, facts),
+      error: (message, facts) => isEnabled('ERROR', facts) && logger.error(message, facts),
       child: (facts) => this.wrap(logger.child(facts)),
     };
   }

@@ -16,7 +16,7 @@ export interface Members {
 }
 
 /** The membership of a standalone worker. */
-export const alone = (worker: string): Members => ({
+export const standaloneMembers = (worker: string): Members => ({
   worker,
   isLeader: true,
   list: () => Promise.resolve([worker]),
@@ -34,12 +34,12 @@ export interface GroupMembersOptions {
 
 const LEAVE_MS = 1_000;
 const REBALANCE_MS = 60_000;
-const AGAIN_MS = 5_000;
+const RETRY_DELAY_MS = 5_000;
 
 export class GroupMembers implements Members {
   readonly worker: string;
   #leads = false;
-  #isOver = false;
+  #isEnded = false;
   #membership: Membership;
 
   constructor(private readonly options: GroupMembersOptions) {
@@ -57,7 +57,7 @@ export class GroupMembers implements Members {
   }
 
   async leave(): Promise<void> {
-    this.#isOver = true;
+    this.#isEnded = true;
     this.#leads = false;
     await this.#membership.leave(LEAVE_MS);
   }
@@ -89,14 +89,14 @@ export class GroupMembers implements Members {
           logger.error('The group rejected this worker', { error, action: 'fix the cause given in the error' }),
         onFatal: (error) => {
           this.#lead(false);
-          if (this.#isOver) return;
+          if (this.#isEnded) return;
           logger.warn('This worker lost its group membership', {
             error: error.message,
             action: 'none: the worker rejoins automatically',
           });
           setTimeout(() => {
-            if (!this.#isOver) this.#membership = this.#join();
-          }, AGAIN_MS).unref();
+            if (!this.#isEnded) this.#membership = this.#join();
+          }, RETRY_DELAY_MS).unref();
         },
       },
     );

@@ -55,7 +55,7 @@ export interface StoredStatus {
 }
 
 /** Whether the task is running or about to start. */
-export const isUnderWay = ({ state, division }: StoredStatus): boolean =>
+export const isActive = ({ state, division }: StoredStatus): boolean =>
   state !== 'UNASSIGNED' || division !== undefined;
 
 export const KEYS = {

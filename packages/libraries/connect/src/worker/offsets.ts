@@ -71,7 +71,7 @@ async function writeOffsets(
 }
 
 async function alterGroup({ client }: Worker, name: string, changes: readonly OffsetChange[]): Promise<void> {
-  const places = changes.map(toPlace);
+  const places = changes.map(toTopicPartition);
   const set = places.flatMap(({ topic, partition, offset }): OffsetToCommit[] =>
     offset === undefined ? [] : [{ topic, partition, offset }],
   );
@@ -86,7 +86,7 @@ async function alterGroup({ client }: Worker, name: string, changes: readonly Of
   }
 }
 
-function toPlace({ partition: { kafka_topic: topic, kafka_partition: given }, offset }: OffsetChange) {
+function toTopicPartition({ partition: { kafka_topic: topic, kafka_partition: given }, offset }: OffsetChange) {
   const partition = Number(given);
   if (typeof topic !== 'string' || !Number.isSafeInteger(partition)) {
     throw badRequest(

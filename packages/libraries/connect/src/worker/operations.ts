@@ -11,12 +11,12 @@ import { withoutPasswords, withPasswordsOf } from '../config/secrets.js';
 import { badRequest, conflict, notFound } from '../errors.js';
 import type { Changes } from '../storage/table.js';
 import type { Level } from './loggers.js';
-import { isUnderWay, KEYS, workerName } from './model.js';
+import { isActive, KEYS, workerName } from './model.js';
 import type { StoredStatus, TargetState, TaskState } from './model.js';
 import { alterOffsets, offsetsOf } from './offsets.js';
 import type { ShownOffset } from './offsets.js';
 import type { Plugin } from './plugins.js';
-import { mustBeValid, validate } from './validation.js';
+import { assertValid, validate } from './validation.js';
 import type { Worker } from './worker.js';
 
 /** A connector's configuration and tasks, as returned by `GET /connectors/NAME`. */
@@ -49,7 +49,7 @@ export interface StatusInfo {
 }
 
 const STOP_TIMEOUT_MS = 60_000;
-const LOOK_MS = 50;
+const CHECK_INTERVAL_MS = 50;
 
 /**
  * The operations behind the REST API, available as `ConnectWorker.operations`. Invalid requests fail with a
@@ -121,8 +121,8 @@ export class Operations {
 
   /** Returns the state of one task. */
   taskStatus(name: string, task: number): StateInfo & { readonly id: number } {
-    const isThere = this.worker.connectors.connector(name) !== undefined && task < this.#tasks(name).length;
-    if (!isThere) throw notFound(`No status found for task ${name}-${task}`);
+    const exists = this.worker.connectors.connector(name) !== undefined && task < this.#tasks(name).length;
+    if (!exists) throw notFound(`No status found for task ${name}-${task}`);
     return { id: task, ...this.#taskState(name, task) };
   }
 
@@ -141,16 +141,16 @@ export class Operations {
   #connectorState(name: string, tasks: readonly StateInfo[]): StateInfo {
     const { connectors, status } = this.worker;
     const own = status.connector(name);
-    const itself = { worker_id: workerName(own?.worker ?? this.worker.id), ...this.#version(name) };
+    const connectorStatus = { worker_id: workerName(own?.worker ?? this.worker.id), ...this.#version(name) };
     const target = connectors.targetState(name);
-    if (target !== 'STARTED') return { state: target, ...itself };
+    if (target !== 'STARTED') return { state: target, ...connectorStatus };
     // Generating the task configurations failed.
     if (own?.state === 'FAILED') return this.#stateInfo(name, own);
     const failed = tasks.find(({ state }) => state === 'FAILED');
-    if (tasks.some(({ state }) => state === 'RUNNING')) return { state: 'RUNNING', ...itself };
-    if (tasks.some(({ state }) => state === 'RESTARTING')) return { state: 'RESTARTING', ...itself };
-    if (failed === undefined) return { state: 'UNASSIGNED', ...itself };
-    return { state: 'FAILED', ...itself, trace: `No task is running. ${failed.trace ?? ''}` };
+    if (tasks.some(({ state }) => state === 'RUNNING')) return { state: 'RUNNING', ...connectorStatus };
+    if (tasks.some(({ state }) => state === 'RESTARTING')) return { state: 'RESTARTING', ...connectorStatus };
+    if (failed === undefined) return { state: 'UNASSIGNED', ...connectorStatus };
+    return { state: 'FAILED', ...connectorStatus, trace: `No task is running. ${failed.trace ?? ''}` };
   }
 
   #stateInfo(name: string, { state, worker, trace, failures, restartAtMs }: StoredStatus): StateInfo {
@@ -220,7 +220,7 @@ export class Operations {
     await connectors.table.refresh();
     for (let checked = complete(); ; ) {
       if (checked['connector.class'] === undefined) throw badRequest('Connector config contains no connector type');
-      mustBeValid(await this.validate(checked['connector.class'] ?? '', checked));
+      assertValid(await this.validate(checked['connector.class'] ?? '', checked));
       let newest = checked;
       await connectors.table.update(() => {
         newest = complete();
@@ -259,19 +259,19 @@ export class Operations {
   /** Restarts tasks. If none are specified, restarts either all tasks or only the failed ones. */
   async restart(
     name: string,
-    which: { readonly tasks?: readonly number[]; readonly onlyFailed?: boolean },
+    selection: { readonly tasks?: readonly number[]; readonly onlyFailed?: boolean },
   ): Promise<StatusInfo> {
     this.#stored(name, `Unknown connector: ${name}`);
     const all = this.#tasks(name).map((_, task) => task);
-    const chosen = (which.tasks ?? all).filter(
-      (task) => which.onlyFailed !== true || this.#taskState(name, task).state === 'FAILED',
+    const chosen = (selection.tasks ?? all).filter(
+      (task) => selection.onlyFailed !== true || this.#taskState(name, task).state === 'FAILED',
     );
     if (chosen.some((task) => !all.includes(task))) throw notFound(`Unknown task: ${name}-${chosen.join(',')}`);
     await this.worker.connectors.table.update(() => {
       const marks = Object.fromEntries(all.map((task) => [task, this.worker.connectors.restartMark(name, task)]));
       for (const task of chosen) marks[task] = randomUUID();
-      if (which.tasks !== undefined && which.tasks.length > 0) return { [KEYS.restart(name)]: marks };
-      if (which.onlyFailed === true && chosen.length === 0) return {};
+      if (selection.tasks !== undefined && selection.tasks.length > 0) return { [KEYS.restart(name)]: marks };
+      if (selection.onlyFailed === true && chosen.length === 0) return {};
       // Restarting the connector itself regenerates its task configurations, which picks up changes in its source.
       const { properties } = this.#stored(name);
       return { [KEYS.restart(name)]: marks, [KEYS.connector(name)]: { properties, version: randomUUID() } };
@@ -334,13 +334,13 @@ export class Operations {
       const isRunning = () =>
         connectors.lastTasks(name).some((_, task) => {
           const stored = status.task(name, task);
-          return stored !== undefined && isUnderWay(stored) && this.#isAlive(stored);
+          return stored !== undefined && isActive(stored) && this.#isAlive(stored);
         });
       const deadline = performance.now() + STOP_TIMEOUT_MS;
       while (isRunning()) {
         if (performance.now() > deadline)
           throw conflict(`Timed out waiting for the tasks of connector ${name} to stop. Retry later.`);
-        await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+        await new Promise((resolve) => setTimeout(resolve, CHECK_INTERVAL_MS));
       }
       await work();
     } finally {

@@ -2,7 +2,7 @@ import { SeededRandom } from '@barnabas/common';
 import { makePlan } from './plan.js';
 import type { Owners } from './plan.js';
 
-const names = (prefix: string, count: number) => Array.from({ length: count }, (_, at) => `${prefix}${at}`);
+const names = (prefix: string, count: number) => Array.from({ length: count }, (_, index) => `${prefix}${index}`);
 
 test('balances tasks to within one per worker, and moves as few as possible', () => {
   const random = new SeededRandom(7);

@@ -34,7 +34,7 @@ export interface SupervisorPorts {
   onCounts: TaskListener['onCounts'];
   onFailure(): void;
   readonly restartMs: number;
-  readonly mostRestartMs: number;
+  readonly maxRestartMs: number;
 }
 
 export class TaskSupervisor {
@@ -52,7 +52,7 @@ export class TaskSupervisor {
     wanted: WantedTask,
   ) {
     this.#wanted = wanted;
-    this.#backoff = newBackoff(ports.restartMs, ports.mostRestartMs);
+    this.#backoff = newBackoff(ports.restartMs, ports.maxRestartMs);
     this.done = this.#keep();
   }
 
@@ -69,7 +69,7 @@ export class TaskSupervisor {
     for (let wanted = this.#wanted; wanted !== undefined; wanted = this.#wanted) {
       this.#changed = new AbortController();
       const { signal } = this.#changed;
-      const beganMs = performance.now();
+      const startedMs = performance.now();
       try {
         await this.#run(wanted, signal);
         this.#failures = 0;
@@ -81,7 +81,7 @@ export class TaskSupervisor {
           this.#last = { state: 'UNASSIGNED' };
           continue;
         }
-        if (performance.now() - beganMs > this.ports.mostRestartMs) this.#failures = 0;
+        if (performance.now() - startedMs > this.ports.maxRestartMs) this.#failures = 0;
         const pauseMs = this.#backoff.afterEnd(performance.now());
         this.#failures += 1;
         this.ports.onFailure();
@@ -107,17 +107,17 @@ export class TaskSupervisor {
     const failures = this.#failures === 0 ? {} : { failures: this.#failures };
     let retrying: { readonly trace?: string } = {};
     let state: 'RUNNING' | 'PAUSED' | undefined;
-    const tell = () => {
+    const notify = () => {
       if (state !== undefined) this.#report({ state, division, restartMark, ...failures, ...retrying });
     };
     const running = this.ports.start(spec, {
       onState: (now) => {
         state = now;
-        tell();
+        notify();
       },
       onRetrying: (text) => {
         retrying = text === undefined ? {} : { trace: text };
-        tell();
+        notify();
       },
       onTopic: (topic) => this.ports.onTopic(topic),
       onLog: (level, message) => this.ports.onLog(level, message),

@@ -97,7 +97,7 @@ function onceProblem(name: string, config: ConnectorConfig, isExactlyOnce: boole
 }
 
 /** Throws Kafka Connect's error response if the reports contain errors. */
-export function mustBeValid(reports: readonly KeyReport[]): void {
+export function assertValid(reports: readonly KeyReport[]): void {
   const errors = reports.flatMap((report) => report.errors);
   if (errors.length === 0) return;
   throw badRequest(

@@ -25,10 +25,10 @@ import type { RunningTask, TaskListener, TaskSpec } from '../task/spec.js';
 import { startTask } from '../task/task-run.js';
 import { startInThread } from '../task/thread.js';
 import { Leader } from './leader.js';
-import { alone, GroupMembers } from './members.js';
+import { standaloneMembers, GroupMembers } from './members.js';
 import { Loggers } from './loggers.js';
 import type { Members } from './members.js';
-import { ConnectorTable, isUnderWay, KEYS, StatusTable } from './model.js';
+import { ConnectorTable, isActive, KEYS, StatusTable } from './model.js';
 import type { StoredStatus } from './model.js';
 import { taskId } from './plan.js';
 import { Plugins } from './plugins.js';
@@ -36,7 +36,7 @@ import { TaskSupervisor } from './task-supervisor.js';
 import type { WantedTask } from './task-supervisor.js';
 
 const LEAVE_MS = 2_000;
-const LOOK_MS = 50;
+const CHECK_INTERVAL_MS = 50;
 const CLOSE_MS = 2_000;
 
 export interface WorkerOptions {
@@ -101,9 +101,9 @@ export class Worker {
           topic: this.settings.topics.config.name,
           worker,
           logger: this.#logger,
-          onLeader: () => this.#leader.look(),
+          onLeader: () => this.#leader.reconcile(),
         })
-      : alone(worker);
+      : standaloneMembers(worker);
     this.#leader = new Leader({
       client: this.client,
       settings: this.settings,
@@ -188,7 +188,7 @@ export class Worker {
   #onChange(): void {
     for (const [name, level] of this.connectors.loggerLevels()) this.loggers.follow(name, level);
     this.#reconcile();
-    this.#leader.look();
+    this.#leader.reconcile();
   }
 
   // --- tasks ---
@@ -245,7 +245,7 @@ export class Worker {
   /** Whether no other worker is running the task. */
   #isFree({ connector, task }: TaskSpec): boolean {
     const last = this.status.task(connector, task);
-    return last === undefined || !isUnderWay(last) || last.worker === this.id || !this.#isAlive(last);
+    return last === undefined || !isActive(last) || last.worker === this.id || !this.#isAlive(last);
   }
 
   #isAlive({ worker }: StoredStatus): boolean {
@@ -256,7 +256,7 @@ export class Worker {
    * Delays a source task until tasks from a different division have stopped, because it would reread their offsets.
    * Sink tasks need no delay, because their consumer group keeps them apart.
    */
-  async #whenDivided({ spec, division }: WantedTask, signal: AbortSignal): Promise<void> {
+  async #waitForTaskConfigs({ spec, division }: WantedTask, signal: AbortSignal): Promise<void> {
     if (spec.type === 'sink') return;
     const isOther = (task: number) => {
       const status = this.status.task(spec.connector, task);
@@ -265,7 +265,7 @@ export class Worker {
     while (!signal.aborted) {
       await Promise.all([this.connectors.table.refresh(), this.status.table.refresh()]);
       if (!this.status.tasksOf(spec.connector).some((task) => task !== spec.task && isOther(task))) return;
-      await sleep(LOOK_MS, signal);
+      await sleep(CHECK_INTERVAL_MS, signal);
     }
   }
 
@@ -282,7 +282,7 @@ export class Worker {
       {
         prepare: async (wanted, signal) => {
           await reported;
-          await this.#whenDivided(wanted, signal);
+          await this.#waitForTaskConfigs(wanted, signal);
         },
         start: (spec, listener) => this.#start(spec, listener),
         report: (status) => {
@@ -296,22 +296,22 @@ export class Worker {
           void this.status.table.put({ [KEYS.topic(connector, topic)]: used }).catch(() => undefined);
         },
         onLog: (level, message) => this.#log(task.spec, level, message),
-        onReconfigure: () => this.#divideAgain(task.spec),
+        onReconfigure: () => this.#requestReconfiguration(task.spec),
         onCounts: (counts) => this.metrics.counted(connector, number, counts),
         onFailure: () => this.metrics.taskFailed(connector, number),
         restartMs: this.settings.restartMs,
-        mostRestartMs: this.settings.mostRestartMs,
+        maxRestartMs: this.settings.mostRestartMs,
       },
       task,
     );
     this.#tasks.set(id, supervisor);
     void supervisor.done.then(async () => {
       this.#tasks.delete(id);
-      const isThere = number < this.connectors.lastTasks(connector).length;
-      const told = report(isThere ? { state: 'UNASSIGNED' } : null);
-      this.#lastWords.add(told);
-      await told;
-      this.#lastWords.delete(told);
+      const exists = number < this.connectors.lastTasks(connector).length;
+      const reported = report(exists ? { state: 'UNASSIGNED' } : null);
+      this.#lastWords.add(reported);
+      await reported;
+      this.#lastWords.delete(reported);
       this.#reconcile();
     });
   }
@@ -326,7 +326,7 @@ export class Worker {
    * Writes a new version of the same configuration, which makes the leader regenerate the tasks. Unchanged tasks keep
    * running.
    */
-  #divideAgain(spec: TaskSpec): void {
+  #requestReconfiguration(spec: TaskSpec): void {
     const { connectors } = this;
     const renewed = connectors.table.update((): Changes => {
       const stored = connectors.connector(spec.connector);

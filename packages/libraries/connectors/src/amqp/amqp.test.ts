@@ -58,7 +58,7 @@ test('after a crash, recognizes an already written message by its id', () => {
   expect([deliveries.isStored('b', true), deliveries.isStored('b', false), deliveries.isStored('c', true)]).toEqual([
     ...[true, false, false],
   ]);
-  deliveries.handOver(['c', 'b']);
+  deliveries.markEmitted(['c', 'b']);
   expect(deliveries.offset).toEqual(['c', 'b']);
 });
 
@@ -78,9 +78,9 @@ test('checks AMQP and broker limits before publishing a message', () => {
     value: 1,
     headers: [{ key: 'n', value: 'x'.repeat(1_000) }],
   };
-  const check = (more: Partial<SinkRecord>, settings = sinkSettings(), most = 4_000) => {
+  const check = (more: Partial<SinkRecord>, settings = sinkSettings(), max = 4_000) => {
     const publication = publicationOf({ ...record, ...more }, settings);
-    return () => checkSizes(publication, most);
+    return () => checkSizes(publication, max);
   };
   // The connector generates the id, so a long topic name must not fail the record.
   expect(check({})).not.toThrow();

@@ -7,32 +7,32 @@
  */
 export class Deliveries {
   /** Ordered from oldest to newest. */
-  readonly #handed: Set<string>;
+  readonly #emitted: Set<string>;
 
   constructor(
     stored: readonly string[],
     /** The broker's limit on unacknowledged messages, which are always the newest ones. */
-    private readonly most: number,
+    private readonly capacity: number,
   ) {
-    this.#handed = new Set(stored);
+    this.#emitted = new Set(stored);
   }
 
-  isStored(id: string, isAgain: boolean): boolean {
-    return isAgain && this.#handed.has(id);
+  isStored(id: string, isRedelivery: boolean): boolean {
+    return isRedelivery && this.#emitted.has(id);
   }
 
-  handOver(ids: readonly string[]): void {
+  markEmitted(ids: readonly string[]): void {
     for (const id of ids) {
-      this.#handed.delete(id);
-      this.#handed.add(id);
+      this.#emitted.delete(id);
+      this.#emitted.add(id);
     }
-    for (const id of this.#handed) {
-      if (this.#handed.size <= this.most) break;
-      this.#handed.delete(id);
+    for (const id of this.#emitted) {
+      if (this.#emitted.size <= this.capacity) break;
+      this.#emitted.delete(id);
     }
   }
 
   get offset(): readonly string[] {
-    return [...this.#handed];
+    return [...this.#emitted];
   }
 }

@@ -28,7 +28,7 @@ const FLAGS_AT = 12;
 const FLAG = { contentType: 0x8000, contentEncoding: 0x4000, headers: 0x2000 };
 
 /** The maximum size of a message's properties and headers, which must fit in one frame. */
-export function mostHeaderBytes(connection: ChannelModel): number {
+export function maxHeaderBytes(connection: ChannelModel): number {
   return (internalsOf(connection).frameMax ?? Number.POSITIVE_INFINITY) - AROUND - FLAGS_AT - 2;
 }
 
@@ -42,9 +42,9 @@ export function keepHeaders(connection: ChannelModel): void {
     if (frame === false || frame.id !== BASIC || frame.fields?.headers === undefined || bytes === undefined)
       return frame;
     // If the frame is incomplete, the library waits for more bytes and calls this again with the whole frame.
-    const isWhole =
+    const isComplete =
       bytes.length >= BEFORE && bytes[0] === HEADER_FRAME && bytes.length >= AROUND + bytes.readUInt32BE(3);
-    if (isWhole) frame.fields.headers = headersIn(bytes.subarray(BEFORE, BEFORE + bytes.readUInt32BE(3)));
+    if (isComplete) frame.fields.headers = headersIn(bytes.subarray(BEFORE, BEFORE + bytes.readUInt32BE(3)));
     return frame;
   };
 }

@@ -3,10 +3,10 @@
  * creates a new one.
  */
 import type { ChannelModel, ConfirmChannel, Options } from 'amqplib';
-import { BrokenOff, RefusedMessage } from '../shared/sender.js';
+import { ConnectionLost, RejectedMessage } from '../shared/sender.js';
 import type { Settings } from '../shared/settings.js';
 import { connect } from './connection.js';
-import { mostHeaderBytes } from './frames.js';
+import { maxHeaderBytes } from './frames.js';
 
 export interface Publication {
   readonly routingKey: string;
@@ -54,8 +54,8 @@ export class AmqpPublisher {
   }
 
   /** The maximum size of a message's properties and headers. */
-  get mostHeaderBytes(): number {
-    return mostHeaderBytes(this.connection);
+  get maxHeaderBytes(): number {
+    return maxHeaderBytes(this.connection);
   }
 
   /** Resolves when the broker has the message. */
@@ -64,13 +64,13 @@ export class AmqpPublisher {
     const error = await new Promise<unknown>((resolve, reject) => {
       try {
         // The event that explains a channel close may arrive before or after this callback.
-        this.channel.publish(this.exchange, routingKey, content, options, (told: unknown) =>
-          setImmediate(() => resolve(told)),
+        this.channel.publish(this.exchange, routingKey, content, options, (error: unknown) =>
+          setImmediate(() => resolve(error)),
         );
       } catch (thrown) {
         const isClosed = (thrown as Error).name === 'IllegalOperationError';
         // The library does not send a message that it cannot encode.
-        reject(isClosed ? new NotTaken('The AMQP channel is closed') : new RefusedMessage((thrown as Error).message));
+        reject(isClosed ? new NotTaken('The AMQP channel is closed') : new RejectedMessage((thrown as Error).message));
       }
     });
     if (error) throw this.#reasonOf(error);
@@ -84,7 +84,7 @@ export class AmqpPublisher {
       exchange === ''
         ? `queue ${routingKey} does not exist`
         : `exchange ${exchange} has no queue bound for routing key ${routingKey}`;
-    throw new RefusedMessage(`The message could not be routed: ${place}`);
+    throw new RejectedMessage(`The message could not be routed: ${place}`);
   }
 
   async close(): Promise<void> {
@@ -97,7 +97,7 @@ export class AmqpPublisher {
     const { code = 0, classId, message } = failure;
     const isAboutMessage = classId === BASIC && ABOUT_MESSAGE.includes(code);
     // A missing exchange or missing permissions are not the message's fault.
-    return classId === BASIC && !isAboutMessage ? failure : new BrokenOff(message, isAboutMessage);
+    return classId === BASIC && !isAboutMessage ? failure : new ConnectionLost(message, isAboutMessage);
   }
 }
 

@@ -34,10 +34,10 @@ const keys: readonly ConfigKey[] = [
 ];
 
 /** Maximum unconfirmed messages. */
-const MOST_AT_ONCE = 1_000;
+const MAX_IN_FLIGHT = 1_000;
 
 /** The size limit of AMQP short strings: routing keys, header names and properties. */
-const MOST_SHORT_BYTES = 255;
+const MAX_SHORT_BYTES = 255;
 /** The header table's length, the delivery mode and the timestamp. */
 const FIXED_PROPERTY_BYTES = 4 + 1 + 8;
 
@@ -57,10 +57,10 @@ class AmqpSinkTask implements SinkTask {
   async put(records: readonly SinkRecord[]): Promise<void> {
     const publisher = await this.#connected();
     await this.#sender?.send(records, {
-      mostAtOnce: MOST_AT_ONCE,
+      maxInFlight: MAX_IN_FLIGHT,
       prepare: (record) => {
         const publication = publicationOf(record, this.#settings);
-        checkSizes(publication, publisher.mostHeaderBytes);
+        checkSizes(publication, publisher.maxHeaderBytes);
         return publication;
       },
       publish: (publication) => publisher.publish(publication),
@@ -86,7 +86,7 @@ class AmqpSinkTask implements SinkTask {
 export function publicationOf(record: SinkRecord, settings: Settings): Publication {
   const { value, timestampMs } = record;
   const key = record.key === undefined || record.key === null ? undefined : writePayload(record.key).toString('utf8');
-  const properties: Record<string, string> = { messageId: placeOf(record) };
+  const properties: Record<string, string> = { messageId: messageIdOf(record) };
   if (typeof value === 'object' && value !== null && !(value instanceof Uint8Array)) {
     properties.contentType = 'application/json';
   }
@@ -113,30 +113,30 @@ export function publicationOf(record: SinkRecord, settings: Settings): Publicati
 }
 
 /** Builds a message id from topic, partition and offset. The topic name is hashed if the id would be too long. */
-function placeOf({ original, offset }: SinkRecord): string {
+function messageIdOf({ original, offset }: SinkRecord): string {
   const id = `${original.topic}-${original.partition}-${offset}`;
-  if (id.length <= MOST_SHORT_BYTES) return id;
+  if (id.length <= MAX_SHORT_BYTES) return id;
   return `${createHash('sha256').update(original.topic).digest('base64url')}-${original.partition}-${offset}`;
 }
 
 /** Throws if the message exceeds the size limits of AMQP or the broker. */
-export function checkSizes({ routingKey, options }: Publication, mostHeaderBytes: number): void {
+export function checkSizes({ routingKey, options }: Publication, maxHeaderBytes: number): void {
   const { headers, ...others } = options;
   const own = Object.entries((headers ?? {}) as Readonly<Record<string, ReturnType<typeof headerValue>>>);
   const properties = Object.entries(others).filter((entry): entry is [string, string] => typeof entry[1] === 'string');
   checkText('The routing key', routingKey);
   for (const [name, text] of properties) checkText(name, text);
   for (const [name] of own) checkText(`The header name ${name.slice(0, 20)}…`, name);
-  const ofProperties = properties.reduce((sum, [, text]) => sum + 1 + Buffer.byteLength(text), FIXED_PROPERTY_BYTES);
-  const size = own.reduce((sum, [name, value]) => sum + sizeOfHeader(name, value), ofProperties);
-  if (size <= mostHeaderBytes) return;
-  throw new Error(`The headers have ${size} bytes, but the AMQP broker accepts at most ${mostHeaderBytes} (frame_max)`);
+  const propertyBytes = properties.reduce((sum, [, text]) => sum + 1 + Buffer.byteLength(text), FIXED_PROPERTY_BYTES);
+  const size = own.reduce((sum, [name, value]) => sum + sizeOfHeader(name, value), propertyBytes);
+  if (size <= maxHeaderBytes) return;
+  throw new Error(`The headers have ${size} bytes, but the AMQP broker accepts at most ${maxHeaderBytes} (frame_max)`);
 }
 
 function checkText(what: string, text: string): void {
   const bytes = Buffer.byteLength(text);
-  if (bytes > MOST_SHORT_BYTES)
-    throw new Error(`${what} has ${bytes} bytes, but AMQP allows at most ${MOST_SHORT_BYTES}`);
+  if (bytes > MAX_SHORT_BYTES)
+    throw new Error(`${what} has ${bytes} bytes, but AMQP allows at most ${MAX_SHORT_BYTES}`);
 }
 
 /** Values that have no AMQP type are sent as strings. */

@@ -21,7 +21,7 @@ import type {
 import { Deliveries } from './deliveries.js';
 import { fill, payloadKey, readPayload, topicName } from '../shared/messages.js';
 import { Settings, TASK_KEYS, notEmpty, oneOf, shares, splitList } from '../shared/settings.js';
-import { Bell } from '../shared/wait.js';
+import { Notifier } from '../shared/wait.js';
 import { PROPERTIES, connect, connectionKeys } from './connection.js';
 
 const keys: readonly ConfigKey[] = [
@@ -74,7 +74,7 @@ class AmqpSourceTask implements SourceTask {
   #channel: Channel | undefined;
   #failure: Error | undefined;
   #waiting: Delivery[] = [];
-  readonly #bell = new Bell();
+  readonly #notifier = new Notifier();
   readonly #deliveries = new Map<string, Deliveries>();
   readonly #messages = new Map<SourceRecord, ConsumeMessage>();
 
@@ -85,17 +85,17 @@ class AmqpSourceTask implements SourceTask {
     const [task, tasks] = [config[TASK_KEYS.task] ?? 0, config[TASK_KEYS.of] ?? 1].map(Number);
     const queues = settings.list('amqp.queues').filter((_, index) => index % (tasks ?? 1) === task);
     const offsets = await context.offsets(queues.map((queue) => ({ queue })));
-    const most = settings.number('amqp.prefetch');
+    const prefetch = settings.number('amqp.prefetch');
     queues.forEach((queue, index) => {
       const stored = offsets[index]?.stored;
-      this.#deliveries.set(queue, new Deliveries(Array.isArray(stored) ? stored.map(String) : [], most));
+      this.#deliveries.set(queue, new Deliveries(Array.isArray(stored) ? stored.map(String) : [], prefetch));
     });
     this.#connection = await connect(settings, (error) => this.#fail(error));
     const channel = await this.#connection.createChannel();
     this.#channel = channel;
     channel.on('error', (error) => this.#fail(error));
     channel.on('close', () => this.#fail(new Error('The AMQP broker closed the channel')));
-    await channel.prefetch(most);
+    await channel.prefetch(prefetch);
     for (const queue of queues) {
       await channel.consume(queue, (message) => {
         if (message === null)
@@ -110,14 +110,14 @@ class AmqpSourceTask implements SourceTask {
   async poll(): Promise<readonly SourceRecord[]> {
     const signal = this.#context?.signal;
     if (signal === undefined) return [];
-    if (this.#waiting.length === 0 && this.#failure === undefined) await this.#bell.wait(signal);
+    if (this.#waiting.length === 0 && this.#failure === undefined) await this.#notifier.wait(signal);
     // Buffered messages are redelivered after the failure.
     if (this.#failure !== undefined && !signal.aborted) throw this.#failure;
     const batch = this.#waiting.splice(0);
     const offsets = new Map<string, SourceRecord['sourceOffset']>();
     for (const [queue, deliveries] of this.#deliveries) {
-      const ids = batch.flatMap((one) => (one.queue === queue ? idOf(one.message) : []));
-      deliveries.handOver(ids);
+      const ids = batch.flatMap((delivery) => (delivery.queue === queue ? idOf(delivery.message) : []));
+      deliveries.markEmitted(ids);
       offsets.set(queue, { stored: deliveries.offset });
     }
     return batch.map(({ queue, message }) => {
@@ -149,7 +149,7 @@ class AmqpSourceTask implements SourceTask {
       return;
     }
     this.#waiting.push(delivery);
-    this.#bell.ring();
+    this.#notifier.notify();
   }
 
   #acknowledge(message: ConsumeMessage): void {
@@ -159,7 +159,7 @@ class AmqpSourceTask implements SourceTask {
 
   #fail(error: Error): void {
     this.#failure ??= error;
-    this.#bell.ring();
+    this.#notifier.notify();
   }
 }
 

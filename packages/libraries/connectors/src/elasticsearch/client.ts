@@ -5,7 +5,7 @@ import type { Settings } from '../shared/settings.js';
 import { tlsFiles } from '../shared/tls.js';
 import { TLS_PREFIX } from './keys.js';
 
-export interface Answer {
+export interface HttpResponse {
   readonly status: number;
   readonly body: string;
 }
@@ -36,16 +36,16 @@ export class SearchClient {
   }
 
   /** Resolves for any HTTP status. Throws if there is no response. */
-  async request(request: Request, signal: AbortSignal): Promise<Answer> {
+  async request(request: Request, signal: AbortSignal): Promise<HttpResponse> {
     const node = this.#nodes[this.#next++ % this.#nodes.length];
     if (node === undefined) throw new Error('connection.url must contain at least one URL');
     const place = `${request.method} ${node.origin}${request.path.replace(/\?.*/, '')}`;
     const limit = AbortSignal.timeout(this.#timeoutMs);
     try {
-      return await this.#ask(node, request, AbortSignal.any([signal, limit]));
+      return await this.#request(node, request, AbortSignal.any([signal, limit]));
     } catch (error) {
-      const why = limit.aborted ? `no response within ${this.#timeoutMs} ms` : reasonOf(error as Error);
-      throw new Error(`${place}: ${why}`, { cause: error });
+      const reason = limit.aborted ? `no response within ${this.#timeoutMs} ms` : reasonOf(error as Error);
+      throw new Error(`${place}: ${reason}`, { cause: error });
     }
   }
 
@@ -54,7 +54,11 @@ export class SearchClient {
     this.#agents.tls.destroy();
   }
 
-  #ask(node: URL, { method, path, type = 'application/json', body }: Request, signal: AbortSignal): Promise<Answer> {
+  #request(
+    node: URL,
+    { method, path, type = 'application/json', body }: Request,
+    signal: AbortSignal,
+  ): Promise<HttpResponse> {
     const isTls = node.protocol === 'https:';
     const url = new URL(node.href.replace(/\/*$/, path));
     const headers = {

@@ -7,7 +7,7 @@
 import { timeOfField } from '@barnabas/connect';
 import type { SinkRecord } from '@barnabas/connect';
 import { toJson } from '../shared/json.js';
-import { portions } from '../shared/portions.js';
+import { splitIntoChunks } from '../shared/portions.js';
 import { isStruct } from '../shared/struct.js';
 import { fill } from '../shared/messages.js';
 import type { Settings } from '../shared/settings.js';
@@ -24,7 +24,7 @@ export interface Action {
 }
 
 /** The limit on all servers. A longer id makes them reject the whole request. */
-const MOST_ID_BYTES = 512;
+const MAX_ID_BYTES = 512;
 /** Server-side retries when two requests update a document concurrently. */
 const UPDATE_TRIES = 5;
 
@@ -41,7 +41,7 @@ export function actionOf(record: SinkRecord, settings: Settings): Action | undef
     return actionWith(record, 'delete', { _index: index, _id: id, ...versionOf(record, settings) });
   }
   const fields = fieldsOf(record.value);
-  if (hasOwnId) return actionWith(record, 'index', { _index: index, _id: placeId(record) }, fields);
+  if (hasOwnId) return actionWith(record, 'index', { _index: index, _id: offsetId(record) }, fields);
   const id = keyId(record.key);
   if (isUpsert(settings)) {
     const change = { doc: fields, doc_as_upsert: true };
@@ -58,7 +58,7 @@ function streamAction(record: SinkRecord, settings: Settings): Action | undefine
   }
   const fields = fieldsOf(record.value);
   const names = settings.list('data.stream.timestamp.field');
-  const name = names.find((one) => fields[one] !== undefined && fields[one] !== null);
+  const name = names.find((name) => fields[name] !== undefined && fields[name] !== null);
   if (names.length > 0 && name === undefined) throw new Error(`The record value has no field ${names.join(' or ')}`);
   const given = name === undefined ? new Date(record.timestampMs) : fields[name];
   // Elasticsearch interprets every number as milliseconds.
@@ -66,7 +66,7 @@ function streamAction(record: SinkRecord, settings: Settings): Action | undefine
   const time = isNumber ? (timeOfField(given) ?? given) : given;
   const namespace = fill(settings.text('data.stream.namespace'), (part) => ({ topic: record.topic })[part]);
   const stream = [settings.text('data.stream.type'), settings.text('data.stream.dataset'), namespace].join('-');
-  const target = { _index: stream.toLowerCase(), _id: placeId(record) };
+  const target = { _index: stream.toLowerCase(), _id: offsetId(record) };
   return actionWith(record, 'create', target, { ...fields, '@timestamp': time });
 }
 
@@ -98,7 +98,7 @@ export function indexOf(topic: string): string {
   return topic.toLowerCase().replace(/^[-_+]+/, '');
 }
 
-function placeId({ original, offset }: SinkRecord): string {
+function offsetId({ original, offset }: SinkRecord): string {
   return `${original.topic}+${original.partition}+${offset}`;
 }
 
@@ -109,8 +109,8 @@ function keyId(key: unknown): string {
   }
   const id = key instanceof Uint8Array ? Buffer.from(key).toString() : typeof key === 'string' ? key : toJson(key);
   const size = Buffer.byteLength(id);
-  if (size > MOST_ID_BYTES)
-    throw new Error(`The record key has ${size} bytes, but a document id can have at most ${MOST_ID_BYTES}`);
+  if (size > MAX_ID_BYTES)
+    throw new Error(`The record key has ${size} bytes, but a document id can have at most ${MAX_ID_BYTES}`);
   return id;
 }
 
@@ -132,6 +132,11 @@ function fieldsOf(value: unknown): Fields {
 }
 
 /** Splits actions into requests, in order, within the count and byte limits. An oversized action is sent alone. */
-export function requestsOf(actions: readonly Action[], mostActions: number, mostBytes: number): Action[][] {
-  return portions(actions, ({ lines }) => Buffer.byteLength(lines), mostActions, mostBytes < 0 ? Infinity : mostBytes);
+export function requestsOf(actions: readonly Action[], maxActions: number, maxBytes: number): Action[][] {
+  return splitIntoChunks(
+    actions,
+    ({ lines }) => Buffer.byteLength(lines),
+    maxActions,
+    maxBytes < 0 ? Infinity : maxBytes,
+  );
 }

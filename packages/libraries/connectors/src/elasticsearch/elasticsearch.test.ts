@@ -21,7 +21,7 @@ interface Document {
 }
 type Outcome = { readonly status: number; readonly error?: { readonly type: string; readonly reason: string } };
 
-const refused = (status: number, type: string): Outcome => ({ status, error: { type, reason: 'told to' } });
+const rejected = (status: number, type: string): Outcome => ({ status, error: { type, reason: 'told to' } });
 
 class SearchServer {
   readonly documents = new Map<string, Document>();
@@ -38,9 +38,9 @@ class SearchServer {
     request.on('data', (chunk: Buffer) => chunks.push(chunk));
     request.on('end', () => {
       this.authorization = request.headers.authorization;
-      const [status, answer] = this.#answer(request.method ?? '', request.url ?? '', Buffer.concat(chunks).toString());
+      const [status, result] = this.#respond(request.method ?? '', request.url ?? '', Buffer.concat(chunks).toString());
       if (status === 0) response.destroy();
-      else response.writeHead(status, { connection: 'close' }).end(JSON.stringify(answer));
+      else response.writeHead(status, { connection: 'close' }).end(JSON.stringify(result));
     });
   });
 
@@ -57,7 +57,7 @@ class SearchServer {
     return Object.fromEntries([...this.documents].map(([name, { source }]) => [name, source ?? 'deleted']));
   }
 
-  #answer(method: string, url: string, body: string): readonly [number, unknown] {
+  #respond(method: string, url: string, body: string): readonly [number, unknown] {
     const failure = this.failures.shift();
     if (failure !== undefined) return [failure, { error: 'told to' }];
     if (url.startsWith('/_bulk')) return this.#bulk(body);
@@ -91,14 +91,14 @@ class SearchServer {
     source: Readonly<Record<string, unknown>>,
   ): Outcome {
     const name = `${_index}/${_id}`;
-    if (this.busy.delete(_id)) return refused(429, 'rejected_execution_exception');
-    if (version !== undefined && version_type !== 'external_gte') return refused(400, 'illegal_argument_exception');
-    if (source.n === 'text') return refused(400, 'mapper_parsing_exception');
-    if (_index === 'closed') return refused(403, 'cluster_block_exception');
+    if (this.busy.delete(_id)) return rejected(429, 'rejected_execution_exception');
+    if (version !== undefined && version_type !== 'external_gte') return rejected(400, 'illegal_argument_exception');
+    if (source.n === 'text') return rejected(400, 'mapper_parsing_exception');
+    if (_index === 'closed') return rejected(403, 'cluster_block_exception');
     const found = this.documents.get(name);
-    if (kind === 'create' && found?.source !== undefined) return refused(409, 'version_conflict_engine_exception');
+    if (kind === 'create' && found?.source !== undefined) return rejected(409, 'version_conflict_engine_exception');
     if (version !== undefined && version < (found?.version ?? 0)) {
-      return refused(409, 'version_conflict_engine_exception');
+      return rejected(409, 'version_conflict_engine_exception');
     }
     const changed = kind === 'update' ? { ...found?.source, ...(source.doc as object) } : source;
     const next = version ?? (found?.version ?? 0) + 1;

@@ -24,17 +24,17 @@ const PLAIN = {
 } as const;
 
 /** Longer strings are indexed only for full-text search. */
-const MOST_KEYWORD = 256;
+const MAX_KEYWORD_LENGTH = 256;
 
 /** Servers reject deeper mappings, and a schema may be recursive. */
-const MOST_DEPTH = 20;
+const MAX_DEPTH = 20;
 
 export function mappingOf(schema: Schema, depth = 1): Mapping {
   const logical = schema.name === undefined ? undefined : LOGICAL[schema.name];
   if (logical !== undefined) return { type: logical };
   switch (schema.type) {
     case 'struct': {
-      if (depth >= MOST_DEPTH) return { type: 'object' };
+      if (depth >= MAX_DEPTH) return { type: 'object' };
       const fields = schema.fields ?? [];
       return {
         properties: Object.fromEntries(fields.map((field) => [field.name, mappingOf(field.schema, depth + 1)])),
@@ -46,7 +46,7 @@ export function mappingOf(schema: Schema, depth = 1): Mapping {
     case 'map':
       return { type: 'object' };
     case 'string':
-      return { type: 'text', fields: { keyword: { type: 'keyword', ignore_above: MOST_KEYWORD } } };
+      return { type: 'text', fields: { keyword: { type: 'keyword', ignore_above: MAX_KEYWORD_LENGTH } } };
     default:
       return { type: PLAIN[schema.type] };
   }

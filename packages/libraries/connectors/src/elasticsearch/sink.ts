@@ -6,10 +6,10 @@ import { VERSION } from '@barnabas/common/version';
 import type { Connector, ConnectorConfig, SinkRecord, SinkTask, SinkTaskContext } from '@barnabas/connect';
 import { FinalError, retried } from '../shared/retry.js';
 import { Settings, sameForAll } from '../shared/settings.js';
-import { isOfDocument, itemsOf, judge } from './answers.js';
-import type { Refusal } from './answers.js';
+import { isDocumentError, itemsOf, classifyResults } from './answers.js';
+import type { Rejection } from './answers.js';
 import { SearchClient } from './client.js';
-import type { Answer, Request } from './client.js';
+import type { HttpResponse, Request } from './client.js';
 import { actionOf, isStream, requestsOf } from './documents.js';
 import type { Action } from './documents.js';
 import { keys } from './keys.js';
@@ -38,22 +38,22 @@ class ElasticsearchSinkTask implements SinkTask {
     const limit = AbortSignal.timeout(settings.number('flush.timeout.ms'));
     const signal = AbortSignal.any([this.#running.signal, limit]);
     const actions: Action[] = [];
-    const unfit: Refusal[] = [];
+    const invalid: Rejection[] = [];
     for (const record of records) {
       try {
         const action = actionOf(record, settings);
         if (action !== undefined) actions.push(action);
       } catch (error) {
-        unfit.push({ record, error: error as Error });
+        invalid.push({ record, error: error as Error });
       }
     }
     for (const action of actions) await this.#map(action, signal);
-    const refused: Refusal[] = [];
+    const rejected: Rejection[] = [];
     const requests = requestsOf(actions, settings.number('batch.size'), settings.number('bulk.size.bytes'));
-    for (const request of requests) refused.push(...(await this.#write(request, signal)));
+    for (const request of requests) rejected.push(...(await this.#write(request, signal)));
     // Report failures after all other records are written. Otherwise a restart in between would report them twice.
-    for (const { record, error } of unfit) await this.#running.report(record, error);
-    for (const refusal of refused) await this.#refuse(refusal);
+    for (const { record, error } of invalid) await this.#running.report(record, error);
+    for (const rejection of rejected) await this.#reject(rejection);
   }
 
   stop(): Promise<void> {
@@ -67,37 +67,37 @@ class ElasticsearchSinkTask implements SinkTask {
   }
 
   /** Returns the documents that the server rejected. */
-  async #write(actions: readonly Action[], signal: AbortSignal): Promise<Refusal[]> {
-    const refused: Refusal[] = [];
+  async #write(actions: readonly Action[], signal: AbortSignal): Promise<Rejection[]> {
+    const rejected: Rejection[] = [];
     let left = actions;
-    let refusal: Answer | undefined;
+    let rejection: HttpResponse | undefined;
     await this.#retried(signal, async () => {
       const body = left.map(({ lines }) => lines).join('');
-      const answer = await this.#ask({ method: 'POST', path: BULK, type: 'application/x-ndjson', body }, signal);
-      if (isOfDocument(answer.status)) {
-        refusal = answer;
+      const response = await this.#request({ method: 'POST', path: BULK, type: 'application/x-ndjson', body }, signal);
+      if (isDocumentError(response.status)) {
+        rejection = response;
         return;
       }
-      mustBeDone(answer);
-      const verdict = judge(left, itemsOf(answer.body, left));
-      refused.push(...verdict.refused);
-      left = verdict.again;
+      assertSuccess(response);
+      const verdict = classifyResults(left, itemsOf(response.body, left));
+      rejected.push(...verdict.rejected);
+      left = verdict.retry;
       if (left.length > 0)
         throw new Error(
           `Failed to write ${left.length} ${left.length === 1 ? 'document' : 'documents'}: ${verdict.reason}`,
         );
     });
-    if (refusal === undefined) return refused;
+    if (rejection === undefined) return rejected;
     const [first] = left;
     if (left.length === 1 && first !== undefined)
-      return [...refused, { record: first.record, error: errorOf(refusal) }];
+      return [...rejected, { record: first.record, error: errorOf(rejection) }];
     // The whole request was rejected. Bisect it to find the invalid documents.
     const middle = Math.ceil(left.length / 2);
-    for (const half of [left.slice(0, middle), left.slice(middle)]) refused.push(...(await this.#write(half, signal)));
-    return refused;
+    for (const half of [left.slice(0, middle), left.slice(middle)]) rejected.push(...(await this.#write(half, signal)));
+    return rejected;
   }
 
-  async #refuse({ record, error }: Refusal): Promise<void> {
+  async #reject({ record, error }: Rejection): Promise<void> {
     const behavior = this.#settings.text('behavior.on.malformed.documents').toLowerCase();
     const isTolerant = this.#settings.config['errors.tolerance']?.toLowerCase() === 'all';
     if (behavior === 'fail' || isTolerant) await this.#running.report(record, error);
@@ -113,26 +113,29 @@ class ElasticsearchSinkTask implements SinkTask {
     if (isIgnored || isStream(settings)) return;
     const path = `/${encodeURIComponent(index)}`;
     await this.#retried(signal, async () => {
-      const found = await this.#ask({ method: 'GET', path: `${path}/_mapping` }, signal);
+      const found = await this.#request({ method: 'GET', path: `${path}/_mapping` }, signal);
       const mapping = mappingOf(valueSchema);
       if (found.status === 404) {
-        const made = await this.#ask({ method: 'PUT', path, body: JSON.stringify({ mappings: mapping }) }, signal);
+        const created = await this.#request(
+          { method: 'PUT', path, body: JSON.stringify({ mappings: mapping }) },
+          signal,
+        );
         // Another task may have created the index. An invalid name is reported when its documents are rejected.
-        if (made.status !== 400) mustBeDone(made);
+        if (created.status !== 400) assertSuccess(created);
       } else if (found.status !== 400) {
-        mustBeDone(found);
+        assertSuccess(found);
         if (isEmpty(found.body)) {
           // A schema that the index cannot accept is reported when its documents are rejected.
           const put = { method: 'PUT', path: `${path}/_mapping`, body: JSON.stringify(mapping) } as const;
-          const answer = await this.#ask(put, signal);
-          if (answer.status !== 400) mustBeDone(answer);
+          const response = await this.#request(put, signal);
+          if (response.status !== 400) assertSuccess(response);
         }
       }
     });
     this.#mapped.add(index);
   }
 
-  #ask(request: Request, signal: AbortSignal): Promise<Answer> {
+  #request(request: Request, signal: AbortSignal): Promise<HttpResponse> {
     if (this.#client === undefined) throw new Error('The task has not been started');
     return this.#client.request(request, signal);
   }
@@ -163,13 +166,13 @@ function isEmpty(body: string): boolean {
   return indices.every(({ mappings }) => Object.keys(mappings ?? {}).length === 0);
 }
 
-function mustBeDone(answer: Answer): void {
-  if (answer.status >= 200 && answer.status < 300) return;
-  if (answer.status >= 500 || answer.status === 429) throw errorOf(answer);
-  throw new FinalError(errorOf(answer).message);
+function assertSuccess(response: HttpResponse): void {
+  if (response.status >= 200 && response.status < 300) return;
+  if (response.status >= 500 || response.status === 429) throw errorOf(response);
+  throw new FinalError(errorOf(response).message);
 }
 
-function errorOf({ status, body }: Answer): Error {
+function errorOf({ status, body }: HttpResponse): Error {
   return new Error(`The request failed with status ${status}: ${body.slice(0, 300)}`);
 }
 

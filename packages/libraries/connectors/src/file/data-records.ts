@@ -14,7 +14,7 @@ const SAMPLE_BYTES = 2 * 1024 * 1024;
 export class DataRecords implements FileReader {
   readonly #reader: DataReader;
   /** The bytes after the last record, up to `readTo`. */
-  #rest: Buffer = Buffer.alloc(0);
+  #remainder: Buffer = Buffer.alloc(0);
   readTo: number;
 
   /** Without `resume`, the file is read from its start to find the header, and records up to `skipTo` are dropped. */
@@ -32,16 +32,19 @@ export class DataRecords implements FileReader {
     return this.options.encoding;
   }
 
-  get hasWholeLines(): boolean {
+  get hasCompleteLines(): boolean {
     return this.#reader.isHolding;
   }
 
   get unfinished(): string {
-    return this.#rest.toString('latin1').replace(/[\s\0\x1a,;|"[\]]/g, '');
+    return this.#remainder.toString('latin1').replace(/[\s\0\x1a,;|"[\]]/g, '');
   }
 
   push(chunk: Buffer): TextRecord[] {
-    this.#rest = Buffer.concat([this.#rest.subarray(-(SAMPLE_BYTES + 2 * this.options.maxRecordBytes)), chunk]);
+    this.#remainder = Buffer.concat([
+      this.#remainder.subarray(-(SAMPLE_BYTES + 2 * this.options.maxRecordBytes)),
+      chunk,
+    ]);
     this.readTo += chunk.length;
     return this.#records(this.#reader.push(chunk));
   }
@@ -56,7 +59,7 @@ export class DataRecords implements FileReader {
 
   #records(items: readonly DataItem[]): TextRecord[] {
     const records: TextRecord[] = [];
-    const start = this.readTo - this.#rest.length;
+    const start = this.readTo - this.#remainder.length;
     let from = 0;
     for (const item of items) {
       if (item.kind === 'note') {
@@ -65,13 +68,13 @@ export class DataRecords implements FileReader {
       }
       const { end, checkpoint } = item;
       const to = end - start;
-      const tail = this.#rest.subarray(Math.max(from, to - TAIL_BYTES), to);
+      const tail = this.#remainder.subarray(Math.max(from, to - TAIL_BYTES), to);
       from = to;
       if (end <= this.skipTo) continue;
       const data = item.kind === 'bad' ? { checkpoint, problem: item.message } : { checkpoint, key: item.key };
-      records.push({ text: item.kind === 'bad' ? '' : item.json, end, tail, isDamaged: false, data });
+      records.push({ text: item.kind === 'bad' ? '' : item.json, end, tail, isMalformed: false, data });
     }
-    this.#rest = Buffer.from(this.#rest.subarray(from));
+    this.#remainder = Buffer.from(this.#remainder.subarray(from));
     return records;
   }
 }

@@ -7,7 +7,7 @@ import { TextDecoder } from 'node:util';
 
 export interface Decoded {
   readonly text: string;
-  readonly isDamaged: boolean;
+  readonly isMalformed: boolean;
 }
 
 /** Matches a multibyte UTF-8 sequence, with one character per byte, or any other non-ASCII byte. */
@@ -34,12 +34,12 @@ export class FileText {
     if (this.encoding === 'utf-8') {
       const isDamaged = !isUtf8(bytes);
       const text = isDamaged ? mixedText(bytes) : bytes.toString('utf8');
-      return { text: text.startsWith('\uFEFF') ? text.slice(1) : text, isDamaged };
+      return { text: text.startsWith('\uFEFF') ? text.slice(1) : text, isMalformed: isDamaged };
     }
     try {
-      return { text: decoded(this.#strict, bytes), isDamaged: false };
+      return { text: decoded(this.#strict, bytes), isMalformed: false };
     } catch {
-      return { text: decoded(decoderFor(this.encoding, false), bytes), isDamaged: true };
+      return { text: decoded(decoderFor(this.encoding, false), bytes), isMalformed: true };
     }
   }
 }
@@ -47,8 +47,8 @@ export class FileText {
 /** Decodes as UTF-8, falling back to windows-1252 for invalid bytes. */
 function mixedText(bytes: Buffer): string {
   const western = decoderFor('windows-1252', false);
-  return bytes.toString('latin1').replace(BYTES, (letters) => {
-    const some = Buffer.from(letters, 'latin1');
+  return bytes.toString('latin1').replace(BYTES, (characters) => {
+    const some = Buffer.from(characters, 'latin1');
     return some.length > 1 && isUtf8(some) ? some.toString('utf8') : decoded(western, some);
   });
 }

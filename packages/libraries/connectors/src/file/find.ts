@@ -17,10 +17,11 @@ export async function findFiles(patterns: readonly string[]): Promise<string[]> 
 
 async function below(folder: string, parts: readonly string[]): Promise<string[]> {
   const [part, ...rest] = parts;
-  if (part === undefined) return (await entries(folder, () => true)).filter((one) => one.isFile).map((one) => one.path);
+  if (part === undefined)
+    return (await entries(folder, () => true)).filter((item) => item.isFile).map((item) => item.path);
   if (part === '**') {
-    const folders = (await entries(folder, () => true)).filter((one) => one.isFolder);
-    const deeper = await Promise.all(folders.map((one) => below(one.path, parts)));
+    const folders = (await entries(folder, () => true)).filter((item) => item.isFolder);
+    const deeper = await Promise.all(folders.map((folder) => below(folder.path, parts)));
     return [...(await below(folder, rest)), ...deeper.flat()];
   }
   const place = path.join(folder, part);
@@ -28,9 +29,9 @@ async function below(folder: string, parts: readonly string[]): Promise<string[]
     ? await entries(folder, nameMatcher(part))
     : [{ path: place, ...(await kindOf(place)) }];
   const results = await Promise.all(
-    here.map(async (one) => {
-      if (one.isFolder) return below(one.path, rest);
-      return one.isFile && rest.length === 0 ? [one.path] : [];
+    here.map(async (item) => {
+      if (item.isFolder) return below(item.path, rest);
+      return item.isFile && rest.length === 0 ? [item.path] : [];
     }),
   );
   return results.flat();

@@ -18,7 +18,7 @@ interface Listing {
 }
 
 /** Directories are relisted after this time regardless, for file systems that do not track their modification times. */
-const MOST_AGE_MS = 5_000;
+const MAX_AGE_MS = 5_000;
 
 /**
  * The timestamp granularity, within which two changes may get the same timestamp. File system clocks tick a few hundred
@@ -43,7 +43,7 @@ export class Folders {
     const listing = await this.#list(folder);
     if (listing === undefined) return [];
     const found = [...(listing.names.has(name) ? [name] : []), ...(listing.rotations.get(name) ?? [])];
-    return found.sort().map((one) => path.join(folder, one));
+    return found.sort().map((item) => path.join(folder, item));
   }
 
   /** Returns a listing taken after the call. All callers that arrive before a check starts share its result. */
@@ -52,18 +52,18 @@ export class Folders {
     if (waiting !== undefined) return waiting;
     const next = Promise.resolve(this.#running.get(folder)).then(() => {
       this.#waiting.delete(folder);
-      const look = this.#look(folder);
+      const listing = this.#readListing(folder);
       this.#running.set(
         folder,
-        look.catch(() => undefined),
+        listing.catch(() => undefined),
       );
-      return look;
+      return listing;
     });
     this.#waiting.set(folder, next);
     return next;
   }
 
-  async #look(folder: string): Promise<Listing | undefined> {
+  async #readListing(folder: string): Promise<Listing | undefined> {
     const stat = await fs.stat(folder, { bigint: true }).catch(absent);
     if (stat === undefined) {
       this.#listings.delete(folder);
@@ -74,7 +74,7 @@ export class Folders {
     const known = this.#listings.get(folder);
     const seenMs = known?.state === state ? known.seenMs : now;
     const isCurrent =
-      known?.state === state && known.listedMs - seenMs >= tickMs(stat.mtimeNs) && now - known.listedMs < MOST_AGE_MS;
+      known?.state === state && known.listedMs - seenMs >= tickMs(stat.mtimeNs) && now - known.listedMs < MAX_AGE_MS;
     if (isCurrent) return known;
     const names = (await fs.readdir(folder).catch(absent)) ?? [];
     const rotations = new Map<string, string[]>();

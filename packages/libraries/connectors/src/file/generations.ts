@@ -53,8 +53,8 @@ function stemsOf(text: string): string[] {
   const from = MARK.exec(text)?.index;
   if (from === undefined) return [];
   const stems: string[] = [];
-  for (let at = Math.max(from, 1); at < text.length; at++) {
-    if (at === from || /^[-_.]\d/.test(text.slice(at, at + 2))) stems.push(text.slice(0, at));
+  for (let index = Math.max(from, 1); index < text.length; index++) {
+    if (index === from || /^[-_.]\d/.test(text.slice(index, index + 2))) stems.push(text.slice(0, index));
   }
   return stems;
 }
@@ -69,14 +69,14 @@ export function planReading(
   );
   const whole = (some: readonly Generation[]) => some.map((generation) => ({ generation, position: 0 }));
   if (offset === undefined) return whole(ordered);
-  const matches = ordered.filter((one) => one.isMatch);
+  const matches = ordered.filter((generation) => generation.isMatch);
   // A copy has the same bytes as its original. Prefer the original while it matches, and otherwise the newest copy.
-  const match = matches.find((one) => one.file === offset.file) ?? matches.at(-1);
+  const match = matches.find((match) => match.file === offset.file) ?? matches.at(-1);
   if (match !== undefined) {
     return [{ generation: match, position: offset.position }, ...whole(ordered.slice(ordered.indexOf(match) + 1))];
   }
   const { modifiedMs = Infinity } = offset;
-  return whole(ordered.filter((one) => one.isLive || one.modifiedMs > modifiedMs));
+  return whole(ordered.filter((generation) => generation.isLive || generation.modifiedMs > modifiedMs));
 }
 
 /** How many bytes of a file's start are compared. */
@@ -111,6 +111,6 @@ export function fingerprintLengths(print: string): { readonly head: number; read
 /** 32-bit FNV-1a, which is enough to distinguish log files and cheap enough to run for each line. */
 function checksum(bytes: Buffer): number {
   let sum = 0x811c9dc5;
-  for (let at = 0; at < bytes.length; at++) sum = Math.imul(sum ^ (bytes[at] ?? 0), 0x01000193);
+  for (let index = 0; index < bytes.length; index++) sum = Math.imul(sum ^ (bytes[index] ?? 0), 0x01000193);
   return sum >>> 0;
 }

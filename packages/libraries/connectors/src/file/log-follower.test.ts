@@ -37,7 +37,7 @@ test('reads each line exactly once across random rotations and restarts', async 
       const [written, read]: [string[], string[]] = [[], []];
       let offset: ConstructorParameters<typeof LogFollower>[3];
       const take = async (): Promise<void> => {
-        if (follower.isAtRest && !(await follower.hasNews())) return;
+        if (follower.isIdle && !(await follower.hasChanged())) return;
         for (const record of await follower.read()) {
           read.push(record.text);
           offset = record.offset;
@@ -69,7 +69,7 @@ test('reads each line exactly once across random rotations and restarts', async 
           }
         }
         while (read.length < written.length) await take();
-        while (!follower.isAtRest) await take();
+        while (!follower.isIdle) await take();
         expect(read).toEqual(written);
       } finally {
         await follower.close();
@@ -130,7 +130,7 @@ test.each([
   fs.utimesSync(log, 1, 1);
   const follower = new LogFollower(log, { ...options, warn: (one) => void warnings.push(one) }, () => true);
   try {
-    while (!follower.isAtRest) await follower.read();
+    while (!follower.isIdle) await follower.read();
     fs.utimesSync(log, 2, 2);
     await follower.read();
     expect(warnings).toEqual(problem === undefined ? [] : [expect.stringContaining(`${log} ${problem}`)]);

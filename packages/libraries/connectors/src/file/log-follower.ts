@@ -77,7 +77,7 @@ const PLAN_INTERVAL_MS = 5_000;
 const OLD_MS = 10_000;
 
 /** A snapshot of a log's file metadata, used to detect changes. */
-interface Sight {
+interface Observation {
   readonly text: string;
   /** The time after the first observation from which any further change is certain to be detected. */
   readonly tickMs: number;
@@ -100,13 +100,13 @@ export class LogFollower {
   /** The file that was read last. */
   #current: { readonly path: string; readonly file: string } | undefined;
   /** Taken before reading, so that the next check detects changes made during the read. */
-  #sight: Sight | undefined;
+  #observation: Observation | undefined;
   #seen: { readonly text: string; readonly sinceMs: number } | undefined;
   /** The snapshot for which no file newer than the current one was found. */
   #aloneIn: string | undefined;
-  #isAtRest = false;
+  #isIdle = false;
   /** Whether text in a different encoding has been found and reported. */
-  #isDamaged = false;
+  #isMalformed = false;
   /** The warning about an unfinished last line has been logged. */
   #isUnfinished = false;
   #waitsFor: string | undefined;
@@ -123,8 +123,8 @@ export class LogFollower {
   }
 
   /** Whether the log is idle and need not be read until it changes. */
-  get isAtRest(): boolean {
-    return this.#isAtRest;
+  get isIdle(): boolean {
+    return this.#isIdle;
   }
 
   /** Why the end of the file has not been written to the topic, if the file is at rest. */
@@ -137,44 +137,47 @@ export class LogFollower {
   }
 
   /** Whether an idle log has changed. */
-  async hasNews(): Promise<boolean> {
-    return (await this.#look()).text !== this.#seen?.text;
+  async hasChanged(): Promise<boolean> {
+    return (await this.#observe()).text !== this.#seen?.text;
   }
 
   /** Checks the log and opens the next file to read. It buffers no data, so many logs can be prepared concurrently. */
   async prepare(): Promise<void> {
-    const sight = await this.#look();
+    const observation = await this.#observe();
     const now = this.options.monotonic();
-    if (this.#seen?.text !== sight.text) this.#seen = { text: sight.text, sinceMs: now };
-    this.#sight = { ...sight, isSettled: sight.isSettled || now - this.#seen.sinceMs >= sight.tickMs };
-    this.#isAtRest = this.#sight.isSettled && this.#isAsLeft(sight);
-    if (!this.#isAtRest && this.#open === undefined) await this.#next(sight);
+    if (this.#seen?.text !== observation.text) this.#seen = { text: observation.text, sinceMs: now };
+    this.#observation = {
+      ...observation,
+      isSettled: observation.isSettled || now - this.#seen.sinceMs >= observation.tickMs,
+    };
+    this.#isIdle = this.#observation.isSettled && this.#isAsLeft(observation);
+    if (!this.#isIdle && this.#open === undefined) await this.#next(observation);
   }
 
   /** Returns the next records, or none if there is no new data. Uses the result of `prepare`. */
   async read(): Promise<FollowedRecord[]> {
-    if (this.#sight === undefined) await this.prepare();
-    const sight = this.#sight;
-    this.#sight = undefined;
-    if (this.#isAtRest || sight === undefined) return [];
+    if (this.#observation === undefined) await this.prepare();
+    const observation = this.#observation;
+    this.#observation = undefined;
+    if (this.#isIdle || observation === undefined) return [];
     // A reopened file is reread from the start of its incomplete record. Keep reading until a record or the end of the
     // file. Otherwise a long record would never complete if the file is closed after each turn.
     let records: FollowedRecord[] | undefined = [];
     try {
-      while (records?.length === 0) records = await this.#step(sight);
+      while (records?.length === 0) records = await this.#step(observation);
     } catch (error) {
       // The reader cannot continue, so the next attempt starts from the last offset.
       if (error instanceof DataFileError) await this.close();
       throw error instanceof DataFileError ? new DataFileError(`${this.path}: ${error.message}`) : error;
     }
     this.#waitsFor = undefined;
-    this.#isAtRest = records === undefined && sight.isSettled && this.#isRead(sight);
-    if (this.#isAtRest) this.#warnOfRest(this.#open?.reader.unfinished ?? '');
+    this.#isIdle = records === undefined && observation.isSettled && this.#isRead(observation);
+    if (this.#isIdle) this.#warnOfPartialLine(this.#open?.reader.unfinished ?? '');
     return records ?? [];
   }
 
   /** `rest` is an incomplete line that has not grown for a while. */
-  #warnOfRest(rest: string): void {
+  #warnOfPartialLine(rest: string): void {
     if (rest === '') return;
     this.#waitsFor =
       this.options.data !== undefined
@@ -199,8 +202,8 @@ export class LogFollower {
   }
 
   /** Reads a chunk and returns its records, if any. Returns undefined if there is no more data for now. */
-  async #step(sight: Sight): Promise<FollowedRecord[] | undefined> {
-    const open = this.#open ?? (await this.#next(sight));
+  async #step(observation: Observation): Promise<FollowedRecord[] | undefined> {
+    const open = this.#open ?? (await this.#next(observation));
     if (open === undefined) return undefined;
     const buffer = Buffer.allocUnsafe(CHUNK_BYTES + open.last.length);
     const { bytesRead } = await open.handle.read(buffer, 0, buffer.length, open.reader.readTo - open.last.length);
@@ -215,7 +218,7 @@ export class LogFollower {
     const chunk = buffer.subarray(open.last.length, bytesRead);
     if (chunk.length > 0) return this.#take(open, chunk, stat);
     const quietMs = this.options.monotonic() - open.lastGrowthMs;
-    if (quietMs >= this.options.rotationQuietMs && (await this.#hasSuccessor(open, sight))) {
+    if (quietMs >= this.options.rotationQuietMs && (await this.#hasSuccessor(open, observation))) {
       // Lines may have been appended between the read and the successor check. Leave the file only if it is fully read.
       if (Number((await open.handle.stat()).size) > open.reader.readTo) return [];
       const rest = this.#records(open, open.reader.end(), stat);
@@ -241,10 +244,10 @@ export class LogFollower {
   }
 
   #records(open: Open, records: readonly TextRecord[], stat: BigIntStats): FollowedRecord[] {
-    const damaged = this.#isDamaged ? undefined : records.find((record) => record.isDamaged);
-    if (damaged !== undefined) {
-      this.#isDamaged = true;
-      this.options.warn(encodingProblem(this.path, open.reader.encoding, damaged.end));
+    const malformed = this.#isMalformed ? undefined : records.find((record) => record.isMalformed);
+    if (malformed !== undefined) {
+      this.#isMalformed = true;
+      this.options.warn(encodingProblem(this.path, open.reader.encoding, malformed.end));
     }
     const followed = records.map(({ text, end, tail, data }) => ({
       text,
@@ -267,26 +270,26 @@ export class LogFollower {
     await this.#leave();
     this.#growth = undefined;
     this.#planned = await this.#plan();
-    const copy = this.#planned.steps.find((one) => one.generation.isMatch);
+    const copy = this.#planned.steps.find((step) => step.generation.isMatch);
     return copy === undefined ? this.#records(open, open.reader.end(), stat) : [];
   }
 
   /** Whether the log is unchanged since its last record was read, and that record ends the file. */
-  #isAsLeft({ live }: Sight): boolean {
+  #isAsLeft({ live }: Observation): boolean {
     const offset = this.#offset;
     if (offset === undefined || live === undefined || fileOf(live) !== offset.file) return false;
     return Number(live.size) === offset.position && Number(live.mtimeMs) === offset.modifiedMs;
   }
 
   /** Whether all available data has been read. */
-  #isRead({ live, text }: Sight): boolean {
+  #isRead({ live, text }: Observation): boolean {
     const open = this.#open;
-    if (this.#planned.steps.length > 0 || open?.reader.hasWholeLines === true) return false;
+    if (this.#planned.steps.length > 0 || open?.reader.hasCompleteLines === true) return false;
     if (open === undefined || live === undefined) return this.#aloneIn === text;
     return fileOf(live) === open.file || live.size === 0n;
   }
 
-  async #look(): Promise<Sight> {
+  async #observe(): Promise<Observation> {
     const live = await fs.stat(this.path, { bigint: true }).catch(absent);
     const [open, current] = [this.#open, this.#current];
     const oldMs = this.options.clock() - OLD_MS;
@@ -310,7 +313,7 @@ export class LogFollower {
   }
 
   /** Whether a different file at the log's path, or a newer rotated file, has data. */
-  async #hasSuccessor(open: Open, { text }: Sight): Promise<boolean> {
+  async #hasSuccessor(open: Open, { text }: Observation): Promise<boolean> {
     if (this.#planned.steps.length > 0) return true;
     const live = await fs.stat(this.path, { bigint: true }).catch(absent);
     if (live !== undefined) return live.size > 0n && fileOf(live) !== open.file;
@@ -333,12 +336,12 @@ export class LogFollower {
     return chosenAmong !== undefined && chosenAmong !== namesOf(await this.#files());
   }
 
-  async #next(sight: Sight): Promise<Open | undefined> {
+  async #next(observation: Observation): Promise<Open | undefined> {
     if (this.#planned.steps.length === 0) this.#planned = await this.#plan();
     const { steps, files } = this.#planned;
     const next = steps.shift();
     if (next === undefined) {
-      this.#aloneIn = sight.text;
+      this.#aloneIn = observation.text;
       return undefined;
     }
     const handle = await openPlain(next.generation.path).catch(absent);

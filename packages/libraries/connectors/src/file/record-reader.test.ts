@@ -29,7 +29,7 @@ test('splits lines at LF or CRLF, and accepts a last line without a terminator',
 test('starts a multi-line record at each line that matches the pattern', () => {
   const text = 'lost head\n10:00 Error: x\n  at a\n  at b\n10:01 ok\n10:02 end';
   const records = read(Buffer.from(text), { ...plain, start: /^\d\d:/u }, [12, 3, 20]);
-  expect(records.map((one) => one.text)).toEqual([
+  expect(records.map((record) => record.text)).toEqual([
     'lost head',
     '10:00 Error: x\n  at a\n  at b',
     '10:01 ok',
@@ -50,9 +50,12 @@ test('splits UTF-16 text only at UTF-16 line breaks', () => {
   // U+010A and U+0A00 contain a byte 0A that is not a line break.
   const text = '\uFEFFĊ਀a\nzwei\r\n';
   const little = Buffer.from(text, 'utf16le');
-  expect(read(little, { ...plain, encoding: 'utf-16le' }, [3, 4, 2]).map((one) => one.text)).toEqual(['Ċ਀a', 'zwei']);
+  expect(read(little, { ...plain, encoding: 'utf-16le' }, [3, 4, 2]).map((record) => record.text)).toEqual([
+    'Ċ਀a',
+    'zwei',
+  ]);
   const big = Buffer.from(little).swap16();
-  expect(read(big, { ...plain, encoding: 'utf-16be' }, [5]).map((one) => one.text)).toEqual(['Ċ਀a', 'zwei']);
+  expect(read(big, { ...plain, encoding: 'utf-16be' }, [5]).map((record) => record.text)).toEqual(['Ċ਀a', 'zwei']);
 });
 
 test.each([
@@ -62,48 +65,50 @@ test.each([
   ['utf-16le without a mark', Buffer.from('eins\nzwei\r\n', 'utf16le')],
 ])('detects the encoding %s, even when resuming in the middle of the file', (_, bytes) => {
   const all = read(bytes, plain, [1, 1, 1, 5]);
-  expect(all.map((one) => one.text)).toEqual(['eins', 'zwei']);
+  expect(all.map((record) => record.text)).toEqual(['eins', 'zwei']);
   const first = all[0]?.end ?? 0;
   const rest = new RecordReader(plain, first, bytes.subarray(0, first)).push(bytes.subarray(first));
-  expect(rest.map((one) => [one.text, one.end])).toEqual([['zwei', bytes.length]]);
+  expect(rest.map((record) => [record.text, record.end])).toEqual([['zwei', bytes.length]]);
 });
 
 test('resumes from an earlier release’s offset in the middle of a UTF-16 line break', () => {
   const bytes = Buffer.from('\uFEFFeins\nzwei\n', 'utf16le');
   const position = bytes.indexOf(10) + 1;
   const reader = new RecordReader(plain, position, bytes.subarray(0, position));
-  expect(reader.push(bytes.subarray(position)).map((one) => one.text)).toEqual(['zwei']);
+  expect(reader.push(bytes.subarray(position)).map((record) => record.text)).toEqual(['zwei']);
 });
 
 test('preserves and flags text that is not valid in the configured encoding', () => {
   const bytes = Buffer.concat([Buffer.from('plain\ncaf'), Buffer.from([0xe9, 0x20, 0x80]), Buffer.from(' ☃\n')]);
-  expect(read(bytes, plain).map((one) => [one.text, one.isDamaged])).toEqual([
+  expect(read(bytes, plain).map((record) => [record.text, record.isMalformed])).toEqual([
     ['plain', false],
     ['café € ☃', true],
   ]);
   const western = read(Buffer.from([0x80, 0x0a]), { ...plain, encoding: 'latin1' });
-  expect(western.map((one) => [one.text, one.isDamaged])).toEqual([['€', false]]);
+  expect(western.map((record) => [record.text, record.isMalformed])).toEqual([['€', false]]);
 });
 
 test('records cover the whole text for any chunking, and long ones split at character boundaries', () => {
-  const texts = fc.array(fc.constantFrom('a', 'é', '€', '😀', '\n', ' '), { maxLength: 60 }).map((one) => one.join(''));
+  const texts = fc
+    .array(fc.constantFrom('a', 'é', '€', '😀', '\n', ' '), { maxLength: 60 })
+    .map((item) => item.join(''));
   fc.assert(
     fc.property(
       texts,
       fc.array(fc.nat(9), { maxLength: 9 }),
       fc.constantFrom('utf-8', 'utf-16le'),
-      (text, cuts, encoding) => {
+      (text, chunkSizes, encoding) => {
         const bytes = Buffer.from(text, encoding === 'utf-8' ? 'utf8' : 'utf16le');
-        const records = read(bytes, { encoding, maxBytes: 16, start: /^a/u }, cuts);
+        const records = read(bytes, { encoding, maxBytes: 16, start: /^a/u }, chunkSizes);
         expect(
           records
-            .map((one) => one.text)
+            .map((record) => record.text)
             .join('')
             .replaceAll('\n', ''),
         ).toBe(text.replaceAll('\n', ''));
         expect(records.at(-1)?.end ?? 0).toBe(bytes.length);
-        for (const one of records)
-          expect(Buffer.byteLength(one.text, encoding === 'utf-8' ? 'utf8' : 'utf16le')).toBeLessThanOrEqual(16);
+        for (const record of records)
+          expect(Buffer.byteLength(record.text, encoding === 'utf-8' ? 'utf8' : 'utf16le')).toBeLessThanOrEqual(16);
       },
     ),
     { seed: 7, numRuns: 300 },

@@ -17,7 +17,7 @@ export interface TextRecord {
   /** The record's last bytes, used to recognize its position later. */
   readonly tail: Buffer;
   /** Whether it contains bytes that are invalid in the file's encoding. */
-  readonly isDamaged: boolean;
+  readonly isMalformed: boolean;
   /** Present for a row of a data file. `text` is then JSON, unless the row has a problem. */
   readonly data?: { readonly checkpoint: Checkpoint; readonly key?: string | null; readonly problem?: string };
 }
@@ -25,7 +25,7 @@ export interface TextRecord {
 /** What the log follower needs from the reader of a format. */
 export type FileReader = Pick<
   RecordReader,
-  'encoding' | 'readTo' | 'hasWholeLines' | 'unfinished' | 'push' | 'flush' | 'end'
+  'encoding' | 'readTo' | 'hasCompleteLines' | 'unfinished' | 'push' | 'flush' | 'end'
 >;
 
 export interface RecordOptions {
@@ -47,9 +47,9 @@ export class RecordReader {
   /** Undefined until the encoding has been detected from the file's first bytes. */
   #text: FileText | undefined;
   /** Bytes of the unfinished record, from `#position` of the file. */
-  #rest: Buffer = Buffer.alloc(0);
+  #remainder: Buffer = Buffer.alloc(0);
   #position: number;
-  /** The start of the incomplete line in `#rest`, and how far it has been scanned for a line break. */
+  /** The start of the incomplete line in `#remainder`, and how far it has been scanned for a line break. */
   #line = 0;
   #scanned = 0;
 
@@ -75,29 +75,29 @@ export class RecordReader {
 
   /** The position up to which the file has been read. */
   get readTo(): number {
-    return this.#position + this.#rest.length;
+    return this.#position + this.#remainder.length;
   }
 
   /** Whether complete lines are buffered, waiting for the rest of their record. */
-  get hasWholeLines(): boolean {
-    return this.#line > 0 || (this.#text === undefined && this.#rest.length > 0);
+  get hasCompleteLines(): boolean {
+    return this.#line > 0 || (this.#text === undefined && this.#remainder.length > 0);
   }
 
   /** The buffered text that is waiting for a line break. */
   get unfinished(): string {
-    return this.#rest.length === 0 ? '' : this.#decode(0, this.#rest.length).text;
+    return this.#remainder.length === 0 ? '' : this.#decode(0, this.#remainder.length).text;
   }
 
   /** Appends the file's next bytes and returns the records that they complete. */
   push(chunk: Buffer): TextRecord[] {
-    this.#rest = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
-    return this.#cut(false);
+    this.#remainder = this.#remainder.length === 0 ? chunk : Buffer.concat([this.#remainder, chunk]);
+    return this.#splitRecords(false);
   }
 
-  #cut(isWhole: boolean): TextRecord[] {
-    if (this.#text === undefined && !this.#begin(this.#rest, isWhole)) return [];
+  #splitRecords(isFinal: boolean): TextRecord[] {
+    if (this.#text === undefined && !this.#begin(this.#remainder, isFinal)) return [];
     // Earlier releases treated a UTF-16 line break as one byte, and may have stored the offset just after that byte.
-    if (this.#text?.isWide === true && this.#position % 2 === 1 && this.#rest.length > 0) this.#drop(1);
+    if (this.#text?.isWide === true && this.#position % 2 === 1 && this.#remainder.length > 0) this.#drop(1);
     const records: TextRecord[] = [];
     let start = 0;
     const emit = (to: number): void => {
@@ -117,7 +117,7 @@ export class RecordReader {
       this.#line = end;
       this.#scanned = end;
     }
-    while (this.#rest.length - start > this.options.maxBytes) {
+    while (this.#remainder.length - start > this.options.maxBytes) {
       emit(this.#boundary(start + this.options.maxBytes, start));
       this.#line = start;
     }
@@ -127,7 +127,7 @@ export class RecordReader {
 
   /** Emits the buffered complete lines as a record. Called when the file has been idle. */
   flush(): TextRecord[] {
-    const first = this.#text === undefined ? this.#cut(true) : [];
+    const first = this.#text === undefined ? this.#splitRecords(true) : [];
     if (this.#line === 0) return first;
     const record = this.#record(0, this.#line);
     this.#drop(this.#line);
@@ -136,18 +136,19 @@ export class RecordReader {
 
   /** Handles the end of the file, where the last line needs no line break. */
   end(): TextRecord[] {
-    const cut = this.#text === undefined ? this.#cut(true) : [];
-    if (this.#rest.length === 0) return cut;
+    const leading = this.#text === undefined ? this.#splitRecords(true) : [];
+    if (this.#remainder.length === 0) return leading;
     const first = this.options.start;
-    const before = first !== undefined && this.#line > 0 && this.#begins(first, this.#rest.length) ? this.flush() : [];
-    this.#line = this.#rest.length;
-    return [...cut, ...before, ...this.flush()];
+    const before =
+      first !== undefined && this.#line > 0 && this.#begins(first, this.#remainder.length) ? this.flush() : [];
+    this.#line = this.#remainder.length;
+    return [...leading, ...before, ...this.flush()];
   }
 
   /** Detects the encoding from the file's first bytes. Returns false if there are not enough yet. */
-  #begin(head: Buffer, isWhole: boolean): boolean {
+  #begin(head: Buffer, isFinal: boolean): boolean {
     try {
-      const found = detectEncoding(head, isWhole);
+      const found = detectEncoding(head, isFinal);
       if (found === undefined) return false;
       const named = new FileText(this.options.encoding);
       // Without a byte order mark, UTF-16 is recognized by its NUL bytes, which UTF-8 text does not contain.
@@ -165,40 +166,40 @@ export class RecordReader {
   }
 
   #drop(bytes: number): void {
-    const rest = this.#rest.subarray(bytes);
+    const rest = this.#remainder.subarray(bytes);
     // Copy a small remainder, so that it does not keep the whole chunk in memory.
-    this.#rest = bytes > rest.length ? Buffer.from(rest) : rest;
+    this.#remainder = bytes > rest.length ? Buffer.from(rest) : rest;
     this.#position += bytes;
     this.#line = Math.max(0, this.#line - bytes);
     this.#scanned = Math.max(this.#line, this.#scanned - bytes);
   }
 
   #record(from: number, to: number): TextRecord {
-    const { text, isDamaged } = this.#decode(from, to);
+    const { text, isMalformed } = this.#decode(from, to);
     return {
       text: withoutBreak(text),
-      isDamaged,
+      isMalformed,
       end: this.#position + to,
-      tail: this.#rest.subarray(Math.max(from, to - TAIL_BYTES), to),
+      tail: this.#remainder.subarray(Math.max(from, to - TAIL_BYTES), to),
     };
   }
 
-  #decode(from: number, to: number): { readonly text: string; readonly isDamaged: boolean } {
-    return this.#text?.decode(this.#rest.subarray(from, to)) ?? { text: '', isDamaged: false };
+  #decode(from: number, to: number): { readonly text: string; readonly isMalformed: boolean } {
+    return this.#text?.decode(this.#remainder.subarray(from, to)) ?? { text: '', isMalformed: false };
   }
 
   /** Returns the position after the next line break, or -1. */
   #lineEnd(): number {
     if (this.#text?.isWide !== true) {
-      const found = this.#rest.indexOf(10, this.#scanned);
-      if (found === -1) this.#scanned = this.#rest.length;
+      const found = this.#remainder.indexOf(10, this.#scanned);
+      if (found === -1) this.#scanned = this.#remainder.length;
       return found === -1 ? -1 : found + 1;
     }
     const low = this.#text.encoding === 'utf-16le' ? 0 : 1;
     // Characters start at even file positions, and so do records.
     let at = this.#scanned - (this.#scanned % 2);
-    for (; at + 1 < this.#rest.length; at += 2) {
-      if (this.#rest[at + low] === 10 && this.#rest[at + 1 - low] === 0) return at + 2;
+    for (; at + 1 < this.#remainder.length; at += 2) {
+      if (this.#remainder[at + low] === 10 && this.#remainder[at + 1 - low] === 0) return at + 2;
     }
     this.#scanned = at;
     return -1;
@@ -209,11 +210,11 @@ export class RecordReader {
     let place = at;
     if (this.#text?.isWide === true) {
       place -= (place - start) % 2;
-      const high = this.#rest[place - (this.#text.encoding === 'utf-16le' ? 1 : 2)] ?? 0;
+      const high = this.#remainder[place - (this.#text.encoding === 'utf-16le' ? 1 : 2)] ?? 0;
       return high >= 0xd8 && high < 0xdc && place - 2 > start ? place - 2 : Math.max(place, start + 2);
     }
     if (this.#text?.encoding !== 'utf-8') return place;
-    while (place > start + 1 && place > at - 3 && ((this.#rest[place] ?? 0) & 0xc0) === 0x80) place--;
+    while (place > start + 1 && place > at - 3 && ((this.#remainder[place] ?? 0) & 0xc0) === 0x80) place--;
     return place;
   }
 }

@@ -10,7 +10,7 @@ let folder: string;
 const opened: { stop(): Promise<void> }[] = [];
 beforeEach(() => (folder = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-files-'))));
 afterEach(async () => {
-  for (const one of opened.splice(0)) await one.stop();
+  for (const item of opened.splice(0)) await item.stop();
   fs.rmSync(folder, { recursive: true });
 });
 const at = (name: string) => path.join(folder, name);
@@ -27,7 +27,8 @@ class Runtime {
     if (!('poll' in task)) throw new Error('a source is expected');
     const context: SourceTaskContext = {
       signal: new AbortController().signal,
-      offsets: (partitions) => Promise.resolve(partitions.map((one) => this.offsets.get(JSON.stringify(one)))),
+      offsets: (partitions) =>
+        Promise.resolve(partitions.map((partition) => this.offsets.get(JSON.stringify(partition)))),
       log: (message, level) => void (level === 'warn' && this.warnings.push(message)),
       retrying: (message) => void (this.status = message),
     };
@@ -56,7 +57,7 @@ class Runtime {
       },
       turn: async () => (await task.poll()).map((record) => String(record.value)),
       idle: async () => {
-        for (let turn = 0; turn < 6; turn++) expect(await task.poll()).toEqual([]);
+        for (let iteration = 0; iteration < 6; iteration++) expect(await task.poll()).toEqual([]);
       },
     };
   }
@@ -96,7 +97,7 @@ test('resumes in the file that contains the stored position, and then reads newe
     isLive: name === 'log',
   });
   const plan = (...args: Parameters<typeof planReading>) =>
-    planReading(...args).map((one) => [one.generation.path, one.position]);
+    planReading(...args).map((item) => [item.generation.path, item.position]);
   const offset = { position: 7, file: 'x', modifiedMs: 20 };
   expect(plan(offset, [file('log', 40), file('log.1', 30), file('log.2', 20, true), file('log.3', 10)])).toEqual([
     ['log.2', 7],
@@ -124,7 +125,7 @@ test.each([1, 2, 3, 4, 5, 6])(
     };
     rotate();
     const values: string[] = [];
-    for (let turn = 0; turn < polls; turn++) values.push(...(await task.turn()));
+    for (let iteration = 0; iteration < polls; iteration++) values.push(...(await task.turn()));
     rotate();
     values.push(...(await task.take(2 - values.length)));
     expect(values).toEqual(['1 is longer', '2 is longer']);
@@ -227,8 +228,8 @@ test('reports an unreadable log without blocking other logs', async () => {
   const task = await runtime.run({});
   expect(await task.take(2)).toEqual(['one', 'two']);
   expect(runtime.warnings).toEqual([expect.stringContaining(`Failed to read ${at('b.log')}, retrying`)]);
-  const alone = await runtime.run({ files: at('b.log.1.gz') });
-  await expect(alone.take(1)).rejects.toThrow('incorrect header check');
+  const singleFile = await runtime.run({ files: at('b.log.1.gz') });
+  await expect(singleFile.take(1)).rejects.toThrow('incorrect header check');
 });
 
 test('warns once while no file matches', async () => {

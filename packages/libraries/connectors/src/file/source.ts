@@ -26,7 +26,7 @@ import { logsOf } from './generations.js';
 import type { FileOffset } from './generations.js';
 import { LogFollower } from './log-follower.js';
 import type { FollowedRecord, FollowOptions } from './log-follower.js';
-import { Turns } from './turns.js';
+import { LogScheduler } from './turns.js';
 
 const topic: ConfigKey = {
   name: 'topic',
@@ -158,7 +158,8 @@ const streamKeys: readonly ConfigKey[] = [
 export function isShareOf(file: string, task: number, tasks: number): boolean {
   const stem = path.basename(file).split(/[-_.\d]/, 1)[0] ?? '';
   let sum = 0;
-  for (const letter of `${path.dirname(file)}/${stem}`) sum = (sum * 31 + (letter.codePointAt(0) ?? 0)) % 1_000_003;
+  for (const character of `${path.dirname(file)}/${stem}`)
+    sum = (sum * 31 + (character.codePointAt(0) ?? 0)) % 1_000_003;
   return sum % tasks === task;
 }
 
@@ -177,7 +178,7 @@ class FileSourceTask implements SourceTask {
   #context: SourceTaskContext | undefined;
   #options: FollowOptions | undefined;
   readonly #followed = new Set<string>();
-  #turns: Turns | undefined;
+  #scheduler: LogScheduler | undefined;
   #ready: SourceRecord[] = [];
   #nextScanMs = 0;
   /** The paths and patterns that match no file. */
@@ -192,7 +193,9 @@ class FileSourceTask implements SourceTask {
     this.#settings = settings;
     this.#context = context;
     const monotonic = (): number => performance.now();
-    this.#turns = new Turns(monotonic, settings.number('poll.interval.ms'), (problem) => context.log(problem, 'warn'));
+    this.#scheduler = new LogScheduler(monotonic, settings.number('poll.interval.ms'), (problem) =>
+      context.log(problem, 'warn'),
+    );
     this.#options = {
       encoding: settings.text('encoding'),
       data: dataFormatOf(settings),
@@ -212,20 +215,20 @@ class FileSourceTask implements SourceTask {
   async poll(): Promise<readonly SourceRecord[]> {
     const [context, options] = [this.#context, this.#options];
     if (context === undefined || options === undefined) return [];
-    const most = this.#settings.number('batch.size');
+    const batchSize = this.#settings.number('batch.size');
     if (this.#ready.length === 0) {
       if (performance.now() >= this.#nextScanMs) await this.#scan(context, options);
-      await this.#turns?.read(most, context.signal, (log, records) => {
+      await this.#scheduler?.read(batchSize, context.signal, (log, records) => {
         for (const record of records) this.#ready.push(this.#record(log.path, record));
       });
       this.#updateStatus(context);
     }
     if (this.#ready.length === 0) await wait(this.#settings.number('poll.interval.ms'), context.signal);
-    return this.#ready.splice(0, most);
+    return this.#ready.splice(0, batchSize);
   }
 
   async stop(): Promise<void> {
-    await this.#turns?.close();
+    await this.#scheduler?.close();
   }
 
   #record(file: string, { text, offset, data }: FollowedRecord): SourceRecord {
@@ -249,7 +252,7 @@ class FileSourceTask implements SourceTask {
   /** Reports in the task's status what it is waiting for. */
   #updateStatus(context: SourceTaskContext): void {
     const missing = this.#missing.map((pattern) => `waiting for a file that matches ${pattern}`);
-    const problems = [...missing, ...(this.#turns?.problems ?? [])];
+    const problems = [...missing, ...(this.#scheduler?.problems ?? [])];
     const more = problems.length - MAX_PROBLEMS_IN_STATUS;
     const listed = [...problems.slice(0, MAX_PROBLEMS_IN_STATUS), ...(more > 0 ? [`and ${more} more`] : [])];
     const status = listed.length === 0 ? undefined : listed.join('; ');
@@ -264,18 +267,18 @@ class FileSourceTask implements SourceTask {
     const unknown = files.filter((file) => !this.#followed.has(file));
     if (unknown.length === 0) return;
     const live = new Set(this.isKafkas ? files : liveFiles([...files, ...this.#followed]));
-    const asked = [...new Set([...unknown, ...live])].filter((file) => !this.#followed.has(file));
-    const found = await context.offsets(asked.map((filename) => ({ filename })));
-    const offsets = new Map(asked.map((file, index) => [file, found[index] as FileOffset | undefined]));
+    const requested = [...new Set([...unknown, ...live])].filter((file) => !this.#followed.has(file));
+    const found = await context.offsets(requested.map((filename) => ({ filename })));
+    const offsets = new Map(requested.map((file, index) => [file, found[index] as FileOffset | undefined]));
     // A file that was followed before its live log appeared remains a separate log.
     const isOwn = (file: string): boolean => live.has(file) || offsets.get(file) !== undefined;
     const older = new Set(unknown.filter((file) => !isOwn(file)));
-    for (const file of asked.filter(isOwn)) {
+    for (const file of requested.filter(isOwn)) {
       context.log(`Following ${file}`);
       this.#followed.add(file);
       const folder = path.dirname(file);
       const isOlder = (name: string): boolean => older.has(path.join(folder, name));
-      this.#turns?.add(new LogFollower(file, options, isOlder, offsets.get(file)));
+      this.#scheduler?.add(new LogFollower(file, options, isOlder, offsets.get(file)));
     }
   }
 
@@ -300,7 +303,7 @@ class FileSourceTask implements SourceTask {
 
   #setMissing(context: SourceTaskContext, missing: readonly string[]): void {
     const key = this.isKafkas ? 'file' : 'files';
-    for (const pattern of missing.filter((one) => !this.#missing.includes(one))) {
+    for (const pattern of missing.filter((item) => !this.#missing.includes(item))) {
       context.log(`Waiting for a file: no file matches ${key}=${pattern}`, 'warn');
     }
     this.#missing = missing;

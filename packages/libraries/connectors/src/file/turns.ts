@@ -8,23 +8,23 @@ import type { FollowedRecord, LogFollower } from './log-follower.js';
  * Maximum logs kept open, which lets them see lines written after the file is deleted. Other logs are reopened for each
  * read.
  */
-const MOST_OPEN = 256;
+const MAX_OPEN = 256;
 /** The number of logs that are located and opened concurrently. */
 const PREPARED = 16;
 /** Maximum idle checks per poll, so that active logs do not wait for thousands of idle ones. */
-const MOST_LOOKS = 1_000;
+const MAX_CHECKS = 1_000;
 /** A log that could not be read is tried again after this time. */
 const RETRY_MS = 5_000;
 /** After a round of idle checks, pause for this multiple of the time that they took. */
-const LOOK_PAUSE = 10;
+const CHECK_PAUSE_FACTOR = 10;
 
-export class Turns {
+export class LogScheduler {
   /** Logs to read, in order. */
   readonly #due = new Set<LogFollower>();
-  readonly #resting = new Set<LogFollower>();
+  readonly #idle = new Set<LogFollower>();
   /** Logs that could not be read. */
-  readonly #failed = new Map<LogFollower, { readonly error: unknown; readonly againMs: number }>();
-  readonly #told = new Map<LogFollower, string>();
+  readonly #failed = new Map<LogFollower, { readonly error: unknown; readonly retryMs: number }>();
+  readonly #reported = new Map<LogFollower, string>();
   readonly #problems = new Map<LogFollower, string>();
   /** Least recently read first. */
   readonly #open = new Set<LogFollower>();
@@ -51,26 +51,28 @@ export class Turns {
   }
 
   /**
-   * Reads logs until there are `most` records or each log has had a turn. The last chunk may exceed the limit. Rejects
+   * Reads logs until there are `maxRecords` records or each log has had a turn. The last chunk may exceed the limit. Rejects
    * if no log can be read.
    */
   async read(
-    most: number,
+    maxRecords: number,
     signal: AbortSignal,
     take: (log: LogFollower, records: readonly FollowedRecord[]) => void,
   ): Promise<void> {
-    for (const [log, { againMs }] of this.#failed) {
-      if (this.monotonic() < againMs) continue;
+    for (const [log, { retryMs }] of this.#failed) {
+      if (this.monotonic() < retryMs) continue;
       this.#failed.delete(log);
       this.#due.add(log);
     }
-    await this.#look();
+    await this.#check();
     const due = [...this.#due];
     let count = 0;
     for (const [index, log] of due.entries()) {
-      if (signal.aborted || count >= most) return;
+      if (signal.aborted || count >= maxRecords) return;
       if (index % PREPARED === 0) {
-        await Promise.all(due.slice(index, index + PREPARED).map((one) => this.#trying(one, () => one.prepare())));
+        await Promise.all(
+          due.slice(index, index + PREPARED).map((follower) => this.#trying(follower, () => follower.prepare())),
+        );
       }
       if (!this.#due.has(log)) continue;
       this.#due.delete(log);
@@ -80,15 +82,15 @@ export class Turns {
       take(log, records);
       if (log.waitsFor !== undefined) this.#problems.set(log, log.waitsFor);
       else if (!this.#failed.has(log)) this.#problems.delete(log);
-      if (log.isAtRest && this.#due.delete(log)) this.#resting.add(log);
+      if (log.isIdle && this.#due.delete(log)) this.#idle.add(log);
       await this.#limitOpen(log);
     }
     const [first] = this.#failed.values();
-    if (first !== undefined && this.#due.size + this.#resting.size === 0) throw first.error;
+    if (first !== undefined && this.#due.size + this.#idle.size === 0) throw first.error;
   }
 
   async close(): Promise<void> {
-    for (const log of [...this.#due, ...this.#resting, ...this.#failed.keys()]) await log.close();
+    for (const log of [...this.#due, ...this.#idle, ...this.#failed.keys()]) await log.close();
   }
 
   /** One log that cannot be read, such as a broken archive, does not hold up the others. */
@@ -97,38 +99,38 @@ export class Turns {
       return await work();
     } catch (error) {
       this.#due.delete(log);
-      this.#failed.set(log, { error, againMs: this.monotonic() + RETRY_MS });
+      this.#failed.set(log, { error, retryMs: this.monotonic() + RETRY_MS });
       const problem = `Failed to read ${log.path}, retrying: ${(error instanceof Error ? error.message : String(error)).replace(`${log.path}: `, '')}`;
-      if (this.#told.get(log) !== problem) this.warn(problem);
-      this.#told.set(log, problem);
+      if (this.#reported.get(log) !== problem) this.warn(problem);
+      this.#reported.set(log, problem);
       this.#problems.set(log, problem);
       return undefined;
     }
   }
 
-  async #look(): Promise<void> {
-    const beganMs = this.monotonic();
+  async #check(): Promise<void> {
+    const startedMs = this.monotonic();
     if (this.#unseen.length === 0) {
-      if (beganMs < this.#nextRoundMs) return;
-      this.#unseen = [...this.#resting];
+      if (startedMs < this.#nextRoundMs) return;
+      this.#unseen = [...this.#idle];
       this.#spentMs = 0;
     }
-    const some = this.#unseen.splice(-MOST_LOOKS);
-    const news = await Promise.all(some.map((log) => log.hasNews().catch(() => true)));
-    for (const log of some.filter((_, index) => news[index])) {
-      this.#resting.delete(log);
+    const some = this.#unseen.splice(-MAX_CHECKS);
+    const changed = await Promise.all(some.map((log) => log.hasChanged().catch(() => true)));
+    for (const log of some.filter((_, index) => changed[index])) {
+      this.#idle.delete(log);
       this.#due.add(log);
     }
     const now = this.monotonic();
-    this.#spentMs += now - beganMs;
-    this.#nextRoundMs = now + Math.max(this.pauseMs, this.#spentMs * LOOK_PAUSE);
+    this.#spentMs += now - startedMs;
+    this.#nextRoundMs = now + Math.max(this.pauseMs, this.#spentMs * CHECK_PAUSE_FACTOR);
   }
 
   async #limitOpen(log: LogFollower): Promise<void> {
     this.#open.delete(log);
     if (log.isOpen) this.#open.add(log);
     const [oldest] = this.#open;
-    if (this.#open.size <= MOST_OPEN || oldest === undefined) return;
+    if (this.#open.size <= MAX_OPEN || oldest === undefined) return;
     this.#open.delete(oldest);
     await oldest.close();
   }

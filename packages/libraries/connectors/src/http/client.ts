@@ -26,7 +26,7 @@ export const requestKeys: readonly ConfigKey[] = [
         .flat()
         .join(',')
         .split(',')
-        .every((one) => one.trim() === '' || /^\s*[\w-]+\s*:/.test(one))
+        .every((item) => item.trim() === '' || /^\s*[\w-]+\s*:/.test(item))
         ? undefined
         : 'must be a list of headers in the form NAME: VALUE',
   },
@@ -65,7 +65,7 @@ export const requestKeys: readonly ConfigKey[] = [
 ];
 
 /** The server rejected the request, and retrying would not help. */
-export class RefusedError extends FinalError {
+export class RejectedError extends FinalError {
   constructor(
     readonly status: number,
     message: string,
@@ -87,7 +87,7 @@ export interface Request {
   readonly body?: string;
 }
 
-export interface Answer {
+export interface HttpResponse {
   /** The final URL, after any redirects. */
   readonly url: string;
   readonly status: number;
@@ -95,12 +95,12 @@ export interface Answer {
   readonly body: string;
 }
 
-export function mayPass(status: number): boolean {
+export function isRetriable(status: number): boolean {
   return status >= 500 || [408, 425, 429].includes(status);
 }
 
 /** More consecutive redirects than this are treated as a loop. */
-const MOST_REDIRECTS = 5;
+const MAX_REDIRECTS = 5;
 
 /**
  * Returns the redirect target, but only on the same host. Credentials must not leak to another host, or from TLS to
@@ -111,7 +111,7 @@ function redirected(url: string, { status, headers }: Response): string | undefi
   if (![301, 302, 307, 308].includes(status) || location === null) return undefined;
   const [from, to] = [new URL(url), new URL(location, url)];
   const isSafe = from.origin === to.origin || (from.hostname === to.hostname && to.protocol === 'https:');
-  if (!isSafe) throw new RefusedError(status, `${url} redirects to another server. Set http.url to ${to.href}`);
+  if (!isSafe) throw new RejectedError(status, `${url} redirects to another server. Set http.url to ${to.href}`);
   return to.href;
 }
 
@@ -122,27 +122,27 @@ function redirected(url: string, { status, headers }: Response): string | undefi
 const isOwnError = (status: number): boolean => status >= 500 && status !== 503;
 
 /** Error codes from fetch after a connection is established, including those for a response that is not valid HTTP. */
-const BROKEN_OFF = /^(?:UND_ERR_SOCKET|ECONNRESET|EPIPE|UND_ERR_(?:HEADERS|BODY)_TIMEOUT|HPE_.*)$/;
+const CONNECTION_LOST_CODES = /^(?:UND_ERR_SOCKET|ECONNRESET|EPIPE|UND_ERR_(?:HEADERS|BODY)_TIMEOUT|HPE_.*)$/;
 
 function failed(what: string, error: Error): Error {
   const cause = error.cause as (Error & { readonly code?: string }) | undefined;
   const message = `${what}: ${cause?.message ?? error.message}`;
-  return error.name === 'TimeoutError' || BROKEN_OFF.test(cause?.code ?? '')
+  return error.name === 'TimeoutError' || CONNECTION_LOST_CODES.test(cause?.code ?? '')
     ? new UnhandledError(message, 0)
     : new Error(message);
 }
 
-/** After `mostUnhandled` attempts that the server did not handle, throws the last UnhandledError. */
+/** After `maxUnhandled` attempts that the server did not handle, throws the last UnhandledError. */
 export function send(
   request: Request,
   settings: Settings,
   caller: RetryContext,
-  mostUnhandled = Number.POSITIVE_INFINITY,
-): Promise<Answer> {
+  maxUnhandled = Number.POSITIVE_INFINITY,
+): Promise<HttpResponse> {
   const { signal } = caller;
-  const additional = settings.list('http.headers.additional').map((one): [string, string] => {
-    const colon = one.indexOf(':');
-    return [one.slice(0, colon).trim(), one.slice(colon + 1).trim()];
+  const additional = settings.list('http.headers.additional').map((item): [string, string] => {
+    const colon = item.indexOf(':');
+    return [item.slice(0, colon).trim(), item.slice(colon + 1).trim()];
   });
   const authorization = settings.optional('http.authorization');
   const headers = new Headers({
@@ -151,7 +151,7 @@ export function send(
     ...Object.fromEntries(additional),
     ...(authorization === undefined ? {} : { authorization }),
   });
-  const ask = async (url: string, redirects: number): Promise<Answer> => {
+  const sendRequest = async (url: string, redirects: number): Promise<HttpResponse> => {
     const limit = AbortSignal.any([signal, AbortSignal.timeout(settings.number('http.timeout.ms'))]);
     const { method, body } = request;
     const init = {
@@ -171,20 +171,20 @@ export function send(
     if (response.ok || status === 304 || (status === 303 && method !== 'GET')) {
       return { url, status, headers: response.headers, body: bodyOf(bytes, response.headers) };
     }
-    const next = redirects < MOST_REDIRECTS ? redirected(url, response) : undefined;
-    if (next !== undefined) return ask(next, redirects + 1);
+    const next = redirects < MAX_REDIRECTS ? redirected(url, response) : undefined;
+    if (next !== undefined) return sendRequest(next, redirects + 1);
     const message = `${method} ${url} failed with status ${status} ${bodyOf(bytes, response.headers).slice(0, 200)}`;
-    if (!mayPass(status)) throw new RefusedError(status, message);
+    if (!isRetriable(status)) throw new RejectedError(status, message);
     // The delay is relative to the server's clock.
     const now = Date.parse(response.headers.get('date') ?? '');
     const delayMs = retryAfterMs(response.headers.get('retry-after'), Number.isNaN(now) ? Date.now() : now);
     throw isOwnError(status) ? new UnhandledError(message, delayMs) : new LaterError(message, delayMs);
   };
   let unhandled = 0;
-  return retried(() => ask(request.url, 0), {
+  return retried(() => sendRequest(request.url, 0), {
     retries: settings.number('max.retries'),
     backoffMs: settings.number('retry.backoff.ms'),
-    isEnough: (error) => error instanceof UnhandledError && ++unhandled >= mostUnhandled,
+    shouldStop: (error) => error instanceof UnhandledError && ++unhandled >= maxUnhandled,
     ...retrySignals(caller),
   });
 }

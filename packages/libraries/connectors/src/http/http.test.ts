@@ -5,24 +5,24 @@ import { newRecords, recordsAt } from './pages';
 import { httpSink } from './sink';
 import { httpSource, onSameServer } from './source';
 
-interface Asked {
+interface ReceivedRequest {
   readonly url: string;
   readonly headers: http.IncomingHttpHeaders;
   readonly body: string;
 }
-type Reply = (asked: Asked) => { status?: number; headers?: Record<string, string>; body?: unknown };
+type Reply = (requested: ReceivedRequest) => { status?: number; headers?: Record<string, string>; body?: unknown };
 
 const servers: http.Server[] = [];
 afterEach(() => Promise.all(servers.splice(0).map((server) => new Promise((resolve) => server.close(resolve)))));
 
-async function serve(reply: Reply): Promise<{ readonly url: string; readonly asked: Asked[] }> {
-  const asked: Asked[] = [];
+async function serve(reply: Reply): Promise<{ readonly url: string; readonly requests: ReceivedRequest[] }> {
+  const requested: ReceivedRequest[] = [];
   const server = http.createServer((request, response) => {
     const chunks: Buffer[] = [];
     request.on('data', (chunk: Buffer) => chunks.push(chunk));
     request.on('end', () => {
       const one = { url: request.url ?? '', headers: request.headers, body: Buffer.concat(chunks).toString() };
-      asked.push(one);
+      requested.push(one);
       const { status = 200, headers = {}, body } = reply(one);
       response
         .writeHead(status, { connection: 'close', ...headers })
@@ -31,7 +31,7 @@ async function serve(reply: Reply): Promise<{ readonly url: string; readonly ask
   });
   servers.push(server);
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, asked };
+  return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, requests: requested };
 }
 
 const context = { signal: new AbortController().signal, log: () => undefined };
@@ -45,8 +45,8 @@ test('emits new records once, ordered by the offset field, even if values are eq
   const first = newRecords(values, 't', {});
   expect(first.map(({ value }) => value)).toEqual([values[1], values[0], values[2]]);
   const late = { t: 3, n: 'e' };
-  const again = newRecords([...values, late, { t: 2, n: 'old' }], 't', first[2]?.offset ?? {});
-  expect(again.map(({ value }) => value)).toEqual([late]);
+  const resumed = newRecords([...values, late, { t: 2, n: 'old' }], 't', first[2]?.offset ?? {});
+  expect(resumed.map(({ value }) => value)).toEqual([late]);
   expect(newRecords([{ t: '10' }, { t: '9' }], 't', { offset: '9.5' })).toHaveLength(1);
   expect(newRecords([{ t: 9007199254740993n }], 't', { offset: '9007199254740992' })[0]?.offset.offset).toBe(
     '9007199254740993',
@@ -79,10 +79,10 @@ test('rejects a link to a different server', () => {
 });
 
 test('the HTTP source reads all pages from its offset onward', async () => {
-  const { url, asked } = await serve((one) =>
-    one.url.includes('page=2')
+  const { url, requests } = await serve((asked) =>
+    asked.url.includes('page=2')
       ? { body: { items: [{ id: 3 }] } }
-      : { body: { items: [{ id: 1 }, { id: 2 }], next: `${one.url}&page=2` } },
+      : { body: { items: [{ id: 1 }, { id: 2 }], next: `${asked.url}&page=2` } },
   );
   const task = httpSource.createTask();
   if (!('poll' in task)) throw new Error('a source is expected');
@@ -102,7 +102,7 @@ test('the HTTP source reads all pages from its offset onward', async () => {
     [2, '2'],
     [3, '3'],
   ]);
-  expect(asked.map((one) => [one.url, one.headers.authorization])).toEqual([
+  expect(requests.map((asked) => [asked.url, asked.headers.authorization])).toEqual([
     ['/orders?after=1', 'Bearer secret'],
     ['/orders?after=1&page=2', 'Bearer secret'],
   ]);
@@ -110,7 +110,7 @@ test('the HTTP source reads all pages from its offset onward', async () => {
 
 test('the HTTP sink retries transient errors, and isolates the rejected record', async () => {
   let failures = 2;
-  const { url, asked } = await serve(({ body }) => {
+  const { url, requests } = await serve(({ body }) => {
     if (failures-- > 0) return { status: 503 };
     return body.includes('bad') ? { status: 422 } : {};
   });
@@ -139,7 +139,7 @@ test('the HTTP sink retries transient errors, and isolates the rejected record',
   });
   await task.put([record(0, 'a'), record(1, 'b'), record(2, 'bad'), record(4, 'c')]);
   expect(reported).toEqual([2n]);
-  expect(asked.slice(2).map((one) => [one.headers['idempotency-key'], one.body])).toEqual([
+  expect(requests.slice(2).map((asked) => [asked.headers['idempotency-key'], asked.body])).toEqual([
     ['t+0+0000000000-0000000004', '["a","bad","c"]'],
     ['t+0+0000000000-0000000000', '["a"]'],
     ['t+0+0000000002-0000000002', '["bad"]'],
@@ -150,7 +150,7 @@ test('the HTTP sink retries transient errors, and isolates the rejected record',
 
 test('sends an ETag only to the URL that returned it, so that later pages are still read', async () => {
   const orders = [1, 2, 3, 4].map((id) => ({ id }));
-  const { url, asked } = await serve(({ url: place, headers }) => {
+  const { url, requests } = await serve(({ url: place, headers }) => {
     const after = Number(new URL(place, 'http://h').searchParams.get('after'));
     if (headers['if-none-match'] === '"7"') return { status: 304 };
     return { headers: { etag: '"7"' }, body: orders.filter(({ id }) => id > after).slice(0, 3) };
@@ -161,12 +161,12 @@ test('sends an ETag only to the URL that returned it, so that later pages are st
   await task.start({ ...config, 'poll.interval.ms': '1' }, { ...context, offsets });
   const polls = [await task.poll(), await task.poll(), await task.poll(), await task.poll()];
   expect(polls.map((records) => records.length)).toEqual([3, 1, 0, 0]);
-  expect(asked.map(({ headers }) => headers['if-none-match'])).toEqual([undefined, undefined, undefined, '"7"']);
+  expect(requests.map(({ headers }) => headers['if-none-match'])).toEqual([undefined, undefined, undefined, '"7"']);
 });
 
 test('follows Link headers through the pages, and emits only changed pages', async () => {
   let second = 'b';
-  const { url, asked } = await serve(({ url: place, headers }) => {
+  const { url, requests } = await serve(({ url: place, headers }) => {
     const [value, next] = place === '/' ? ['a', '/2'] : [second, '/2'];
     if (headers['if-none-match'] === `"${value}"`) return { status: 304 };
     return {
@@ -179,18 +179,18 @@ test('follows Link headers through the pages, and emits only changed pages', asy
   await task.start({ 'http.url': url, topic: 't', 'poll.interval.ms': '1' }, { ...context, offsets });
   const values = async () => (await task.poll()).map(({ value }) => value);
   expect([await values(), await values(), (second = 'c') && (await values())]).toEqual([['a', 'b'], [], ['c']]);
-  expect(asked).toHaveLength(6);
+  expect(requests).toHaveLength(6);
 });
 
 test('warns once of a response that lacks the configured records path', async () => {
   const { url } = await serve(() => ({ body: { data: [1] } }));
   const task = httpSource.createTask() as SourceTask;
-  const told: string[] = [];
+  const warnings: string[] = [];
   const offsets = () => Promise.resolve([undefined]);
   const config = { 'http.url': url, topic: 't', 'records.path': 'dta', 'poll.interval.ms': '1' };
-  await task.start(config, { ...context, offsets, log: (text) => void told.push(text) });
+  await task.start(config, { ...context, offsets, log: (text) => void warnings.push(text) });
   expect([...(await task.poll()), ...(await task.poll())]).toEqual([]);
-  expect(told).toEqual([`Read no records from ${url}: the response has nothing at records.path=dta`]);
+  expect(warnings).toEqual([`Read no records from ${url}: the response has nothing at records.path=dta`]);
 });
 
 test('warns once of a record without the offset field, and writes the other records', async () => {
@@ -222,8 +222,8 @@ test('decodes responses with their charset, and follows redirects on the same se
 });
 
 test('treats a 404 as a record error only if the server accepts other records', async () => {
-  const put = async (refused: readonly string[]): Promise<readonly unknown[]> => {
-    const { url } = await serve(({ body }) => (refused.includes(body) ? { status: 404 } : {}));
+  const put = async (rejected: readonly string[]): Promise<readonly unknown[]> => {
+    const { url } = await serve(({ body }) => (rejected.includes(body) ? { status: 404 } : {}));
     const task = httpSink.createTask() as SinkTask;
     const reported: unknown[] = [];
     const report = (record: SinkRecord) => Promise.resolve(void reported.push(record.value));

@@ -10,7 +10,7 @@ import type { Content } from '../objects/formats.js';
 import { fileName } from '../objects/names.js';
 import { toJson } from '../shared/json.js';
 import { Settings, atLeast, oneOf, oneOfAnyCase, sameForAll } from '../shared/settings.js';
-import { RefusedError, UnhandledError, requestKeys, send } from './client.js';
+import { RejectedError, UnhandledError, requestKeys, send } from './client.js';
 
 const keys: readonly ConfigKey[] = [
   ...requestKeys,
@@ -43,20 +43,20 @@ const keys: readonly ConfigKey[] = [
 ];
 
 /** Ambiguous statuses. The cause may be one record, such as an unknown customer, or affect all, such as a wrong URL. */
-const UNCLEAR = [403, 404, 405, 410];
+const AMBIGUOUS_STATUSES = [403, 404, 405, 410];
 /** Statuses that reject the client itself: its credentials, address or protocol. */
-const OF_CLIENT = [401, 402, 406, 407, 421, 426];
+const CLIENT_ERROR_STATUSES = [401, 402, 406, 407, 421, 426];
 /** Also returned if the credentials expire while records are being sent. */
 const FORBIDDEN = 403;
 /** After this many consecutive suspects, the failure is assumed to affect all records. */
-const MOST_SUSPECTS = 20;
+const MAX_SUSPECTS = 20;
 /** Attempts at an unhandled request before its records are sent individually, or the next record is tried. */
-const FEW_TRIES = 3;
+const SUSPECT_ATTEMPTS = 3;
 
 /** A record that failed when sent alone, with an ambiguous status or because the server did not handle it. */
 interface Suspect {
   readonly record: SinkRecord;
-  readonly error: RefusedError | UnhandledError;
+  readonly error: RejectedError | UnhandledError;
 }
 
 /**
@@ -94,19 +94,20 @@ class HttpSinkTask implements SinkTask {
     const [first, context] = [batch[0], this.#context];
     if (first === undefined || context === undefined) return;
     try {
-      await this.#request(batch, this.#suspects.length > 0 ? 1 : FEW_TRIES);
+      await this.#request(batch, this.#suspects.length > 0 ? 1 : SUSPECT_ATTEMPTS);
     } catch (error) {
       if (!isAboutRecords(error)) throw error;
       if (batch.length > 1) for (const record of batch) await this.#send([record]);
-      else if (error instanceof RefusedError && !UNCLEAR.includes(error.status)) await context.report(first, error);
-      else if (this.#suspects.push({ record: first, error }) >= MOST_SUSPECTS) {
-        if (error instanceof RefusedError) throw error;
+      else if (error instanceof RejectedError && !AMBIGUOUS_STATUSES.includes(error.status))
+        await context.report(first, error);
+      else if (this.#suspects.push({ record: first, error }) >= MAX_SUSPECTS) {
+        if (error instanceof RejectedError) throw error;
         await this.#settle();
       }
       return;
     }
     this.#take(batch);
-    await this.#judge(batch);
+    await this.#retrySuspects(batch);
   }
 
   #take(batch: readonly SinkRecord[]): void {
@@ -116,10 +117,10 @@ class HttpSinkTask implements SinkTask {
   }
 
   /** The server accepts other records, so the suspects are at fault. `newer` holds the records accepted since. */
-  async #judge(newer: readonly SinkRecord[]): Promise<void> {
+  async #retrySuspects(newer: readonly SinkRecord[]): Promise<void> {
     let isLate = false;
     for (const { record, error } of this.#suspects.splice(0)) {
-      const fault = error instanceof RefusedError ? error : await this.#faultOf(record);
+      const fault = error instanceof RejectedError ? error : await this.#faultOf(record);
       if (fault === undefined) isLate = true;
       else await this.#context?.report(record, fault);
     }
@@ -129,7 +130,7 @@ class HttpSinkTask implements SinkTask {
 
   async #faultOf(record: SinkRecord): Promise<Error | undefined> {
     try {
-      await this.#request([record], FEW_TRIES);
+      await this.#request([record], SUSPECT_ATTEMPTS);
     } catch (error) {
       if (!isAboutRecords(error)) throw error;
       return error;
@@ -141,7 +142,7 @@ class HttpSinkTask implements SinkTask {
   /** Resolves suspects after which no record was accepted. Throws if the failure affects all records. */
   async #settle(): Promise<void> {
     for (const { error } of this.#suspects) {
-      if (error instanceof RefusedError && (!this.#hasTaken || error.status === FORBIDDEN)) throw error;
+      if (error instanceof RejectedError && (!this.#hasTaken || error.status === FORBIDDEN)) throw error;
     }
     const unhandled = this.#suspects.findIndex(({ error }) => error instanceof UnhandledError);
     if (unhandled !== -1) {
@@ -151,10 +152,10 @@ class HttpSinkTask implements SinkTask {
         for (const { record } of this.#suspects.splice(unhandled, 1))
           await this.#request([record]).then(() => this.#take([record]));
     }
-    await this.#judge([]);
+    await this.#retrySuspects([]);
   }
 
-  async #request(batch: readonly SinkRecord[], mostUnhandled?: number): Promise<void> {
+  async #request(batch: readonly SinkRecord[], maxUnhandled?: number): Promise<void> {
     const [first, last, context] = [batch[0], batch.at(-1), this.#context];
     if (first === undefined || last === undefined || context === undefined) return;
     const settings = this.#settings;
@@ -170,14 +171,14 @@ class HttpSinkTask implements SinkTask {
       { url: settings.text('http.url'), method: settings.choice('http.method').toUpperCase(), headers, body },
       settings,
       context,
-      mostUnhandled,
+      maxUnhandled,
     );
   }
 }
 
-const isAboutRecords = (error: unknown): error is RefusedError | UnhandledError =>
+const isAboutRecords = (error: unknown): error is RejectedError | UnhandledError =>
   error instanceof UnhandledError ||
-  (error instanceof RefusedError && error.status >= 400 && !OF_CLIENT.includes(error.status));
+  (error instanceof RejectedError && error.status >= 400 && !CLIENT_ERROR_STATUSES.includes(error.status));
 
 /** Groups records into single-partition batches, preserving their order. */
 export function batches(records: readonly SinkRecord[], size: number): SinkRecord[][] {

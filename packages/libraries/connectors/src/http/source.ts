@@ -14,7 +14,7 @@ import { Settings, atLeast, notEmpty } from '../shared/settings.js';
 import { Schedule } from '../shared/wait.js';
 import { toJson } from '../shared/json.js';
 import { requestKeys, send } from './client.js';
-import type { Answer } from './client.js';
+import type { HttpResponse } from './client.js';
 import { at, markOf, newRecords, recordsAt } from './pages.js';
 import type { PageOffset } from './pages.js';
 import { nextLink, validatorsOf } from './validators.js';
@@ -79,7 +79,7 @@ const keys: readonly ConfigKey[] = [
 ];
 
 /** Bounds memory use if a server's pagination never ends. */
-const MOST_PAGES = 1_000;
+const MAX_PAGES = 1_000;
 
 /** A page's state from the last poll. */
 interface Page {
@@ -95,7 +95,7 @@ class HttpSourceTask implements SourceTask {
   /** Keyed by URL. */
   #pages: ReadonlyMap<string, Page> = new Map();
   /** Records without an offset that have already been reported. The server returns them on every poll. */
-  #unfit: ReadonlySet<string> = new Set();
+  #invalid: ReadonlySet<string> = new Set();
   #schedule = new Schedule(0);
   /** Whether a response without the records path has been reported. */
   #isMissing = false;
@@ -112,16 +112,17 @@ class HttpSourceTask implements SourceTask {
     const [context, settings] = [this.#context, this.#settings];
     if (context === undefined) return [];
     if (!(await this.#schedule.isDue(context.signal))) return [];
-    const values = await this.#ask(context);
-    this.#schedule.rest();
+    const values = await this.#fetchPages(context);
+    this.#schedule.postpone();
     const field = settings.text('offset.field');
-    const [fit, unfit] = field === '' ? [values, []] : this.#sort(values, field);
-    const records = field === '' ? fit.map((value) => ({ value, offset: {} })) : newRecords(fit, field, this.#offset);
+    const [valid, invalid] = field === '' ? [values, []] : this.#sort(values, field);
+    const records =
+      field === '' ? valid.map((value) => ({ value, offset: {} })) : newRecords(valid, field, this.#offset);
     this.#offset = records.at(-1)?.offset ?? this.#offset;
     const keyField = settings.text('key.field');
     const place = { sourcePartition: this.#partition(), topic: settings.text('topic') };
     return [
-      ...unfit,
+      ...invalid,
       ...records.map(({ value, offset }) => ({
         ...place,
         value,
@@ -134,19 +135,19 @@ class HttpSourceTask implements SourceTask {
 
   /** Records with the field, and errors for those without. */
   #sort(values: readonly unknown[], field: string): readonly [unknown[], SourceRecord[]] {
-    const [fit, unfit]: [unknown[], Map<string, SourceRecord>] = [[], new Map()];
+    const [valid, invalid]: [unknown[], Map<string, SourceRecord>] = [[], new Map()];
     const place = { sourcePartition: this.#partition(), sourceOffset: { ...this.#offset } };
     for (const value of values) {
       try {
         markOf(value, field);
-        fit.push(value);
+        valid.push(value);
       } catch (error) {
-        unfit.set(toJson(value), { ...place, topic: this.#settings.text('topic'), error: error as Error });
+        invalid.set(toJson(value), { ...place, topic: this.#settings.text('topic'), error: error as Error });
       }
     }
-    const told = this.#unfit;
-    this.#unfit = new Set(unfit.keys());
-    return [fit, [...unfit].flatMap(([text, record]) => (told.has(text) ? [] : [record]))];
+    const reported = this.#invalid;
+    this.#invalid = new Set(invalid.keys());
+    return [valid, [...invalid].flatMap(([text, record]) => (reported.has(text) ? [] : [record]))];
   }
 
   stop(): Promise<void> {
@@ -154,7 +155,7 @@ class HttpSourceTask implements SourceTask {
   }
 
   /** Fetches the records of all new or changed pages. */
-  async #ask(context: SourceTaskContext): Promise<unknown[]> {
+  async #fetchPages(context: SourceTaskContext): Promise<unknown[]> {
     const settings = this.#settings;
     const offset = this.#offset.offset ?? settings.text('offset.initial');
     const values: unknown[] = [];
@@ -162,18 +163,18 @@ class HttpSourceTask implements SourceTask {
     let url: string | undefined = settings.text('http.url').replaceAll('${offset}', encodeURIComponent(offset));
     // On some servers, the last page links to itself as the next page.
     while (url !== undefined && !pages.has(url)) {
-      if (pages.size === MOST_PAGES) {
+      if (pages.size === MAX_PAGES) {
         context.log(
-          `Skipped all pages after the first ${MOST_PAGES}. Use \${offset} in http.url to request fewer records.`,
+          `Skipped all pages after the first ${MAX_PAGES}. Use \${offset} in http.url to request fewer records.`,
         );
         break;
       }
       const before: Page | undefined = this.#pages.get(url);
       const headers = { accept: 'application/json', ...before?.validators };
-      const answer = await send({ url, method: 'GET', headers }, settings, context);
+      const response = await send({ url, method: 'GET', headers }, settings, context);
       // Pages after an unchanged page may still have changed.
       const page: Page =
-        answer.status === 304 && before !== undefined ? before : this.#read(answer, url, values, context);
+        response.status === 304 && before !== undefined ? before : this.#read(response, url, values, context);
       pages.set(url, page);
       url = page.next;
     }
@@ -181,11 +182,11 @@ class HttpSourceTask implements SourceTask {
     return values;
   }
 
-  #read(answer: Answer, url: string, values: unknown[], context: SourceTaskContext): Page {
+  #read(response: HttpResponse, url: string, values: unknown[], context: SourceTaskContext): Page {
     // Validators from a redirect target belong to a different URL, and the next redirect may lead elsewhere.
-    const validators = answer.url === url ? validatorsOf(answer.headers) : {};
-    if (answer.status === 304 || answer.body === '') return { validators, next: undefined };
-    const body = parse(answer.body, url);
+    const validators = response.url === url ? validatorsOf(response.headers) : {};
+    if (response.status === 304 || response.body === '') return { validators, next: undefined };
+    const body = parse(response.body, url);
     const path = this.#settings.text('records.path');
     if (at(body, path) === undefined && !this.#isMissing) {
       this.#isMissing = true;
@@ -199,9 +200,9 @@ class HttpSourceTask implements SourceTask {
       const next = at(body, place);
       return { validators, next: typeof next === 'string' && next !== '' ? onSameServer(next, url) : undefined };
     }
-    const link = nextLink(answer.headers);
+    const link = nextLink(response.headers);
     try {
-      return { validators, next: link === undefined ? undefined : onSameServer(link, answer.url) };
+      return { validators, next: link === undefined ? undefined : onSameServer(link, response.url) };
     } catch (error) {
       context.log(`Ignored the Link header: ${(error as Error).message}`);
       return { validators, next: undefined };

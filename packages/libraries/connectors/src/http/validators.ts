@@ -8,8 +8,8 @@ export function validatorsOf(headers: Headers): Readonly<Record<string, string>>
   const modified = headers.get('last-modified');
   if (modified === null) return {};
   // A resource modified in the same second as the response may change again without getting a new date.
-  const isOver = Date.parse(headers.get('date') ?? '') - Date.parse(modified) >= 1_000;
-  return isOver ? { 'if-modified-since': modified } : {};
+  const isSettled = Date.parse(headers.get('date') ?? '') - Date.parse(modified) >= 1_000;
+  return isSettled ? { 'if-modified-since': modified } : {};
 }
 
 const VALUE = /"(?:[^"\\]|\\.)*"|[^\s;,"]*/.source;

@@ -10,16 +10,16 @@ type Value = boolean | number | bigint | string;
 export function boundOf(
   type: string,
   values: readonly unknown[],
-): { readonly least: Value; readonly most: Value } | undefined {
+): { readonly min: Value; readonly max: Value } | undefined {
   if (type === 'binary' || type === 'uuid' || type.startsWith('fixed')) return undefined;
   const [first, ...others] = values as readonly Value[];
   if (first === undefined) return undefined;
-  let [least, most] = [first, first];
+  let [min, max] = [first, first];
   for (const value of others) {
-    if (isLess(value, least)) least = value;
-    else if (isLess(most, value)) most = value;
+    if (isLess(value, min)) min = value;
+    else if (isLess(max, value)) max = value;
   }
-  return { least, most };
+  return { min, max };
 }
 
 /** Strings are ordered by code point, which differs from JavaScript's order above U+FFFF. */

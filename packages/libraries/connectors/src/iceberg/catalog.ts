@@ -19,7 +19,7 @@ export interface LoadedTable {
   readonly config: Readonly<Record<string, string>>;
 }
 
-interface LoadTableAnswer extends Partial<LoadedTable> {
+interface LoadTableResponse extends Partial<LoadedTable> {
   readonly 'storage-credentials'?: readonly { readonly prefix: string; readonly config: LoadedTable['config'] }[];
 }
 
@@ -37,7 +37,7 @@ export interface CatalogOptions extends RetryOptions {
 }
 
 /** The catalog rejected a request. */
-export class RefusedError extends FinalError {
+export class RejectedError extends FinalError {
   constructor(
     readonly status: number,
     message: string,
@@ -72,8 +72,8 @@ export class RestCatalog {
     const query = warehouse === undefined ? '' : `?warehouse=${encodeURIComponent(warehouse)}`;
     // Fail fast on a wrong URL. The task is restarted automatically.
     const retry = { ...options, retries: Math.min(options.retries, 2) };
-    const answer = await retried(() => catalog.#send('GET', `/config${query}`), retry);
-    const { defaults, overrides } = answer as {
+    const response = await retried(() => catalog.#send('GET', `/config${query}`), retry);
+    const { defaults, overrides } = response as {
       readonly defaults?: Readonly<Record<string, string>>;
       readonly overrides?: Readonly<Record<string, string>>;
     };
@@ -88,7 +88,7 @@ export class RestCatalog {
     try {
       return this.#loaded(await this.#read(this.#path(table)));
     } catch (error) {
-      if (error instanceof RefusedError && error.status === 404) return undefined;
+      if (error instanceof RejectedError && error.status === 404) return undefined;
       throw error;
     }
   }
@@ -106,37 +106,37 @@ export class RestCatalog {
   }
 
   async #make(place: string, path: string, body: unknown): Promise<void> {
-    const isThere = async (): Promise<boolean> => {
-      const answer = await this.#read(place).catch((error: unknown) => {
-        if (!(error instanceof RefusedError && error.status === 404)) throw error;
+    const exists = async (): Promise<boolean> => {
+      const response = await this.#read(place).catch((error: unknown) => {
+        if (!(error instanceof RejectedError && error.status === 404)) throw error;
       });
-      return answer !== undefined;
+      return response !== undefined;
     };
-    if (await isThere()) return;
+    if (await exists()) return;
     await this.#send('POST', path, body).catch(async (error: unknown) => {
-      if (!(await isThere())) throw error;
+      if (!(await exists())) throw error;
     });
   }
 
   /**
-   * A RefusedError with status 409 means that a requirement failed. After any other error, the commit may have
+   * A RejectedError with status 409 means that a requirement failed. After any other error, the commit may have
    * succeeded.
    */
   async commit(table: TableName, change: TableChange): Promise<TableMetadata> {
     const identifier = { namespace: table.space, name: table.name };
-    const answer = await this.#send('POST', this.#path(table), { identifier, ...change });
-    return (answer as LoadedTable).metadata;
+    const response = await this.#send('POST', this.#path(table), { identifier, ...change });
+    return (response as LoadedTable).metadata;
   }
 
   #path({ space, name }: TableName): string {
     return `/namespaces/${encodeURIComponent(space.join(UNIT))}/tables/${encodeURIComponent(name)}`;
   }
 
-  #loaded(answer: unknown): LoadedTable {
-    const { metadata, config, 'storage-credentials': lent = [] } = answer as LoadTableAnswer;
+  #loaded(response: unknown): LoadedTable {
+    const { metadata, config, 'storage-credentials': vended = [] } = response as LoadTableResponse;
     if (metadata === undefined) throw new FinalError('The catalog’s response contains no table metadata');
     // The longest matching prefix wins.
-    const [credentials] = lent
+    const [credentials] = vended
       .filter(({ prefix }) => metadata.location.startsWith(prefix))
       .sort((one, other) => other.prefix.length - one.prefix.length);
     return { metadata, config: { ...this.#properties, ...config, ...credentials?.config } };
@@ -172,7 +172,7 @@ export class RestCatalog {
     if (response.ok) return text === '' ? {} : parseJson(text);
     const { status } = response;
     const message = `${method} ${url} failed with status ${status} ${messageIn(text)}`;
-    throw status >= 500 || [408, 425, 429].includes(status) ? new Error(message) : new RefusedError(status, message);
+    throw status >= 500 || [408, 425, 429].includes(status) ? new Error(message) : new RejectedError(status, message);
   }
 
   /** Returns `token`, or obtains a token for `credential`, which has the form `ID:SECRET`. */
@@ -189,12 +189,15 @@ export class RestCatalog {
     });
     const url = this.#properties['oauth2-server-uri'] ?? `${this.options.uri.replace(/\/+$/, '')}/v1/oauth/tokens`;
     const headers = { 'content-type': 'application/x-www-form-urlencoded' };
-    const answer = (await this.#request('POST', url, headers, String(form))) as {
+    const response = (await this.#request('POST', url, headers, String(form))) as {
       readonly access_token: string;
       readonly expires_in?: number;
     };
-    const lifeMs = (answer.expires_in ?? 3600) * 1000;
-    this.#token = { value: answer.access_token, untilMs: Date.now() + Math.max(lifeMs / 2, lifeMs - TOKEN_MARGIN_MS) };
+    const lifetimeMs = (response.expires_in ?? 3600) * 1000;
+    this.#token = {
+      value: response.access_token,
+      untilMs: Date.now() + Math.max(lifetimeMs / 2, lifetimeMs - TOKEN_MARGIN_MS),
+    };
     return this.#token.value;
   }
 }

@@ -17,10 +17,10 @@ import type { IcebergOptions } from './sink.js';
 const TIMEOUT = `${CATALOG}rest.client.socket-timeout-ms`;
 const FILE_SIZE = 'iceberg.tables.write-props.write.target-file-size-bytes';
 /** As Iceberg's `commit.manifest.min-count-to-merge`. */
-const MOST_MANIFESTS = 100;
+const MAX_MANIFESTS = 100;
 const RETRIES = { retries: 10, backoffMs: 200 };
 
-const isOn = (config: ConnectorConfig, name: string): boolean => config[name]?.trim().toLowerCase() === 'true';
+const isEnabled = (config: ConnectorConfig, name: string): boolean => config[name]?.trim().toLowerCase() === 'true';
 
 const tableKeys: readonly ConfigKey[] = [
   {
@@ -31,9 +31,9 @@ const tableKeys: readonly ConfigKey[] = [
     documentation:
       "Comma-separated destination tables, as NAMESPACE.TABLE. `${topic}` is replaced by the record's topic, with dots changed to underscores: `lake.${topic}` writes one table per topic.",
     validate: (value, config) =>
-      String(value) === '' && !isOn(config, 'iceberg.tables.dynamic-enabled')
+      String(value) === '' && !isEnabled(config, 'iceberg.tables.dynamic-enabled')
         ? 'is required unless iceberg.tables.dynamic-enabled=true'
-        : [value].flat().every((one) => /^[^.]+(\.[^.]+)+$/.test(String(one)) || String(one) === '')
+        : [value].flat().every((item) => /^[^.]+(\.[^.]+)+$/.test(String(item)) || String(item) === '')
           ? undefined
           : 'must be a list of names in the form NAMESPACE.TABLE',
   },
@@ -181,9 +181,9 @@ async function icebergOptions(config: ConnectorConfig, context: RetryContext): P
     createsTables: settings.boolean('iceberg.tables.auto-create-enabled'),
     evolvesSchemas: settings.boolean('iceberg.tables.evolve-schema-enabled'),
     partitionBy: settings.text('iceberg.tables.default-partition-by'),
-    mostBytes: settings.number(FILE_SIZE),
+    maxBytes: settings.number(FILE_SIZE),
     commitIntervalMs: settings.number('iceberg.control.commit.interval-ms'),
-    mostManifests: MOST_MANIFESTS,
+    maxManifests: MAX_MANIFESTS,
     retry,
     newId: randomUUID,
     nowMs: Date.now,

@@ -106,9 +106,9 @@ export function metricsOf(schema: StructType, rows: readonly Row[]): Metrics {
     if (type === 'float' || type === 'double') metrics.nans.set(id, BigInt(values.length - numbers.length));
     const bounds = boundOf(type, numbers);
     if (bounds === undefined) continue;
-    metrics.lower.set(id, lower(type, bounds.least));
-    const most = upper(type, bounds.most);
-    if (most !== undefined) metrics.upper.set(id, most);
+    metrics.lower.set(id, lower(type, bounds.min));
+    const max = upper(type, bounds.max);
+    if (max !== undefined) metrics.upper.set(id, max);
   }
   return metrics;
 }

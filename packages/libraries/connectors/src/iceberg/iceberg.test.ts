@@ -41,7 +41,7 @@ class Lake implements Files {
   /** Whether the last of them takes effect, without a response. */
   isLastDone = false;
   /** Table commits that take effect without a response. */
-  answersToLose = 0;
+  responsesToLose = 0;
 
   write(location: string, body: Buffer): Promise<void> {
     return this.#step(() => void this.objects.set(location, body));
@@ -58,9 +58,9 @@ class Lake implements Files {
         .split('/')
         .slice(2);
       const body = typeof init?.body === 'string' ? parseJson(init.body) : undefined;
-      const [status, answer] = this.#answer(path, body);
-      if (path.length > 3 && body !== undefined && this.answersToLose-- > 0) throw new Error('no answer');
-      return new Response(stringifyJson(answer), { status });
+      const [status, response] = this.#respond(path, body);
+      if (path.length > 3 && body !== undefined && this.responsesToLose-- > 0) throw new Error('no answer');
+      return new Response(stringifyJson(response), { status });
     });
 
   async #step<Result>(work: () => Result): Promise<Result> {
@@ -72,7 +72,7 @@ class Lake implements Files {
     throw new Error('cut off');
   }
 
-  #answer([kind, space = '', , name]: readonly string[], body: unknown): [number, unknown] {
+  #respond([kind, space = '', , name]: readonly string[], body: unknown): [number, unknown] {
     if (kind === 'config') return [200, { defaults: {}, overrides: {} }];
     if (space === '') {
       this.#spaces.add((body as { readonly namespace: readonly string[] }).namespace.join('\x1f'));
@@ -176,7 +176,7 @@ function changed(metadata: TableMetadata, update: Readonly<Record<string, unknow
 
 interface Started {
   readonly task: IcebergSinkTask;
-  readonly refused: string[];
+  readonly rejected: string[];
 }
 
 let ids = 0;
@@ -188,7 +188,7 @@ async function start(
 ): Promise<Started> {
   const { signal } = new AbortController();
   const retry = { retries: 2, backoffMs: 0, signal };
-  const refused: string[] = [];
+  const rejected: string[] = [];
   const task = new IcebergSinkTask(async () => ({
     ...routesOf({ tables: ['lake.t'], field: undefined, isDynamic: false, ...routes }, {}),
     catalog: await RestCatalog.connect({
@@ -203,20 +203,20 @@ async function start(
     createsTables: true,
     evolvesSchemas: true,
     partitionBy: '',
-    mostBytes: 1e9,
-    mostManifests: 3,
+    maxBytes: 1e9,
+    maxManifests: 3,
     commitIntervalMs: 0,
     retry,
     newId: () => (++ids).toString(16).padStart(16, '0'),
     nowMs: () => 0,
     ...more,
   }));
-  const report = (one: SinkRecord, error: Error): Promise<void> => {
-    refused.push(`${one.offset}: ${error.message}`);
+  const report = (record: SinkRecord, error: Error): Promise<void> => {
+    rejected.push(`${record.offset}: ${error.message}`);
     return Promise.resolve();
   };
   await task.start({}, { signal, report, seek: () => {}, log: () => {} });
-  return { task, refused };
+  return { task, rejected };
 }
 
 const PARTITIONS = [0, 1].map((partition) => ({ topic: 't', partition }));
@@ -244,7 +244,7 @@ test('round-trips Avro files', () => {
 
 test('creates a column for each record field, and adds columns for new fields', async () => {
   const lake = new Lake();
-  const { task, refused } = await start(lake);
+  const { task, rejected } = await start(lake);
   await task.open(PARTITIONS);
   const schema: Schema = {
     type: 'struct',
@@ -257,7 +257,7 @@ test('creates a column for each record field, and adds columns for new fields', 
   await task.put([record(1, { id: 2, at: '2026-01-02T03:04:05.678901+01:00', tags: ['a'], place: { lat: 0.5 } })]);
   await task.put([record(2, 'text'), record(3, { id: 'x' }), record(4, null)]);
   expect(await task.flush()).toEqual([{ topic: 't', partition: 0, offset: 5n }]);
-  expect(refused).toEqual([
+  expect(rejected).toEqual([
     '2: The record value has no fields to map to table columns',
     '3: id has type int, which cannot hold "x"',
   ]);
@@ -298,7 +298,7 @@ test('does not apply the offsets of a deleted topic to a recreated topic', async
   const lake = new Lake();
   const begin = async (topicId?: string) => {
     const { task } = await start(lake);
-    await task.open(PARTITIONS.map((one) => ({ ...one, ...(topicId && { topicId }) })));
+    await task.open(PARTITIONS.map((item) => ({ ...item, ...(topicId && { topicId }) })));
     return task;
   };
   const ids = async () => (await lake.rows('lake.t')).map(({ id }) => id).sort();
@@ -315,7 +315,7 @@ test('does not repeat a table commit whose response was lost', async () => {
   const { task } = await start(lake);
   await task.open(PARTITIONS);
   await task.put([record(0, { id: 0 })]);
-  lake.answersToLose = 1;
+  lake.responsesToLose = 1;
   await task.put([record(1, { id: 1 })]);
   await task.put([record(2, { id: 2 })]);
   expect((await lake.rows('lake.t')).map(({ id }) => id).sort()).toEqual([0, 1, 2]);
@@ -324,31 +324,31 @@ test('does not repeat a table commit whose response was lost', async () => {
 
 test('merges small manifests and preserves the sequence numbers of their files', async () => {
   const lake = new Lake();
-  const { task } = await start(lake, { mostManifests: 3 });
+  const { task } = await start(lake, { maxManifests: 3 });
   await task.open(PARTITIONS);
   for (let id = 0; id < 6; id++) await task.put([record(id, { id })]);
   expect((await lake.rows('lake.t')).map(({ id }) => id).sort()).toEqual([0, 1, 2, 3, 4, 5]);
   const metadata = lake.tables.get('lake.t')?.metadata;
   const list = readAvro(await lake.read(String(metadata && currentSnapshot(metadata)?.['manifest-list']))).rows;
-  const files = list.map((one) => [one.added_files_count, one.existing_files_count, one.min_sequence_number]);
+  const files = list.map((item) => [item.added_files_count, item.existing_files_count, item.min_sequence_number]);
   expect(files).toEqual([
     [1, 0, 6n],
     [0, 5, 1n],
   ]);
   const joined = readAvro(await lake.read(String(list[1]?.manifest_path))).rows;
-  expect(joined.map((one) => Number(one.sequence_number)).sort()).toEqual([1, 2, 3, 4, 5]);
+  expect(joined.map((item) => Number(item.sequence_number)).sort()).toEqual([1, 2, 3, 4, 5]);
 });
 
 test('writes each record to the table exactly once, wherever a task is interrupted', async () => {
   const tables = ['lake.a', 'lake.b'];
-  const run = async (cuts: readonly (readonly [number, boolean])[], size: number, mostBytes: number) => {
+  const run = async (interruptions: readonly (readonly [number, boolean])[], size: number, maxBytes: number) => {
     const lake = new Lake();
     const committed = [0, 0];
-    for (const [steps, isDone] of [...cuts, [Infinity, false] as const]) {
+    for (const [steps, isDone] of [...interruptions, [Infinity, false] as const]) {
       lake.stepsLeft = steps;
       lake.isLastDone = isDone;
       try {
-        const { task } = await start(lake, { mostBytes }, { tables });
+        const { task } = await start(lake, { maxBytes }, { tables });
         await task.open(PARTITIONS);
         const positions = [...committed];
         while (positions.some((position) => position < 8)) {
@@ -407,7 +407,7 @@ test('routes records to tables by topic, by field value, and by a table name in 
 
 test('reports a record that names no table, and writes the others', async () => {
   const lake = new Lake();
-  const { task, refused } = await start(lake, { createsTables: false }, { tables: [], field: 'to', isDynamic: true });
+  const { task, rejected } = await start(lake, { createsTables: false }, { tables: [], field: 'to', isDynamic: true });
   await task.open(PARTITIONS);
   const place = { topic: 't', partition: 0 };
   const records = ['t', 'lake.none'].map((to, offset) => ({
@@ -419,7 +419,7 @@ test('reports a record that names no table, and writes the others', async () => 
     value: { to },
   }));
   await task.put(records);
-  expect(refused).toEqual([
+  expect(rejected).toEqual([
     expect.stringMatching(/^0: Invalid table name t:/),
     expect.stringMatching(/^1: Table lake.none does not exist/),
   ]);

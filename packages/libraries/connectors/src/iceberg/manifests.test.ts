@@ -21,11 +21,11 @@ const VALUES: readonly (readonly [string, unknown, unknown?])[] = [
 ];
 
 test('a manifest stores partition values of every type, and keeps the field IDs in its schema', () => {
-  const fields = VALUES.map((_, at) => ({
-    name: `p${at}`,
+  const fields = VALUES.map((_, index) => ({
+    name: `p${index}`,
     transform: 'identity',
-    'source-id': at + 1,
-    'field-id': 1_000 + at,
+    'source-id': index + 1,
+    'field-id': 1_000 + index,
   }));
   const file: DataFile = {
     path: 's3://lake/a.parquet',

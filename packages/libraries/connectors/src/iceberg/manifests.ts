@@ -104,8 +104,8 @@ function manifestSchema(partition: readonly AvroField[]): AvroType {
  */
 export function writeManifest(schema: TableSchema, spec: PartitionSpec, files: readonly DataFile[]): Buffer {
   const typeOf = (index: number): string => files[0]?.partition[index]?.type ?? 'string';
-  const partition = spec.fields.map((one, index) =>
-    optional(one['field-id'], avroName(one.name), avroType(typeOf(index), one['field-id'])),
+  const partition = spec.fields.map((field, index) =>
+    optional(field['field-id'], avroName(field.name), avroType(typeOf(index), field['field-id'])),
   );
   const rows = files.map((file) => ({
     status: ADDED,
@@ -180,13 +180,13 @@ function avroValue({ type, value }: PartitionValue = { type: '', value: null }):
   return decimal === undefined ? value : bigEndian(value as bigint, decimalBytes(decimal.precision));
 }
 
-export interface SnapshotPlace {
+export interface SnapshotInfo {
   readonly id: bigint;
   readonly parent: Long | undefined;
   readonly sequenceNumber: bigint;
 }
 
-export function writeManifestList(manifests: readonly ManifestEntry[], place: SnapshotPlace): Buffer {
+export function writeManifestList(manifests: readonly ManifestEntry[], place: SnapshotInfo): Buffer {
   return writeAvro(MANIFEST_LIST, manifests, {
     'snapshot-id': String(place.id),
     'parent-snapshot-id': String(place.parent ?? 'null'),
@@ -203,18 +203,18 @@ export function readManifestList(file: Buffer): ManifestEntry[] {
   const { schema, rows } = readAvro(file);
   const names = namesById(MANIFEST_LIST);
   const given = [...namesById(schema)].flatMap(([id, name]): [string, string][] => {
-    const ours = names.get(id);
-    return ours === undefined ? [] : [[name, ours]];
+    const ownName = names.get(id);
+    return ownName === undefined ? [] : [[name, ownName]];
   });
   return rows.map((row) => ({
     ...DEFAULTS,
-    ...Object.fromEntries(given.map(([theirs, ours]) => [ours, row[theirs]])),
+    ...Object.fromEntries(given.map(([fileName, ownName]) => [ownName, row[fileName]])),
   }));
 }
 
 function namesById(schema: AvroType): ReadonlyMap<number | undefined, string> {
   const fields = typeof schema === 'object' && 'fields' in schema ? schema.fields : [];
-  return new Map(fields.map((one) => [one['field-id'], one.name]));
+  return new Map(fields.map((field) => [field['field-id'], field.name]));
 }
 
 export interface Manifest {
@@ -241,8 +241,8 @@ export function joinManifests(manifests: readonly Manifest[]): {
   const [first] = files;
   if (first === undefined) throw new Error('Cannot merge an empty list of manifests');
   const schema = JSON.stringify(first.file.schema);
-  const alike = files.filter(({ file }) => JSON.stringify(file.schema) === schema);
-  const rows = alike.flatMap(({ entry, file }) =>
+  const sameSchema = files.filter(({ file }) => JSON.stringify(file.schema) === schema);
+  const rows = sameSchema.flatMap(({ entry, file }) =>
     file.rows
       .filter(({ status }) => status !== DELETED)
       .map((row) => ({
@@ -257,7 +257,7 @@ export function joinManifests(manifests: readonly Manifest[]): {
   const entry = {
     partition_spec_id: first.entry.partition_spec_id,
     content: 0,
-    min_sequence_number: typed.map((row) => row.sequence_number).reduce((least, one) => (one < least ? one : least)),
+    min_sequence_number: typed.map((row) => row.sequence_number).reduce((min, one) => (one < min ? one : min)),
     added_files_count: 0,
     existing_files_count: rows.length,
     deleted_files_count: 0,
@@ -265,6 +265,6 @@ export function joinManifests(manifests: readonly Manifest[]): {
     existing_rows_count: typed.reduce((sum, row) => sum + row.data_file.record_count, 0n),
     deleted_rows_count: 0,
   };
-  const body = writeAvro(first.file.schema, rows, alike.at(-1)?.file.metadata ?? {});
-  return { joined: { entry, body }, of: new Set(alike.map((one) => one.entry)) };
+  const body = writeAvro(first.file.schema, rows, sameSchema.at(-1)?.file.metadata ?? {});
+  return { joined: { entry, body }, of: new Set(sameSchema.map((item) => item.entry)) };
 }

@@ -79,14 +79,14 @@ export interface TableMetadata {
 }
 
 export function currentSchema(metadata: TableMetadata): TableSchema {
-  const schema = metadata.schemas.find((one) => (one['schema-id'] ?? 0) === metadata['current-schema-id']);
+  const schema = metadata.schemas.find((schema) => (schema['schema-id'] ?? 0) === metadata['current-schema-id']);
   if (schema === undefined)
     throw new Error(`The table metadata does not contain schema ${metadata['current-schema-id']}`);
   return schema;
 }
 
 export function currentSpec(metadata: TableMetadata): PartitionSpec {
-  const spec = metadata['partition-specs'].find((one) => one['spec-id'] === metadata['default-spec-id']);
+  const spec = metadata['partition-specs'].find((spec) => spec['spec-id'] === metadata['default-spec-id']);
   if (spec === undefined)
     throw new Error(`The table metadata does not contain partition spec ${metadata['default-spec-id']}`);
   return spec;
@@ -94,7 +94,7 @@ export function currentSpec(metadata: TableMetadata): PartitionSpec {
 
 export function snapshotOf(metadata: TableMetadata, id: Long | null | undefined): Snapshot | undefined {
   if (id === null || id === undefined) return undefined;
-  return metadata.snapshots?.find((one) => BigInt(one['snapshot-id']) === BigInt(id));
+  return metadata.snapshots?.find((snapshot) => BigInt(snapshot['snapshot-id']) === BigInt(id));
 }
 
 /** For a table without snapshots, catalogs write -1 or omit the id. */

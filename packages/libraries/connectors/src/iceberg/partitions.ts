@@ -31,9 +31,9 @@ export function parsePartitionBy(text: string): readonly { readonly column: stri
 
 export function specFor(partitionBy: string, schema: StructType): PartitionSpec {
   const fields = parsePartitionBy(partitionBy).map(({ column, transform }, index): PartitionField => {
-    const source = schema.fields.find((one) => one.name === column);
+    const source = schema.fields.find((field) => field.name === column);
     if (source === undefined) {
-      const names = schema.fields.map((one) => one.name).join(', ');
+      const names = schema.fields.map((field) => field.name).join(', ');
       throw new Error(
         `Cannot partition the table by ${column}: the first records have no such field. Their fields are ${names}.`,
       );
@@ -47,7 +47,7 @@ export function specFor(partitionBy: string, schema: StructType): PartitionSpec 
 /** Expects a row in the Parquet writer's input format. */
 export function partitionOf(spec: PartitionSpec, schema: StructType, row: Row): PartitionValue[] {
   return spec.fields.map(({ 'source-id': id, transform, name }) => {
-    const source = schema.fields.find((one) => one.id === id);
+    const source = schema.fields.find((field) => field.id === id);
     if (source === undefined || typeof source.type !== 'string') {
       throw new Error(`Partition field ${name} refers to a nested column, which is not supported`);
     }
@@ -110,11 +110,11 @@ export function murmur3(bytes: Buffer): number {
   const mixed = (word: number): number => Math.imul(rotated(Math.imul(word, 0xcc9e2d51), 15), 0x1b873593);
   const whole = bytes.length - (bytes.length % 4);
   let hash = 0;
-  for (let at = 0; at < whole; at += 4) {
-    hash = (Math.imul(rotated(hash ^ mixed(bytes.readInt32LE(at)), 13), 5) + 0xe6546b64) | 0;
+  for (let index = 0; index < whole; index += 4) {
+    hash = (Math.imul(rotated(hash ^ mixed(bytes.readInt32LE(index)), 13), 5) + 0xe6546b64) | 0;
   }
   let tail = 0;
-  for (let at = bytes.length - 1; at >= whole; at--) tail = (tail << 8) | (bytes[at] ?? 0);
+  for (let index = bytes.length - 1; index >= whole; index--) tail = (tail << 8) | (bytes[index] ?? 0);
   if (whole < bytes.length) hash ^= mixed(tail);
   hash ^= bytes.length;
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);

@@ -30,7 +30,7 @@ const PRIMITIVES: Readonly<Partial<Record<Schema['type'], string>>> = {
   string: 'string',
   bytes: 'binary',
 };
-const MOST_DIGITS = 38;
+const MAX_DIGITS = 38;
 
 const primitive = (type: string, isGuess = false): Shape => ({ kind: 'primitive', type, isGuess });
 
@@ -45,8 +45,8 @@ function shapeOfSchema(schema: Schema): Shape | undefined {
   if (name === `${LOGICAL}Date`) return primitive('date');
   if (name === `${LOGICAL}Time`) return primitive('time');
   if (name === `${LOGICAL}Decimal`) {
-    const digits = Number(parameters?.['connect.decimal.precision'] ?? MOST_DIGITS);
-    return primitive(`decimal(${Math.min(digits, MOST_DIGITS)}, ${parameters?.scale ?? 0})`);
+    const digits = Number(parameters?.['connect.decimal.precision'] ?? MAX_DIGITS);
+    return primitive(`decimal(${Math.min(digits, MAX_DIGITS)}, ${parameters?.scale ?? 0})`);
   }
   if (type === 'struct') {
     return structOf((schema.fields ?? []).map((field) => [field.name, shapeOfSchema(field.schema)]));

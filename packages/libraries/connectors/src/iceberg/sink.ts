@@ -13,7 +13,7 @@ import type {
 } from '@barnabas/connect';
 import type { RetryContext } from '../shared/retry.js';
 import type { Router } from './routes.js';
-import { MissingTable, placeOf, TableWriter } from './table.js';
+import { MissingTable, partitionKey, TableWriter } from './table.js';
 import type { TableOptions } from './table.js';
 
 export interface IcebergOptions extends TableOptions {
@@ -24,7 +24,7 @@ export interface IcebergOptions extends TableOptions {
   readonly isDynamic?: boolean;
   readonly commitIntervalMs: number;
   /** When the buffered rows of all tables reach about this size, the largest data file is written. */
-  readonly mostBytes: number;
+  readonly maxBytes: number;
 }
 
 interface Partition extends GivenPartition {
@@ -57,15 +57,15 @@ export class IcebergSinkTask implements SinkTask {
   async open(partitions: readonly GivenPartition[]): Promise<void> {
     for (const given of partitions) {
       const opened = { ...given, next: undefined, committed: undefined };
-      this.#partitions.set(placeOf(opened), opened);
+      this.#partitions.set(partitionKey(opened), opened);
     }
-    for (const table of this.#tables.values()) await table.open(partitions.map(placeOf));
+    for (const table of this.#tables.values()) await table.open(partitions.map(partitionKey));
   }
 
   /** Files contain records from several partitions, so everything is committed before any partition is revoked. */
   async close(partitions: readonly TopicPartition[]): Promise<void> {
     if (this.#context?.signal.aborted !== true && !this.#isAdding) await this.#commit();
-    for (const partition of partitions) this.#partitions.delete(placeOf(partition));
+    for (const partition of partitions) this.#partitions.delete(partitionKey(partition));
   }
 
   async put(records: readonly SinkRecord[]): Promise<void> {
@@ -90,30 +90,30 @@ export class IcebergSinkTask implements SinkTask {
         else some.push(record);
       }
     }
-    const refused = new Map<SinkRecord, Error>();
+    const rejected = new Map<SinkRecord, Error>();
     for (const [name, some] of byTable) {
       try {
-        for (const [record, error] of await this.#table(name).add(some)) refused.set(record, error);
+        for (const [record, error] of await this.#table(name).add(some)) rejected.set(record, error);
       } catch (error) {
         if (!isDynamic || !(error instanceof MissingTable)) throw error;
         this.#tables.delete(name);
-        for (const record of some) refused.set(record, error);
+        for (const record of some) rejected.set(record, error);
       }
     }
-    await this.#makeRoom();
-    for (const [record, error] of refused) await this.#context?.report(record, error);
+    await this.#freeMemory();
+    for (const [record, error] of rejected) await this.#context?.report(record, error);
     for (const record of records) {
-      const partition = this.#partitions.get(placeOf(record.original));
+      const partition = this.#partitions.get(partitionKey(record.original));
       if (partition === undefined)
-        throw new Error(`Received a record for ${placeOf(record.original)}, which is not assigned to this task`);
+        throw new Error(`Received a record for ${partitionKey(record.original)}, which is not assigned to this task`);
       partition.next = record.offset + 1n;
       partition.committed ??= record.offset;
     }
   }
 
-  async #makeRoom(): Promise<void> {
+  async #freeMemory(): Promise<void> {
     const tables = [...this.#tables.values()];
-    while (tables.reduce((sum, table) => sum + table.bytes, 0) >= this.#started().mostBytes) {
+    while (tables.reduce((sum, table) => sum + table.bytes, 0) >= this.#started().maxBytes) {
       const [largest] = tables.sort((one, other) => other.bytes - one.bytes);
       await largest?.writeLargest();
     }

@@ -14,7 +14,7 @@ import { sizeOf } from '../objects/cuts.js';
 import { FinalError } from '../shared/retry.js';
 import type { RetryOptions } from '../shared/retry.js';
 import { wait } from '../shared/wait.js';
-import { RefusedError } from './catalog.js';
+import { RejectedError } from './catalog.js';
 import type { LoadedTable, RestCatalog, TableName } from './catalog.js';
 import { encodeRows, metricsOf } from './data-file.js';
 import type { Files } from './files.js';
@@ -42,7 +42,7 @@ export interface TableOptions {
   readonly evolvesSchemas: boolean;
   readonly partitionBy: string;
   /** The number of small manifests at which they are merged. */
-  readonly mostManifests: number;
+  readonly maxManifests: number;
   readonly retry: RetryOptions;
   readonly newId: () => string;
   readonly nowMs: () => number;
@@ -62,7 +62,7 @@ interface Pending {
   readonly spec: PartitionSpec;
 }
 
-export const placeOf = ({ topic, partition }: { readonly topic: string; readonly partition: number }): string =>
+export const partitionKey = ({ topic, partition }: { readonly topic: string; readonly partition: number }): string =>
   `${topic}-${partition}`;
 
 /** The table does not exist, and automatic creation is disabled. */
@@ -111,17 +111,18 @@ export class TableWriter {
 
   /** Returns the records that the table cannot hold, with the reasons. */
   async add(records: readonly SinkRecord[]): Promise<(readonly [SinkRecord, Error])[]> {
-    const refused: (readonly [SinkRecord, Error])[] = [];
-    const isThere = this.#table !== undefined || (await this.#load());
-    const known = (record: SinkRecord): boolean => record.offset < (this.#offsets.get(placeOf(record.original)) ?? 0n);
+    const rejected: (readonly [SinkRecord, Error])[] = [];
+    const exists = this.#table !== undefined || (await this.#load());
+    const known = (record: SinkRecord): boolean =>
+      record.offset < (this.#offsets.get(partitionKey(record.original)) ?? 0n);
     const taken = records.filter((record) => {
       if (known(record)) return false;
       if (isStruct(record.value)) return true;
-      refused.push([record, new Error('The record value has no fields to map to table columns')]);
+      rejected.push([record, new Error('The record value has no fields to map to table columns')]);
       return false;
     });
-    if (taken.length === 0) return refused;
-    if (!isThere) await this.#create(shapeOfAll(taken));
+    if (taken.length === 0) return rejected;
+    if (!exists) await this.#create(shapeOfAll(taken));
     else if (this.options.evolvesSchemas) await this.#evolve(shapeOfAll(taken));
     const { metadata } = this.#loaded();
     const [schema, spec] = [currentSchema(metadata), currentSpec(metadata)];
@@ -130,10 +131,10 @@ export class TableWriter {
         const row = rowFor(schema, record.value as Row);
         this.#keep(partitionOf(spec, schema, row), row, sizeOf(record.value) + 64);
       } catch (error) {
-        refused.push([record, error as Error]);
+        rejected.push([record, error as Error]);
       }
     }
-    return refused;
+    return rejected;
   }
 
   /** Writes the largest buffered group as a data file. */
@@ -162,7 +163,7 @@ export class TableWriter {
         this.#take({ ...table, metadata });
         break;
       } catch (error) {
-        if (!(await this.#mayPass(error, table.metadata)) || attempt > retries || signal.aborted) throw error;
+        if (!(await this.#isRetriable(error, table.metadata)) || attempt > retries || signal.aborted) throw error;
         await wait(backoff.next(), signal);
       }
     }
@@ -186,7 +187,7 @@ export class TableWriter {
     const list = parent?.['manifest-list'];
     const sequenceNumber = BigInt(metadata['last-sequence-number'] ?? 0) + 1n;
     const own = { added_snapshot_id: id, sequence_number: sequenceNumber };
-    const added = manifests.map((one) => ({ ...one, ...own, min_sequence_number: sequenceNumber }));
+    const added = manifests.map((manifest) => ({ ...manifest, ...own, min_sequence_number: sequenceNumber }));
     const before = list === undefined ? [] : await this.#joined(readManifestList(await files.read(list)), own);
     const location = `${metadataFolder(metadata)}/snap-${id}-${newId()}.avro`;
     const parentId = parent?.['snapshot-id'];
@@ -227,7 +228,7 @@ export class TableWriter {
       Number(entry.added_files_count) + Number(entry.existing_files_count) > 0 &&
       Number(entry.manifest_length) < SMALL_MANIFEST;
     const small = entries.filter(isSmall);
-    if (small.length < this.options.mostManifests) return entries;
+    if (small.length < this.options.maxManifests) return entries;
     const read = async (entry: ManifestEntry): Promise<Manifest> => ({
       entry,
       body: await files.read(String(entry.manifest_path)),
@@ -237,13 +238,13 @@ export class TableWriter {
     const location = `${metadataFolder(metadata)}/${this.options.newId()}-m0.avro`;
     await files.write(location, joined.body);
     const entry = { ...joined.entry, ...own, manifest_path: location, manifest_length: joined.body.length };
-    return [entry, ...entries.filter((one) => !of.has(one))];
+    return [entry, ...entries.filter((entry) => !of.has(entry))];
   }
 
   /** A rejection is final unless the table has changed concurrently, in which case the commit is retried. */
-  async #mayPass(error: unknown, before: TableMetadata): Promise<boolean> {
+  async #isRetriable(error: unknown, before: TableMetadata): Promise<boolean> {
     if (!(error instanceof FinalError)) return true;
-    if (!(error instanceof RefusedError)) return false;
+    if (!(error instanceof RejectedError)) return false;
     if (error.status === 409) return true;
     const now = await this.options.catalog.load(this.name);
     return now !== undefined && now.metadata['last-sequence-number'] !== before['last-sequence-number'];
@@ -270,8 +271,8 @@ export class TableWriter {
   async #writeManifests(): Promise<ManifestEntry[]> {
     const { metadata, config } = this.#loaded();
     const manifests: ManifestEntry[] = [];
-    for (const spec of new Set(this.#pending.map((one) => one.spec['spec-id']))) {
-      const some = this.#pending.filter((one) => one.spec['spec-id'] === spec);
+    for (const spec of new Set(this.#pending.map((pending) => pending.spec['spec-id']))) {
+      const some = this.#pending.filter((pending) => pending.spec['spec-id'] === spec);
       const [first] = some;
       if (first === undefined) continue;
       const files = some.map(({ file }) => file);
@@ -363,7 +364,7 @@ export class TableWriter {
       };
       // Another task may have added the same columns.
       await this.options.catalog.commit(this.name, change).catch((error: unknown) => {
-        if (!(error instanceof RefusedError && error.status === 409) || attempt > retries) throw error;
+        if (!(error instanceof RejectedError && error.status === 409) || attempt > retries) throw error;
       });
       const table = await this.options.catalog.load(this.name);
       if (table !== undefined) this.#table = table;

@@ -77,11 +77,11 @@ function primitive(type: string, value: unknown): unknown {
     case 'boolean':
       return typeof value === 'boolean' ? value : value === 'true' ? true : value === 'false' ? false : undefined;
     case 'int': {
-      const whole = wholeNumber(value, 32);
+      const whole = toInteger(value, 32);
       return whole === undefined ? undefined : Number(whole);
     }
     case 'long':
-      return wholeNumber(value, 64);
+      return toInteger(value, 64);
     case 'float':
     case 'double':
       return fraction(value);
@@ -93,7 +93,7 @@ function primitive(type: string, value: unknown): unknown {
       return typeof value === 'string' && UUID.test(value) ? value : undefined;
     case 'date': {
       // Days since the Unix epoch. Numbers too large for a date are seconds or milliseconds.
-      if (typeof value === 'number' && value < 1e8) return wholeNumber(value, 32) === undefined ? undefined : value;
+      if (typeof value === 'number' && value < 1e8) return toInteger(value, 32) === undefined ? undefined : value;
       const micros = microsOf(value, true);
       return micros === undefined ? undefined : Math.floor(Number(micros / 1000n) / DAY_MS);
     }
@@ -114,10 +114,10 @@ function primitive(type: string, value: unknown): unknown {
   return fixed?.length === Number(size) ? fixed : undefined;
 }
 
-function wholeNumber(value: unknown, bits: number): bigint | undefined {
-  const isWhole =
+function toInteger(value: unknown, bits: number): bigint | undefined {
+  const isInteger =
     typeof value === 'bigint' || Number.isInteger(value) || (typeof value === 'string' && /^[+-]?\d+$/.test(value));
-  if (!isWhole) return undefined;
+  if (!isInteger) return undefined;
   const whole = BigInt(value as string | number | bigint);
   return BigInt.asIntN(bits, whole) === whole ? whole : undefined;
 }
@@ -165,7 +165,7 @@ export function unscaled(value: unknown, precision: number, scale: number): bigi
   const [, sign, whole = '', part = '', exponent = '0'] = match;
   if (whole + part === '') return undefined;
   const zeros = scale - part.length + Number(exponent);
-  if (Math.abs(zeros) > 2 * MOST_ZEROS) return undefined;
+  if (Math.abs(zeros) > 2 * MAX_ZEROS) return undefined;
   const digits = BigInt(whole + part);
   const factor = 10n ** BigInt(Math.abs(zeros));
   if (zeros < 0 && digits % factor !== 0n) return undefined;
@@ -175,4 +175,4 @@ export function unscaled(value: unknown, precision: number, scale: number): bigi
 }
 
 /** More than any 38-digit decimal needs. */
-const MOST_ZEROS = 400;
+const MAX_ZEROS = 400;

@@ -5,7 +5,7 @@
 import net from 'node:net';
 import tls from 'node:tls';
 import type { IConnackPacket, IPublishPacket, ISubscription, Packet } from 'mqtt-packet';
-import { BrokenOff, RefusedMessage } from '../shared/sender.js';
+import { ConnectionLost, RejectedMessage } from '../shared/sender.js';
 
 export interface MqttOptions {
   readonly url: string;
@@ -25,7 +25,7 @@ export type Message = Pick<IPublishPacket, 'topic' | 'payload' | 'retain' | 'qos
 const KEEPALIVE_S = 30;
 const CONNECT_MS = 30_000;
 /** The size limit of a string, such as a topic name. */
-const MOST_TEXT_BYTES = 65_535;
+const MAX_TEXT_BYTES = 65_535;
 
 /** A transient error, after which the runtime retries the call. */
 export class MqttError extends Error {
@@ -33,7 +33,7 @@ export class MqttError extends Error {
 }
 
 /** Two pings are sent per keepalive interval, so the broker has one and a half intervals to respond. */
-const MOST_BEATS = 3;
+const MAX_MISSED_PINGS = 3;
 
 interface Waiting {
   readonly resolve: (packet: Packet) => void;
@@ -53,9 +53,9 @@ export class MqttConnection {
   readonly limits: MqttLimits;
   #failure: Error | undefined;
   /** Pings sent since the last packet from the broker, which responds to every ping. */
-  #beats = 0;
+  #missedPings = 0;
   #nextId = 0;
-  readonly #answers = new Map<number, Waiting>();
+  readonly #pendingResponses = new Map<number, Waiting>();
   readonly #timer: NodeJS.Timeout | undefined;
 
   private constructor(
@@ -68,13 +68,13 @@ export class MqttConnection {
       greeting.properties ?? {};
     this.limits = {
       packetBytes: maximumPacketSize ?? Number.POSITIVE_INFINITY,
-      unacknowledged: receiveMaximum ?? MOST_TEXT_BYTES,
+      unacknowledged: receiveMaximum ?? MAX_TEXT_BYTES,
       qos: Number(maximumQoS ?? 1) === 0 ? 0 : 1,
       isRetaining: retainAvailable !== false,
     };
     // The broker's keepalive interval overrides the requested one. 0 disables keepalive.
     const keepAliveS = serverKeepAlive ?? KEEPALIVE_S;
-    if (keepAliveS > 0) this.#timer = setInterval(() => this.#beat(), (keepAliveS * 1_000) / 2).unref();
+    if (keepAliveS > 0) this.#timer = setInterval(() => this.#ping(), (keepAliveS * 1_000) / 2).unref();
   }
 
   static async open(
@@ -103,7 +103,7 @@ export class MqttConnection {
         else connection?.receive(packet);
       });
       socket.on('data', (chunk: Buffer) => {
-        connection?.hear();
+        connection?.markAlive();
         packets.parse(chunk);
       });
       timer = setTimeout(() => reject(new MqttError('Timed out waiting for the MQTT broker to respond')), CONNECT_MS);
@@ -126,7 +126,7 @@ export class MqttConnection {
       const code = packet.reasonCode ?? packet.returnCode ?? 0;
       if (code !== 0) {
         const message = `The MQTT broker rejected the connection: ${reasonOf(code, packet)}`;
-        throw PASSING.includes(code) ? new MqttError(message) : new Error(message);
+        throw RETRIABLE_CODES.includes(code) ? new MqttError(message) : new Error(message);
       }
       connection = new MqttConnection(socket, encode, packet, onFailure);
       return connection;
@@ -144,18 +144,18 @@ export class MqttConnection {
 
   /** Returns whether the broker granted a lower QoS than requested. */
   async subscribe(subscriptions: ISubscription[]): Promise<boolean> {
-    const answer = await this.#ask((messageId) => this.encode({ cmd: 'subscribe', messageId, subscriptions }));
-    if (answer.cmd !== 'suback') return false;
-    const codes = subscriptions.map((_, index) => Number(answer.granted[index]));
-    const refused = subscriptions.filter((_, index) => Number(codes[index]) >= 0x80);
-    if (refused.length === 0) return codes.some((code, index) => code < (subscriptions[index]?.qos ?? 0));
-    const reasons = new Set(codes.filter((code) => code >= 0x80).map((code) => reasonOf(code, answer)));
-    const topics = refused.map(({ topic }) => topic).join(', ');
+    const response = await this.#request((messageId) => this.encode({ cmd: 'subscribe', messageId, subscriptions }));
+    if (response.cmd !== 'suback') return false;
+    const codes = subscriptions.map((_, index) => Number(response.granted[index]));
+    const rejected = subscriptions.filter((_, index) => Number(codes[index]) >= 0x80);
+    if (rejected.length === 0) return codes.some((code, index) => code < (subscriptions[index]?.qos ?? 0));
+    const reasons = new Set(codes.filter((code) => code >= 0x80).map((code) => reasonOf(code, response)));
+    const topics = rejected.map(({ topic }) => topic).join(', ');
     throw new Error(`The MQTT broker rejected the subscription to ${topics}: ${[...reasons].join('; ')}`);
   }
 
   async unsubscribe(unsubscriptions: string[]): Promise<void> {
-    await this.#ask((messageId) => this.encode({ cmd: 'unsubscribe', messageId, unsubscriptions }));
+    await this.#request((messageId) => this.encode({ cmd: 'unsubscribe', messageId, unsubscriptions }));
   }
 
   /** Returns whether the acknowledgement could be sent. */
@@ -173,9 +173,9 @@ export class MqttConnection {
       ...[values].flat(),
     ]);
     const longest = Math.max(...[topic, ...pairs].map((text) => Buffer.byteLength(text)));
-    if (longest > MOST_TEXT_BYTES) {
-      throw new RefusedMessage(
-        `A topic name or header has ${longest} bytes, but MQTT allows at most ${MOST_TEXT_BYTES}`,
+    if (longest > MAX_TEXT_BYTES) {
+      throw new RejectedMessage(
+        `A topic name or header has ${longest} bytes, but MQTT allows at most ${MAX_TEXT_BYTES}`,
       );
     }
     let packet: Buffer;
@@ -187,11 +187,13 @@ export class MqttConnection {
         ...(messageId === undefined ? {} : { messageId }),
       });
     } catch (error) {
-      throw new RefusedMessage(`The message does not fit in an MQTT packet: ${(error as Error).message}`);
+      throw new RejectedMessage(`The message does not fit in an MQTT packet: ${(error as Error).message}`);
     }
-    const most = this.limits.packetBytes;
-    if (packet.length <= most) return packet;
-    throw new RefusedMessage(`The message has ${packet.length} bytes, but the MQTT broker accepts at most ${most}`);
+    const maxBytes = this.limits.packetBytes;
+    if (packet.length <= maxBytes) return packet;
+    throw new RejectedMessage(
+      `The message has ${packet.length} bytes, but the MQTT broker accepts at most ${maxBytes}`,
+    );
   }
 
   /** Resolves once the broker has the message. */
@@ -204,11 +206,11 @@ export class MqttConnection {
       });
       return;
     }
-    const answer = await this.#ask((messageId) => this.#packetOf(message, messageId));
-    const code = 'reasonCode' in answer ? (answer.reasonCode ?? 0) : 0;
+    const response = await this.#request((messageId) => this.#packetOf(message, messageId));
+    const code = 'reasonCode' in response ? (response.reasonCode ?? 0) : 0;
     if (code < 0x80) return;
-    const text = `The MQTT broker rejected a message: ${reasonOf(code, answer)}`;
-    throw PASSING.includes(code) ? new MqttError(text) : new RefusedMessage(text);
+    const text = `The MQTT broker rejected a message: ${reasonOf(code, response)}`;
+    throw RETRIABLE_CODES.includes(code) ? new MqttError(text) : new RejectedMessage(text);
   }
 
   pause(isPaused: boolean): void {
@@ -226,8 +228,8 @@ export class MqttConnection {
     });
   }
 
-  hear(): void {
-    this.#beats = 0;
+  markAlive(): void {
+    this.#missedPings = 0;
   }
 
   receive(packet: Packet): void {
@@ -235,9 +237,9 @@ export class MqttConnection {
       const code = packet.reasonCode ?? 0;
       this.fail(new MqttError(`The MQTT broker disconnected the client: ${reasonOf(code, packet)}`), code);
     }
-    const waiting = packet.messageId === undefined ? undefined : this.#answers.get(packet.messageId);
+    const waiting = packet.messageId === undefined ? undefined : this.#pendingResponses.get(packet.messageId);
     if (waiting === undefined || packet.messageId === undefined) return;
-    this.#answers.delete(packet.messageId);
+    this.#pendingResponses.delete(packet.messageId);
     waiting.resolve(packet);
   }
 
@@ -249,27 +251,27 @@ export class MqttConnection {
     this.socket.destroy();
     const isAboutMessage = ABOUT_MESSAGE.includes(code);
     const isUnexplained = code === 0 || UNEXPLAINED.includes(code);
-    const broken =
-      isAboutMessage || isUnexplained ? new BrokenOff(this.#failure.message, isAboutMessage) : this.#failure;
-    for (const { reject } of this.#answers.values()) reject(broken);
-    this.#answers.clear();
+    const failure =
+      isAboutMessage || isUnexplained ? new ConnectionLost(this.#failure.message, isAboutMessage) : this.#failure;
+    for (const { reject } of this.#pendingResponses.values()) reject(failure);
+    this.#pendingResponses.clear();
     this.onFailure();
   }
 
-  #ask(make: (messageId: number) => Buffer): Promise<Packet> {
+  #request(make: (messageId: number) => Buffer): Promise<Packet> {
     return new Promise((resolve, reject) => {
       if (this.#failure !== undefined) return reject(this.#failure);
       do this.#nextId = (this.#nextId % 65_535) + 1;
-      while (this.#answers.has(this.#nextId));
+      while (this.#pendingResponses.has(this.#nextId));
       const packet = make(this.#nextId);
-      this.#answers.set(this.#nextId, { resolve, reject });
+      this.#pendingResponses.set(this.#nextId, { resolve, reject });
       this.socket.write(packet);
     });
   }
 
-  #beat(): void {
+  #ping(): void {
     // A paused socket receives no responses.
-    if (!this.socket.isPaused() && this.#beats++ >= MOST_BEATS)
+    if (!this.socket.isPaused() && this.#missedPings++ >= MAX_MISSED_PINGS)
       this.fail(new MqttError('The MQTT broker stopped responding to pings'));
     else this.socket.write(this.encode({ cmd: 'pingreq' }));
   }
@@ -341,7 +343,7 @@ const REASONS: Readonly<Record<number, string>> = {
 };
 
 /** Reason codes for transient failures. */
-const PASSING = [3, 0x88, 0x89, 0x91, 0x93, 0x96, 0x97, 0x9f];
+const RETRIABLE_CODES = [3, 0x88, 0x89, 0x91, 0x93, 0x96, 0x97, 0x9f];
 /** Disconnect reason codes that are caused by a single message. */
 const ABOUT_MESSAGE = [0x81, 0x82, 0x90, 0x95, 0x99, 0x9a, 0x9b];
 const UNEXPLAINED = [0x80, 0x83];

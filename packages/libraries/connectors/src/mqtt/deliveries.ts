@@ -8,18 +8,18 @@
 export class Deliveries {
   readonly #open = new Set<number>();
   /** Messages that were stored while there was no connection on which to acknowledge them. */
-  readonly #owed = new Set<number>();
+  readonly #unacknowledged = new Set<number>();
 
   /** `waiting` means that the message is already in flight. `stored` means that it only needs to be acknowledged. */
-  received(id: number, isAgain: boolean): 'new' | 'waiting' | 'stored' {
-    if (isAgain && this.#open.has(id)) return 'waiting';
-    if (this.#owed.delete(id) && isAgain) return 'stored';
+  received(id: number, isRedelivery: boolean): 'new' | 'waiting' | 'stored' {
+    if (isRedelivery && this.#open.has(id)) return 'waiting';
+    if (this.#unacknowledged.delete(id) && isRedelivery) return 'stored';
     this.#open.add(id);
     return 'new';
   }
 
   stored(id: number, isAcknowledged: boolean): void {
     this.#open.delete(id);
-    if (!isAcknowledged) this.#owed.add(id);
+    if (!isAcknowledged) this.#unacknowledged.add(id);
   }
 }

@@ -17,10 +17,10 @@ import { mqttSource } from './source';
 
 test('drops a redelivered MQTT message only if it was never acknowledged', () => {
   const deliveries = new Deliveries();
-  const told = [1, 2, 3].map((id) => deliveries.received(id, false));
+  const outcomes = [1, 2, 3].map((id) => deliveries.received(id, false));
   deliveries.stored(2, true);
   deliveries.stored(3, false);
-  expect([...told, ...[1, 2, 3].map((id) => deliveries.received(id, true))]).toEqual([
+  expect([...outcomes, ...[1, 2, 3].map((id) => deliveries.received(id, true))]).toEqual([
     ...['new', 'new', 'new', 'waiting', 'new', 'stored'],
   ]);
   deliveries.stored(1, false);
@@ -69,7 +69,7 @@ test('converts records to MQTT messages', () => {
 
 /** Accepts clients one at a time, records their packets, and sends the packets that the test requests. */
 class Broker {
-  readonly heard: Packet[] = [];
+  readonly received: Packet[] = [];
   /** The properties that it announces when a client connects. */
   limits: NonNullable<IConnackPacket['properties']> = {};
   /** Its response to a message. If undefined, it closes the connection. */
@@ -80,7 +80,7 @@ class Broker {
     this.#socket = socket;
     const packets = parser({ protocolVersion: 5 });
     packets.on('packet', (packet) => {
-      this.heard.push(packet);
+      this.received.push(packet);
       if (packet.cmd === 'connect') {
         this.send({ cmd: 'connack', reasonCode: 0, sessionPresent: true, properties: this.limits });
       }
@@ -114,12 +114,12 @@ class Broker {
     this.#socket?.destroy();
   }
 
-  async until(isThere: () => boolean): Promise<void> {
-    while (!isThere()) await new Promise<void>((resolve) => (this.#changed = resolve));
+  async until(condition: () => boolean): Promise<void> {
+    while (!condition()) await new Promise<void>((resolve) => (this.#changed = resolve));
   }
 
   acknowledged(): number[] {
-    return this.heard.flatMap((packet) => (packet.cmd === 'puback' ? [packet.messageId ?? 0] : []));
+    return this.received.flatMap((packet) => (packet.cmd === 'puback' ? [packet.messageId ?? 0] : []));
   }
 
   async stop(): Promise<void> {
@@ -144,14 +144,14 @@ test('writes an MQTT message once and acknowledges it after the commit, even acr
     return task;
   };
   const next = async (task: SourceTask): Promise<SourceRecord> => {
-    for (;;) for (const one of await task.poll()) return one;
+    for (;;) for (const record of await task.poll()) return record;
   };
   const task = await start();
   broker.publish(1, '"first"');
   const first = await next(task);
   expect(first).toMatchObject({ topic: 'plant', key: 'plant/a', value: 'first' });
   expect(broker.acknowledged()).toEqual([]);
-  const subscriptions = (): number => broker.heard.filter(({ cmd }) => cmd === 'subscribe').length;
+  const subscriptions = (): number => broker.received.filter(({ cmd }) => cmd === 'subscribe').length;
   broker.drop();
   // While the record is in flight, the broker redelivers the message.
   const second = next(task);
@@ -188,7 +188,7 @@ async function startSink(broker: Broker, more: Readonly<Record<string, string>> 
       report: ({ key }, { message }) => Promise.resolve(void reported.push(`${String(key)}: ${message}`)),
     },
   );
-  const published = () => broker.heard.filter((packet): packet is IPublishPacket => packet.cmd === 'publish');
+  const published = () => broker.received.filter((packet): packet is IPublishPacket => packet.cmd === 'publish');
   return { task, reported, logged, published };
 }
 

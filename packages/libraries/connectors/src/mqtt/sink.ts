@@ -3,7 +3,7 @@ import { VERSION } from '@barnabas/common/version';
 import type { ConfigKey, Connector, ConnectorConfig, SinkRecord, SinkTask, SinkTaskContext } from '@barnabas/connect';
 import { inUtf8 } from '../shared/charset.js';
 import { fill, writePayload } from '../shared/messages.js';
-import { RecordSender, RefusedMessage } from '../shared/sender.js';
+import { RecordSender, RejectedMessage } from '../shared/sender.js';
 import { Settings, notEmpty, oneOf, sameForAll } from '../shared/settings.js';
 import { MqttConnection } from './connection.js';
 import type { Message } from './connection.js';
@@ -41,7 +41,7 @@ const keys: readonly ConfigKey[] = [
 ];
 
 /** MQTT 3.1.1 brokers do not announce a limit on in-flight messages. */
-const MOST_AT_ONCE = 1_000;
+const MAX_IN_FLIGHT = 1_000;
 
 class MqttSinkTask implements SinkTask {
   #settings = new Settings([], {});
@@ -63,7 +63,7 @@ class MqttSinkTask implements SinkTask {
     const connection = await this.#connected();
     const { unacknowledged, qos, isRetaining } = connection.limits;
     await this.#sender?.send(records, {
-      mostAtOnce: Math.min(MOST_AT_ONCE, unacknowledged),
+      maxInFlight: Math.min(MAX_IN_FLIGHT, unacknowledged),
       prepare: (record) => {
         const message = messageOf(record, this.#settings);
         return { ...message, qos: message.qos === 0 ? 0 : qos, retain: message.retain && isRetaining };
@@ -110,10 +110,10 @@ export function messageOf(record: SinkRecord, settings: Settings): Message {
   try {
     topic = fill(pattern, (name) => ({ topic: record.topic, key })[name]);
   } catch (error) {
-    throw new RefusedMessage((error as Error).message);
+    throw new RejectedMessage((error as Error).message);
   }
   if (topic === '' || /[+#\0]|\p{Surrogate}/u.test(topic))
-    throw new RefusedMessage(`${JSON.stringify(topic)} is not a valid MQTT topic`);
+    throw new RejectedMessage(`${JSON.stringify(topic)} is not a valid MQTT topic`);
   const userProperties: Record<string, string[]> = {};
   let contentType: string | undefined;
   for (const { key: name, value } of record.headers) {

@@ -16,7 +16,7 @@ import type {
 import { newBackoff } from '@barnabas/connect/backoff';
 import { fill, payloadKey, readPayload, topicName } from '../shared/messages.js';
 import { Settings, atLeast, notEmpty } from '../shared/settings.js';
-import { Bell, Schedule } from '../shared/wait.js';
+import { Notifier, Schedule } from '../shared/wait.js';
 import { MqttConnection } from './connection.js';
 import { Deliveries } from './deliveries.js';
 import { CONTENT_TYPE, connectionKeys, connectionOf } from './keys.js';
@@ -65,14 +65,14 @@ interface Delivery {
 }
 
 /** Delays between connections, even if the previous one worked briefly. See Backoff. */
-const PAUSES_MS = { first: 500, most: 10_000 };
+const PAUSES_MS = { first: 500, max: 10_000 };
 
 /** Also covers a connection that closes during a request. */
-const mayPass = (error: unknown): error is Error =>
+const isRetriable = (error: unknown): error is Error =>
   error instanceof Error && 'retriable' in error && error.retriable === true;
 
 /** Bounds the buffer, because messages that need no acknowledgement have no flow control. */
-const MOST_WAITING = 20_000;
+const MAX_BUFFERED = 20_000;
 
 class MqttSourceTask implements SourceTask {
   #settings = new Settings([], {});
@@ -81,8 +81,8 @@ class MqttSourceTask implements SourceTask {
   #deliveries = new Deliveries();
   #filters: readonly string[] = [];
   #waiting: Delivery[] = [];
-  readonly #bell = new Bell();
-  readonly #backoff = newBackoff(PAUSES_MS.first, PAUSES_MS.most);
+  readonly #notifier = new Notifier();
+  readonly #backoff = newBackoff(PAUSES_MS.first, PAUSES_MS.max);
   /** When to reconnect. */
   readonly #schedule = new Schedule(0);
   /** The connection failure that the scheduled reconnect is for. */
@@ -103,7 +103,7 @@ class MqttSourceTask implements SourceTask {
     if (context === undefined) return [];
     if (this.#waiting.length === 0) {
       if (!(await this.#isConnected(context))) return [];
-      await this.#bell.wait(context.signal);
+      await this.#notifier.wait(context.signal);
     }
     const batch = this.#waiting.splice(0);
     this.#connection?.pause(false);
@@ -137,23 +137,23 @@ class MqttSourceTask implements SourceTask {
   async #isConnected(context: SourceTaskContext): Promise<boolean> {
     const failure = this.#connection?.failure;
     if (failure === undefined) return true;
-    if (failure !== this.#failure) this.#rest(context, failure);
+    if (failure !== this.#failure) this.#backOff(context, failure);
     if (!(await this.#schedule.isDue(context.signal))) return false;
     try {
       await this.#connect(context);
     } catch (error) {
-      if (!mayPass(error)) throw error;
-      this.#rest(context, error);
+      if (!isRetriable(error)) throw error;
+      this.#backOff(context, error);
       return false;
     }
     context.retrying?.();
     return true;
   }
 
-  #rest(context: SourceTaskContext, error: Error): void {
+  #backOff(context: SourceTaskContext, error: Error): void {
     this.#failure = this.#connection?.failure;
     const pauseMs = this.#backoff.afterEnd(performance.now());
-    this.#schedule.rest(pauseMs);
+    this.#schedule.postpone(pauseMs);
     context.log(`Reconnecting in ${Math.round(pauseMs)} ms: ${error.message}`);
     context.retrying?.(`reconnecting: ${error.message}`);
   }
@@ -170,7 +170,7 @@ class MqttSourceTask implements SourceTask {
     const connection = await MqttConnection.open(
       options,
       (packet) => (early === undefined ? this.#receive(packet) : early.push(packet)),
-      () => this.#bell.ring(),
+      () => this.#notifier.notify(),
     );
     this.#connection = connection;
     if (!connection.greeting.sessionPresent) {
@@ -190,9 +190,12 @@ class MqttSourceTask implements SourceTask {
     const isLower = await connection.subscribe(filters.map((topic) => ({ topic, qos: 1, rh: 1 })));
     if (isLower)
       context.log('The MQTT broker delivers only with QoS 0, so messages may be lost if the connection fails', 'warn');
-    const keptS = connection.greeting.properties?.sessionExpiryInterval ?? options.sessionS;
-    if (keptS < options.sessionS)
-      context.log(`The MQTT broker keeps messages for only ${keptS} s while the connector is disconnected`, 'warn');
+    const sessionExpiryS = connection.greeting.properties?.sessionExpiryInterval ?? options.sessionS;
+    if (sessionExpiryS < options.sessionS)
+      context.log(
+        `The MQTT broker keeps messages for only ${sessionExpiryS} s while the connector is disconnected`,
+        'warn',
+      );
     this.#filters = filters;
   }
 
@@ -200,13 +203,13 @@ class MqttSourceTask implements SourceTask {
     const { messageId, qos, dup } = packet;
     const id = qos === 0 ? undefined : messageId;
     if (id !== undefined) {
-      const fate = this.#deliveries.received(id, dup);
-      if (fate === 'stored') this.#connection?.acknowledge(id);
-      if (fate !== 'new') return;
+      const outcome = this.#deliveries.received(id, dup);
+      if (outcome === 'stored') this.#connection?.acknowledge(id);
+      if (outcome !== 'new') return;
     }
     this.#waiting.push({ packet, id });
-    if (this.#waiting.length >= MOST_WAITING) this.#connection?.pause(true);
-    this.#bell.ring();
+    if (this.#waiting.length >= MAX_BUFFERED) this.#connection?.pause(true);
+    this.#notifier.notify();
   }
 
   #record(
@@ -225,7 +228,7 @@ class MqttSourceTask implements SourceTask {
     }
     const text = (key: string, value: string): ConnectHeader => ({ key, value, schema: { type: 'string' } });
     const own = Object.entries(properties?.userProperties ?? {}).flatMap(([key, value]) =>
-      [value].flat().map((one) => text(key, one)),
+      [value].flat().map((item) => text(key, item)),
     );
     const headers = [text('mqtt.topic', topic), ...(retain ? [text('mqtt.retained', 'true')] : []), ...own];
     const type = properties?.contentType;

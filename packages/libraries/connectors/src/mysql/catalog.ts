@@ -171,7 +171,7 @@ export async function logEnd({ query }: Connection, { isMariaDb, hasGtids }: Ser
 }
 
 /** Returns the MariaDB log position of the session's snapshot. */
-export async function snapshotPlace({ query }: Connection): Promise<LogPosition> {
+export async function snapshotPosition({ query }: Connection): Promise<LogPosition> {
   const { rows } = await query("SHOW STATUS LIKE 'binlog\\_snapshot\\_%'");
   const values = new Map(rows.map(([name, value]) => [name?.toLowerCase(), value ?? '']));
   const file = values.get('binlog_snapshot_file');

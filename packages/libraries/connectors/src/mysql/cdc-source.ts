@@ -24,14 +24,14 @@ import type {
 } from '@barnabas/connect';
 import { Settings } from '../shared/settings.js';
 import { Schedule } from '../shared/wait.js';
-import { TablesAside } from '../tables/aside.js';
+import { SuspendedTables } from '../tables/aside.js';
 import { TableEvents } from '../tables/events.js';
 import type { Event, EventColumn, EventFormat, Origin } from '../tables/events.js';
 import { followKeys } from '../tables/keys.js';
 import { topicOf } from '../tables/topics.js';
 import type { BinlogEvent, LoggedEvent } from './binlog/events.js';
-import { KeptRows } from './binlog/kept-rows.js';
-import type { KeptEvent } from './binlog/kept-rows.js';
+import { BufferedRows } from './binlog/kept-rows.js';
+import type { BufferedEvent } from './binlog/kept-rows.js';
 import { readRows } from './binlog/rows.js';
 import type { LoggedRow } from './binlog/rows.js';
 import { BinlogStream } from './binlog/stream.js';
@@ -41,12 +41,19 @@ import { Transactions, decisionOf } from './binlog/transactions.js';
 import type { LogPosition, Transaction } from './binlog/transactions.js';
 import { cascades, columnsOf, findTables, logEnd, matches, serverOf, tableOf } from './catalog.js';
 import type { Server, Table } from './catalog.js';
-import { connect, connectionKeys, connectionOptions, databaseOf, isOfServer, withRights } from './connection.js';
+import {
+  connect,
+  connectionKeys,
+  connectionOptions,
+  databaseOf,
+  isServerError,
+  withPrivilegeHint,
+} from './connection.js';
 import type { Connection } from './connection.js';
 import { historyOf, rowOfNow } from './history.js';
 import type { History } from './history.js';
-import { BEGINNING, isDone, offsetOf, placeOf, positionOf } from './place.js';
-import type { Place } from './place.js';
+import { FIRST_STEP, isDone, offsetOf, resumePointOf, positionOf } from './place.js';
+import type { ResumePoint } from './place.js';
 import { TableInUse, beginSnapshot, readTable } from './snapshot.js';
 import { quoteName } from './sql.js';
 import { unloggedChange } from './unlogged.js';
@@ -107,20 +114,20 @@ class CdcTask implements SourceTask {
   #server: Server | undefined;
   #stream: BinlogStream | undefined;
   #transactions: Transactions | undefined;
-  readonly #kept = new KeptRows((text) => this.#context?.log(text, 'warn'));
+  readonly #bufferedRows = new BufferedRows((text) => this.#context?.log(text, 'warn'));
   /** Row events that are ready but not yet handed to the runtime. */
-  #ready: KeptEvent[] = [];
+  #ready: BufferedEvent[] = [];
   #reading: Reading | undefined;
   /** Tables waiting for a snapshot. */
   #unread: Table[] = [];
-  #aside: TablesAside | undefined;
+  #suspendedTables: SuspendedTables | undefined;
   readonly #warned = new Set<string>();
   #tableSchedule = new Schedule(0);
   #progress = new Schedule(PROGRESS_MS);
   /** The last position that was stored without a record. */
-  #told: LogPosition | undefined;
+  #reportedPosition: LogPosition | undefined;
   /** The stored offset when the task started, if any. */
-  #begun: Place | undefined;
+  #resumePoint: ResumePoint | undefined;
   /** The log position of each table's snapshot, by full name. */
   readonly #read = new Map<string, LogPosition>();
   /**
@@ -137,17 +144,17 @@ class CdcTask implements SourceTask {
     this.#settings = settings;
     this.#context = context;
     this.#tableSchedule = new Schedule(settings.number('table.poll.interval.ms'));
-    this.#aside = new TablesAside(context, settings.number('table.poll.interval.ms'));
+    this.#suspendedTables = new SuspendedTables(context, settings.number('table.poll.interval.ms'));
     const [offset] = await context.offsets([LOG]);
     const connection = await connect(connectionOptions(settings));
     this.#connection = connection;
-    await withRights(connection, async () => {
+    await withPrivilegeHint(connection, async () => {
       const server = await serverOf(connection);
       this.#server = server;
       // Earlier releases stored `snapshot` during the initial snapshot.
       if (offset !== undefined && offset.snapshot !== true) {
-        this.#begun = placeOf(offset);
-        return this.#follow(this.#begun.position);
+        this.#resumePoint = resumePointOf(offset);
+        return this.#follow(this.#resumePoint.position);
       }
       if ((await this.#findTables(connection)).length === 0) {
         throw new Error(
@@ -166,11 +173,11 @@ class CdcTask implements SourceTask {
     if (this.#reading !== undefined) return this.#readRows(this.#reading);
     const [stream, transactions] = [this.#stream, this.#transactions];
     if (stream === undefined || transactions === undefined) return [];
-    const most = this.#settings.number('max.batch.size');
+    const batchSize = this.#settings.number('max.batch.size');
     // Start a snapshot only between transactions, because the offset could not represent a partly emitted one.
     if (this.#ready.length === 0 && transactions.current === undefined) {
       if (this.#unread.length === 0 && this.#tableSchedule.isNow)
-        await this.#lookForTables(connection, server, context);
+        await this.#discoverTables(connection, server, context);
       const table = this.#unread.shift();
       if (table !== undefined) {
         await this.#beginReading(connection, server, table, context);
@@ -178,18 +185,22 @@ class CdcTask implements SourceTask {
       }
     }
     if (this.#ready.length === 0) {
-      for (const event of await this.#next(stream, most, context)) await this.#take(event, transactions, context);
+      for (const event of await this.#next(stream, batchSize, context)) await this.#take(event, transactions, context);
     }
     const records: SourceRecord[] = [];
-    while (this.#ready.length > 0 && records.length < most) {
+    while (this.#ready.length > 0 && records.length < batchSize) {
       const [event] = this.#ready.splice(0, 1);
       if (event !== undefined) records.push(...(await this.#records(event, transactions, connection, server)));
     }
-    if (records.length > 0) this.#progress.rest();
-    else if (this.#progress.isNow && transactions.current === undefined && transactions.position !== this.#told) {
-      this.#progress.rest();
-      this.#told = transactions.position;
-      return [passed(LOG, offsetOf({ position: this.#told, step: BEGINNING }))];
+    if (records.length > 0) this.#progress.postpone();
+    else if (
+      this.#progress.isNow &&
+      transactions.current === undefined &&
+      transactions.position !== this.#reportedPosition
+    ) {
+      this.#progress.postpone();
+      this.#reportedPosition = transactions.position;
+      return [passed(LOG, offsetOf({ position: this.#reportedPosition, step: FIRST_STEP }))];
     }
     return records;
   }
@@ -220,7 +231,7 @@ class CdcTask implements SourceTask {
   async #follow(from: LogPosition): Promise<void> {
     this.#transactions = new Transactions(from, this.#server?.isMariaDb === true);
     this.#stream = await this.#openStream(from, this.#serverId);
-    this.#progress.rest();
+    this.#progress.postpone();
   }
 
   #openStream(from: LogPosition, serverId: number): Promise<BinlogStream> {
@@ -228,15 +239,15 @@ class CdcTask implements SourceTask {
     return BinlogStream.open({ connection, isMariaDb: this.#server?.isMariaDb === true, serverId, from });
   }
 
-  async #next(stream: BinlogStream, most: number, { signal }: SourceTaskContext): Promise<LoggedEvent[]> {
+  async #next(stream: BinlogStream, batchSize: number, { signal }: SourceTaskContext): Promise<LoggedEvent[]> {
     try {
-      return await stream.next(most, signal);
+      return await stream.next(batchSize, signal);
     } catch (error) {
       const connection = this.#connection;
       // ER_MASTER_FATAL_ERROR_READING_BINLOG
       if ((error as { readonly errno?: unknown }).errno !== 1236) {
         if (connection === undefined) throw error;
-        return withRights(connection, () => Promise.reject(error as Error));
+        return withPrivilegeHint(connection, () => Promise.reject(error as Error));
       }
       if (SAME_SERVER_ID.test((error as Error).message)) {
         throw new Error(
@@ -254,8 +265,8 @@ class CdcTask implements SourceTask {
   }
 
   /** Finds tables that still need a snapshot, and warns about changes that the log will not contain. */
-  async #lookForTables(connection: Connection, server: Server, context: SourceTaskContext): Promise<void> {
-    this.#tableSchedule.rest();
+  async #discoverTables(connection: Connection, server: Server, context: SourceTaskContext): Promise<void> {
+    this.#tableSchedule.postpone();
     const found = await this.#findTables(connection);
     for (const pattern of this.#settings.list('table.include.list')) {
       if (found.some((table) => matches(table, [pattern], this.#database))) continue;
@@ -272,7 +283,7 @@ class CdcTask implements SourceTask {
       if (offset !== undefined && offset.aside !== true) this.#read.set(fullName, positionOf(offset));
     });
     this.#unread = unknown.filter(
-      ({ fullName }) => !this.#read.has(fullName) && this.#aside?.isResting(fullName) !== true,
+      ({ fullName }) => !this.#read.has(fullName) && this.#suspendedTables?.isSuspended(fullName) !== true,
     );
     if (this.#unread.length > 0)
       context.log(`Taking a snapshot of ${this.#unread.map(({ fullName }) => fullName).join(', ')}`);
@@ -302,7 +313,7 @@ class CdcTask implements SourceTask {
     { signal }: SourceTaskContext,
   ): Promise<void> {
     try {
-      const { position, connection: reader } = await withRights(connection, () =>
+      const { position, connection: reader } = await withPrivilegeHint(connection, () =>
         beginSnapshot(connectionOptions(this.#settings), server, table, signal),
       );
       const columns = (await columnsOf(connection, table.sql)) ?? [];
@@ -314,7 +325,7 @@ class CdcTask implements SourceTask {
       const rows = readTable(reader, events, origin, this.#settings.number('max.batch.size'));
       this.#reading = { position, table, rows, connection: reader, held: [] };
     } catch (error) {
-      this.#setAside(table, error);
+      this.#suspendTable(table, error);
     }
   }
 
@@ -327,11 +338,11 @@ class CdcTask implements SourceTask {
     } catch (error) {
       this.#reading = undefined;
       connection.abort();
-      this.#setAside(table, error);
+      this.#suspendTable(table, error);
       return [];
     }
     // A restart resumes from the earlier log position and repeats this table's snapshot.
-    const records = reading.held.map((event) => recordOf(event, LOG, offsetOf({ position: before, step: BEGINNING })));
+    const records = reading.held.map((event) => recordOf(event, LOG, offsetOf({ position: before, step: FIRST_STEP })));
     if (next.done !== true) {
       reading.held = next.value;
       return records;
@@ -339,19 +350,19 @@ class CdcTask implements SourceTask {
     this.#reading = undefined;
     await connection.end();
     this.#read.set(table.fullName, position);
-    this.#aside?.remove(table.fullName);
+    this.#suspendedTables?.remove(table.fullName);
     this.#described.clear();
     return [
       ...records,
-      passed(LOG, offsetOf({ position: before, step: BEGINNING })),
+      passed(LOG, offsetOf({ position: before, step: FIRST_STEP })),
       passed(partitionOf(table), { ...position }),
     ];
   }
 
   /** Suspends the table temporarily, unless the error concerns the server. */
-  #setAside({ fullName }: Table, error: unknown): void {
-    if (isOfServer(error) && !(error instanceof TableInUse)) throw error;
-    this.#aside?.add(fullName, error);
+  #suspendTable({ fullName }: Table, error: unknown): void {
+    if (isServerError(error) && !(error instanceof TableInUse)) throw error;
+    this.#suspendedTables?.add(fullName, error);
     if (this.#read.delete(fullName)) {
       this.#context?.log(
         `A new snapshot of ${fullName} will be taken on retry. Rows deleted before then remain in the topic.`,
@@ -366,7 +377,7 @@ class CdcTask implements SourceTask {
     const { event } = logged;
     const before = transactions.current;
     transactions.next(logged);
-    this.#ready.push(...this.#kept.next(event, transactions.current ?? before));
+    this.#ready.push(...this.#bufferedRows.next(event, transactions.current ?? before));
     if (event.kind !== 'statement') return;
     this.#watch(event.schema, event.text);
     const decision = decisionOf(event.text);
@@ -380,12 +391,12 @@ class CdcTask implements SourceTask {
   }
 
   /** Rereads the rows of an XA transaction that was prepared at `place` and committed by transaction `by`. */
-  async #readPrepared(place: LogPosition, by: Transaction, context: SourceTaskContext): Promise<KeptEvent[]> {
+  async #readPrepared(place: LogPosition, by: Transaction, context: SourceTaskContext): Promise<BufferedEvent[]> {
     const stream = await this.#openStream(place, (this.#serverId % (2 ** 32 - 1)) + 1);
     try {
       const transactions = new Transactions(place, this.#server?.isMariaDb === true);
-      const kept = new KeptRows((text) => context.log(text, 'warn'));
-      const found: KeptEvent[] = [];
+      const kept = new BufferedRows((text) => context.log(text, 'warn'));
+      const found: BufferedEvent[] = [];
       while (!context.signal.aborted) {
         for (const logged of await this.#next(stream, 1_000, context)) {
           const before = transactions.current;
@@ -393,7 +404,7 @@ class CdcTask implements SourceTask {
           const isPrepared = logged.event.kind === 'prepare';
           const event = isPrepared ? ({ kind: 'commit' } as const) : logged.event;
           found.push(...kept.next(event, transactions.current ?? before));
-          if (isPrepared) return found.map((one) => ({ ...one, transaction: by }));
+          if (isPrepared) return found.map((event) => ({ ...event, transaction: by }));
         }
       }
       return [];
@@ -403,7 +414,7 @@ class CdcTask implements SourceTask {
   }
 
   async #records(
-    { event, transaction, number }: KeptEvent,
+    { event, transaction, number }: BufferedEvent,
     transactions: Transactions,
     connection: Connection,
     server: Server,
@@ -425,7 +436,7 @@ class CdcTask implements SourceTask {
       const { schema, name } =
         event.kind === 'table' ? readTableName(event.body) : (this.#described.get(event.table)?.table ?? NO_TABLE);
       const table = tableOf(schema, name);
-      this.#setAside(table, error);
+      this.#suspendTable(table, error);
       return [passed(partitionOf(table), { aside: true })];
     }
   }
@@ -449,7 +460,7 @@ class CdcTask implements SourceTask {
       const operation = old === undefined ? 'c' : now === undefined ? 'd' : 'u';
       for (const event of events.events(operation, old, now, origin)) {
         const step = { event: number, index: index++ };
-        if (this.#begun !== undefined && isDone(this.#begun, transaction, step)) continue;
+        if (this.#resumePoint !== undefined && isDone(this.#resumePoint, transaction, step)) continue;
         records.push(recordOf(event, LOG, offsetOf({ position: start, step, gtid })));
       }
     }
@@ -460,7 +471,7 @@ class CdcTask implements SourceTask {
   #watch(schema: string, text: string): void {
     const change = unloggedChange(text, schema);
     if (change === undefined || !this.#matches(change.table)) return;
-    this.#context?.log(`${change.table.fullName} ${change.what}`, 'warn');
+    this.#context?.log(`${change.table.fullName} ${change.description}`, 'warn');
   }
 
   #matches(table: Table): boolean {
@@ -492,7 +503,7 @@ class CdcTask implements SourceTask {
 
   async #isRead(table: Table): Promise<boolean> {
     if (this.#read.has(table.fullName)) return true;
-    if (this.#aside?.has(table.fullName) === true) return false;
+    if (this.#suspendedTables?.has(table.fullName) === true) return false;
     const [offset] = (await this.#context?.offsets([partitionOf(table)])) ?? [];
     if (offset === undefined || offset.aside === true) return false;
     this.#read.set(table.fullName, positionOf(offset));

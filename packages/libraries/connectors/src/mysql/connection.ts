@@ -148,7 +148,7 @@ export async function connect(options: ConnectionOptions): Promise<Connection> {
 
 /** MySQL resolves a conflict between two transactions by failing one with a deadlock error. */
 const DEADLOCKS = new Set(['ER_LOCK_DEADLOCK', 'ER_CHECKREAD']);
-const MOST_TRIES = 5;
+const MAX_ATTEMPTS = 5;
 
 /** Runs `action` in a transaction, rolling back if it throws and retrying after a deadlock. */
 export async function inTransaction({ query }: Connection, action: () => Promise<void>): Promise<void> {
@@ -161,7 +161,7 @@ export async function inTransaction({ query }: Connection, action: () => Promise
     } catch (error) {
       // The connection itself may have failed.
       await query('ROLLBACK').catch(() => undefined);
-      if (!DEADLOCKS.has(codeOf(error)) || attempt === MOST_TRIES) throw error;
+      if (!DEADLOCKS.has(codeOf(error)) || attempt === MAX_ATTEMPTS) throw error;
     }
   }
 }
@@ -169,12 +169,14 @@ export async function inTransaction({ query }: Connection, action: () => Promise
 /**
  * Server-level errors, as opposed to table or statement errors: shutdown, exhausted resources, or a closed connection.
  */
-const OF_SERVER = new Set([1040, 1041, 1043, 1044, 1045, 1053, 1077, 1079, 1129, 1130, 1203, 1226, 1317, 1927, 1969]);
+const SERVER_ERRORS = new Set([
+  1040, 1041, 1043, 1044, 1045, 1053, 1077, 1079, 1129, 1130, 1203, 1226, 1317, 1927, 1969,
+]);
 
 /** Whether the connection or the server has failed. */
-export function isOfServer(error: unknown): boolean {
+export function isServerError(error: unknown): boolean {
   const { fatal, errno } = error as { readonly fatal?: unknown; readonly errno?: unknown };
-  if (fatal === true || OF_SERVER.has(Number(errno))) return true;
+  if (fatal === true || SERVER_ERRORS.has(Number(errno))) return true;
   // Node's own errors have negative numbers.
   return typeof errno === 'number' ? errno < 0 : /^(ECONN|EPIPE|ETIMEDOUT|PROTOCOL_)/.test(codeOf(error));
 }
@@ -182,18 +184,22 @@ export function isOfServer(error: unknown): boolean {
 /** ER_DBACCESS_DENIED, ER_TABLEACCESS_DENIED, ER_COLUMNACCESS_DENIED and ER_SPECIFIC_ACCESS_DENIED. */
 const DENIED = new Set([1044, 1142, 1143, 1227]);
 
-const OF_SOURCE = 'SELECT, LOCK TABLES, REPLICATION SLAVE, REPLICATION CLIENT ON *.*';
+const SOURCE_PRIVILEGES = 'SELECT, LOCK TABLES, REPLICATION SLAVE, REPLICATION CLIENT ON *.*';
 
 /** Adds the required GRANT statement to a permission error. The default privileges are those that a source needs. */
-export async function withRights<T>({ query }: Connection, action: () => Promise<T>, rights = OF_SOURCE): Promise<T> {
+export async function withPrivilegeHint<T>(
+  { query }: Connection,
+  action: () => Promise<T>,
+  privileges = SOURCE_PRIVILEGES,
+): Promise<T> {
   try {
     return await action();
   } catch (error) {
     if (!DENIED.has(Number((error as { readonly errno?: unknown }).errno))) throw error;
     const user = await query('SELECT CURRENT_USER()').catch(() => ({ rows: [] }));
     const [name = '', host = '%'] = /^(.*)@([^@]*)$/s.exec(user.rows[0]?.[0] ?? '')?.slice(1) ?? [];
-    const to = [name, host].map((one) => `'${one.replaceAll("'", "''")}'`).join('@');
-    throw new Error(`${(error as Error).message}. Run: GRANT ${rights} TO ${to}`, { cause: error });
+    const to = [name, host].map((item) => `'${item.replaceAll("'", "''")}'`).join('@');
+    throw new Error(`${(error as Error).message}. Run: GRANT ${privileges} TO ${to}`, { cause: error });
   }
 }
 

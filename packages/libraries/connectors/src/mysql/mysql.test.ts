@@ -2,7 +2,7 @@ import { createTable, deleteRows, insertRows } from '../tables/sql';
 import { matches, plainType, tableOf } from './catalog';
 import { connectionKeys, databaseOf, tlsOptions } from './connection';
 import { historyOf, rowOfNow } from './history';
-import { isDone, offsetOf, placeOf } from './place';
+import { isDone, offsetOf, resumePointOf } from './place';
 import { columnType, mysql, quoteName, valueFor } from './sql';
 import { unloggedChange } from './unlogged';
 import { decode } from './values';
@@ -81,42 +81,44 @@ test('parses MySQL URLs, TLS modes and table patterns', () => {
 });
 
 test('detects statements that change a table without row events in the binlog', () => {
-  const told = (text: string) => {
+  const describeChange = (text: string) => {
     const change = unloggedChange(text, 'shop');
-    return change === undefined ? undefined : `${change.table.fullName} ${change.what.slice(0, 13)}`;
+    return change === undefined ? undefined : `${change.table.fullName} ${change.description.slice(0, 13)}`;
   };
   expect([
-    told('TRUNCATE `a b`.`c``d`'),
-    told('/* app */ truncate table items'),
-    told('DROP TABLE `items` /* x */'),
+    describeChange('TRUNCATE `a b`.`c``d`'),
+    describeChange('/* app */ truncate table items'),
+    describeChange('DROP TABLE `items` /* x */'),
   ]).toEqual([...['a b.c`d was truncated', 'shop.items was truncated', 'shop.items was dropped, ']]);
-  expect(told('ALTER TABLE log.visits DROP PARTITION p0')).toBe('log.visits had a partiti');
+  expect(describeChange('ALTER TABLE log.visits DROP PARTITION p0')).toBe('log.visits had a partiti');
   const changes = [
     'INSERT INTO items VALUES (1)',
     'UPDATE items SET n = (SELECT 1 FROM a)',
     'DELETE FROM items',
     'REPLACE items VALUES (1)',
   ];
-  expect(changes.map(told)).toEqual(changes.map(() => 'shop.items was modified '));
-  expect([told('ALTER TABLE items ADD n int'), told('BEGIN'), told('CREATE TABLE items (id int)')]).toEqual([
-    ...[undefined, undefined, undefined],
-  ]);
+  expect(changes.map(describeChange)).toEqual(changes.map(() => 'shop.items was modified '));
+  expect([
+    describeChange('ALTER TABLE items ADD n int'),
+    describeChange('BEGIN'),
+    describeChange('CREATE TABLE items (id int)'),
+  ]).toEqual([...[undefined, undefined, undefined]]);
 });
 
 test('after a restart, writes only the records that are missing from the topic', () => {
   const start = { file: 'log.000001', position: 100, gtids: '0-1-5' };
-  const begun = placeOf(
+  const resumePoint = resumePointOf(
     JSON.parse(JSON.stringify(offsetOf({ position: start, step: { event: 2, index: 1 }, gtid: '0-1-6' }))),
   );
   const done = (gtid: string | undefined, event: number, index: number, position = 100) =>
-    isDone(begun, { start: { ...start, position }, gtid, timeMs: 0, events: event }, { event, index });
+    isDone(resumePoint, { start: { ...start, position }, gtid, timeMs: 0, events: event }, { event, index });
   expect([done('0-1-6', 1, 9), done('0-1-6', 2, 1), done('0-1-6', 2, 2), done('0-1-6', 3, 0)]).toEqual([
     ...[true, true, false, false],
   ]);
   // On another server, the same transaction has a different position, and this position may hold another one.
   expect([done('0-1-6', 1, 0, 700), done('0-1-7', 1, 0)]).toEqual([true, false]);
   expect([done(undefined, 1, 0), done(undefined, 1, 0, 700)]).toEqual([true, false]);
-  expect(() => placeOf({ lsn: '0/1' })).toThrow('not a binary log position');
+  expect(() => resumePointOf({ lsn: '0/1' })).toThrow('not a binary log position');
 });
 
 test('omits the history rows of a system-versioned table', () => {

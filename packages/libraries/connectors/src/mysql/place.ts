@@ -9,9 +9,9 @@ export interface Step {
 }
 
 /** Before all records of a transaction. */
-export const BEGINNING: Step = { event: 0, index: -1 };
+export const FIRST_STEP: Step = { event: 0, index: -1 };
 
-export interface Place {
+export interface ResumePoint {
   /** The position from which the log is reread. */
   readonly position: LogPosition;
   /** The last record emitted from the transaction that starts there. */
@@ -20,11 +20,11 @@ export interface Place {
   readonly gtid?: string | undefined;
 }
 
-export function offsetOf({ position, step, gtid }: Place): SourcePosition {
+export function offsetOf({ position, step, gtid }: ResumePoint): SourcePosition {
   return { ...position, ...step, ...(gtid === undefined ? {} : { gtid }) };
 }
 
-export function placeOf(offset: SourcePosition): Place {
+export function resumePointOf(offset: SourcePosition): ResumePoint {
   const { event, index, gtid } = offset;
   return {
     position: positionOf(offset),
@@ -46,7 +46,7 @@ export function positionOf({ file, position, gtids, prepared }: SourcePosition):
 }
 
 /** Whether the record is already in the topic, when resuming from `place`. */
-export function isDone(place: Place, transaction: Transaction, step: Step): boolean {
+export function isDone(place: ResumePoint, transaction: Transaction, step: Step): boolean {
   const isSame =
     place.gtid === undefined || transaction.gtid === undefined
       ? transaction.start.file === place.position.file && transaction.start.position === place.position.position

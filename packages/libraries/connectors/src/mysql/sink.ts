@@ -13,7 +13,7 @@ import {
   connectionOptions,
   databaseOf,
   inTransaction,
-  withRights,
+  withPrivilegeHint,
 } from './connection.js';
 import { mysql, quoteName } from './sql.js';
 
@@ -23,32 +23,32 @@ async function open(settings: Settings): Promise<SinkDatabase> {
   const connection = await connect(connectionOptions(settings));
   const { query, failure, end, driver } = connection;
   const database = quoteName(databaseOf(settings.text('connection.url')) ?? '');
-  const rights = `SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER ON ${database}.*`;
+  const privileges = `SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER ON ${database}.*`;
   const limit = await query('SELECT @@max_allowed_packet');
-  const mostBytes = Number(limit.rows[0]?.[0] ?? 0);
+  const maxBytes = Number(limit.rows[0]?.[0] ?? 0);
   return {
     dialect: mysql,
     failure,
-    query: async (text, values) => (await withRights(connection, () => query(text, values), rights)).rows,
+    query: async (text, values) => (await withPrivilegeHint(connection, () => query(text, values), privileges)).rows,
     change: async (text, values = []) => {
       const statement = values.length === 0 ? text : driver.format(text, [...values]);
       const bytes = Buffer.byteLength(statement) + 1;
       // The server would close the connection.
-      if (bytes > mostBytes) {
+      if (bytes > maxBytes) {
         throw new StatementTooLarge(
-          `The statement for the row has ${bytes} bytes, but the server's max_allowed_packet is ${mostBytes}`,
+          `The statement for the row has ${bytes} bytes, but the server's max_allowed_packet is ${maxBytes}`,
         );
       }
-      return (await withRights(connection, () => query(statement), rights)).count;
+      return (await withPrivilegeHint(connection, () => query(statement), privileges)).count;
     },
     define: async (text) => {
-      await withRights(connection, () => query(text), rights).catch((error: unknown) => {
+      await withPrivilegeHint(connection, () => query(text), privileges).catch((error: unknown) => {
         if (!DONE.has(codeOf(error))) throw error;
       });
     },
     transaction: (action) => inTransaction(connection, action),
     columnsOf: (table) => columnsOf(connection, table),
-    isOfData,
+    isDataError,
     end,
   };
 }
@@ -62,14 +62,14 @@ const DENIED = new Set([1044, 1142, 1143, 1227]);
 /**
  * Classifies by SQLSTATE class: data errors, constraint violations, mismatched names or types, and trigger rejections.
  */
-export function isOfData(error: unknown): boolean {
+export function isDataError(error: unknown): boolean {
   const { sqlState, errno } = error as { readonly sqlState?: unknown; readonly errno?: unknown };
-  if (OF_DATA.has(Number(errno))) return true;
+  if (DATA_ERRORS.has(Number(errno))) return true;
   return typeof sqlState === 'string' && /^(21|22|23|42|44|45)/.test(sqlState) && !DENIED.has(Number(errno));
 }
 
 /** Record errors that their SQLSTATE does not identify as such. */
-const OF_DATA = new Set([
+const DATA_ERRORS = new Set([
   ...[1265, 1292, 1300, 1364, 1366, 1411, 1525, 3854, 3988], // a value that the column does not take, or that is missing
   ...[1118, 1301, 1709, 1713], // a row or a value that is too large
   ...[1369, 3819, 4025], // a check

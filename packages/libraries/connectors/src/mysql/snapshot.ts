@@ -4,7 +4,7 @@ import { wait } from '../shared/wait.js';
 import type { TableEvents } from '../tables/events.js';
 import type { Event, Origin } from '../tables/events.js';
 import type { LogPosition } from './binlog/transactions.js';
-import { logEnd, snapshotPlace } from './catalog.js';
+import { logEnd, snapshotPosition } from './catalog.js';
 import type { Server, Table } from './catalog.js';
 import { codeOf, connect } from './connection.js';
 import type { Connection } from './connection.js';
@@ -16,7 +16,7 @@ import { selected } from './values.js';
  * blocked.
  */
 const LOCK_S = 1;
-const MOST_LOCKS = 4;
+const MAX_LOCK_ATTEMPTS = 4;
 const LOCK_PAUSE_MS = 1_000;
 
 /** Another transaction is currently blocking the table's snapshot. */
@@ -44,7 +44,7 @@ export async function beginSnapshot(
     };
     if (server.isMariaDb) {
       await begin();
-      return { position: await snapshotPlace(connection), connection };
+      return { position: await snapshotPosition(connection), connection };
     }
     const lock = await connect(options);
     try {
@@ -68,7 +68,7 @@ async function lockTable(lock: Connection, table: Table, signal: AbortSignal): P
       return;
     } catch (error) {
       if (codeOf(error) !== 'ER_LOCK_WAIT_TIMEOUT') throw error;
-      if (attempt === MOST_LOCKS || signal.aborted) {
+      if (attempt === MAX_LOCK_ATTEMPTS || signal.aborted) {
         throw new TableInUse(
           'a long-running transaction has modified the table, and the snapshot must wait until it ends',
           {
@@ -85,18 +85,18 @@ export async function* readTable(
   { driver }: Connection,
   events: TableEvents,
   origin: Origin,
-  rowsAtOnce: number,
+  batchRows: number,
 ): AsyncGenerator<Event[]> {
   const names = events.table.columns.map(({ name, schema }) =>
     selected(quoteName(name), schema.parameters?.[TYPE_PARAMETER] ?? ''),
   );
   const rows = driver
     .query(`SELECT ${names.join(', ')} FROM ${quoteTable(events.table)}`)
-    .stream({ highWaterMark: rowsAtOnce }) as AsyncIterable<readonly (Buffer | null)[]>;
+    .stream({ highWaterMark: batchRows }) as AsyncIterable<readonly (Buffer | null)[]>;
   let found: Event[] = [];
   for await (const row of rows) {
     found.push(...events.events('r', undefined, events.row(row), origin));
-    if (found.length < rowsAtOnce) continue;
+    if (found.length < batchRows) continue;
     yield found;
     found = [];
   }

@@ -7,9 +7,9 @@ const TABLE = `(${NAME}(?:\\s*\\.\\s*${NAME})?)`;
 const TRUNCATE = new RegExp(`^TRUNCATE\\s+(?:TABLE\\s+)?${TABLE}`, 'i');
 const DROP = new RegExp(`^DROP\\s+TABLE\\s+(?:IF\\s+EXISTS\\s+)?${TABLE}`, 'i');
 const PARTITION = new RegExp(`^ALTER\\s+TABLE\\s+${TABLE}\\s.*?\\b(TRUNCATE|DROP|EXCHANGE)\\s+PARTITION\\b`, 'is');
-const HOW = '(?:\\s+(?:IGNORE|LOW_PRIORITY|HIGH_PRIORITY|DELAYED))*';
+const MODIFIERS = '(?:\\s+(?:IGNORE|LOW_PRIORITY|HIGH_PRIORITY|DELAYED))*';
 const CHANGE = new RegExp(
-  `^(?:UPDATE${HOW}|(?:INSERT|REPLACE)${HOW}(?:\\s+INTO)?|DELETE\\b.*?\\bFROM|LOAD\\s+DATA\\b.*?\\bINTO\\s+TABLE)\\s+${TABLE}`,
+  `^(?:UPDATE${MODIFIERS}|(?:INSERT|REPLACE)${MODIFIERS}(?:\\s+INTO)?|DELETE\\b.*?\\bFROM|LOAD\\s+DATA\\b.*?\\bINTO\\s+TABLE)\\s+${TABLE}`,
   'is',
 );
 
@@ -24,23 +24,27 @@ function named(text: string, schema: string): Table {
 export function unloggedChange(
   statement: string,
   schema: string,
-): { readonly table: Table; readonly what: string } | undefined {
+): { readonly table: Table; readonly description: string } | undefined {
   const text = statement.replace(/^(\s|\/\*.*?\*\/)+/s, '');
   const found = (pattern: RegExp): Table | undefined => {
     const name = pattern.exec(text)?.[1];
     return name === undefined ? undefined : named(name, schema);
   };
   const emptied = found(TRUNCATE);
-  if (emptied !== undefined) return { table: emptied, what: 'was truncated, but its rows remain in the topic' };
+  if (emptied !== undefined) return { table: emptied, description: 'was truncated, but its rows remain in the topic' };
   const dropped = found(DROP);
-  if (dropped !== undefined) return { table: dropped, what: 'was dropped, but its rows remain in the topic' };
-  const cut = found(PARTITION);
-  if (cut !== undefined)
-    return { table: cut, what: 'had a partition removed or changed, but its rows remain in the topic' };
+  if (dropped !== undefined) return { table: dropped, description: 'was dropped, but its rows remain in the topic' };
+  const partitionChange = found(PARTITION);
+  if (partitionChange !== undefined)
+    return {
+      table: partitionChange,
+      description: 'had a partition removed or changed, but its rows remain in the topic',
+    };
   const changed = found(CHANGE);
   if (changed === undefined) return undefined;
   return {
     table: changed,
-    what: 'was modified by a change logged in statement format, which is not captured. A session still uses binlog_format=STATEMENT and must reconnect.',
+    description:
+      'was modified by a change logged in statement format, which is not captured. A session still uses binlog_format=STATEMENT and must reconnect.',
   };
 }

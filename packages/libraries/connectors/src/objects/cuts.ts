@@ -6,7 +6,7 @@
  */
 import type { SinkRecord } from '@barnabas/connect';
 
-export interface CutRules {
+export interface RotationRules {
   readonly records: number;
   /** The approximate size of string and binary values, which bounds a task's memory use. */
   readonly bytes: number;
@@ -16,34 +16,34 @@ export interface CutRules {
   readonly ageMs: number;
 }
 
-export interface Cut {
+export interface FileRange {
   /** The first offset after the cut. */
   readonly next: bigint;
   readonly records: readonly SinkRecord[];
 }
 
-export class PartitionCuts {
+export class PartitionRotation {
   #records: SinkRecord[] = [];
   #bytes = 0;
   #sinceMs = 0;
 
   constructor(
-    private readonly rules: CutRules,
+    private readonly rules: RotationRules,
     /** The end of a cut that a previous task had started to write. */
     private bound?: bigint,
   ) {}
 
   /** Adds the next record and returns any completed cuts. */
-  add(record: SinkRecord, nowMs: number): Cut[] {
-    const cuts: Cut[] = [];
+  add(record: SinkRecord, nowMs: number): FileRange[] {
+    const ranges: FileRange[] = [];
     const { spanMs } = this.rules;
     const first = this.#records[0];
     if (this.bound !== undefined && record.offset >= this.bound) {
       // Compaction may have removed the record right before the bound.
-      cuts.push(...this.#cut(this.bound));
+      ranges.push(...this.#rotate(this.bound));
       this.bound = undefined;
     } else if (this.bound === undefined && first !== undefined && spanMs > 0) {
-      if (record.timestampMs - first.timestampMs >= spanMs) cuts.push(...this.#cut(record.offset));
+      if (record.timestampMs - first.timestampMs >= spanMs) ranges.push(...this.#rotate(record.offset));
     }
     if (this.#records.length === 0) this.#sinceMs = nowMs;
     this.#records.push(record);
@@ -51,27 +51,27 @@ export class PartitionCuts {
     const next = record.offset + 1n;
     const isFull = this.#records.length >= this.rules.records || this.#bytes >= this.rules.bytes;
     if (this.bound === undefined ? isFull : next === this.bound) {
-      cuts.push(...this.#cut(next));
+      ranges.push(...this.#rotate(next));
       this.bound = undefined;
     }
-    return cuts;
+    return ranges;
   }
 
   /** Returns a cut if the age limit has been reached. */
-  due(nowMs: number): Cut[] {
+  due(nowMs: number): FileRange[] {
     const last = this.#records.at(-1);
     const { ageMs } = this.rules;
     if (last === undefined || this.bound !== undefined || ageMs <= 0 || nowMs - this.#sinceMs < ageMs) return [];
-    return this.#cut(last.offset + 1n);
+    return this.#rotate(last.offset + 1n);
   }
 
   /** Returns all buffered records as a final cut. */
-  rest(): Cut[] {
+  flush(): FileRange[] {
     const last = this.#records.at(-1);
-    return last === undefined ? [] : this.#cut(last.offset + 1n);
+    return last === undefined ? [] : this.#rotate(last.offset + 1n);
   }
 
-  #cut(next: bigint): Cut[] {
+  #rotate(next: bigint): FileRange[] {
     const records = this.#records;
     this.#records = [];
     this.#bytes = 0;
@@ -85,6 +85,6 @@ export function sizeOf(value: unknown): number {
   if (value instanceof Uint8Array) return value.length;
   if (typeof value !== 'object' || value === null) return 8;
   let size = 0;
-  for (const one of Object.values(value)) size += sizeOf(one) + 16;
+  for (const item of Object.values(value)) size += sizeOf(item) + 16;
   return size;
 }

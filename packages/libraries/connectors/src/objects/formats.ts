@@ -29,10 +29,10 @@ export const parquet: Format = {
 };
 
 export function contentOf(record: SinkRecord, content: Content): unknown {
-  return content === 'value' ? record.value : wholeRecord(record);
+  return content === 'value' ? record.value : recordEnvelope(record);
 }
 
-function wholeRecord(record: SinkRecord): Readonly<Record<string, unknown>> {
+function recordEnvelope(record: SinkRecord): Readonly<Record<string, unknown>> {
   return {
     topic: record.topic,
     partition: record.partition,
@@ -60,7 +60,7 @@ function columnsOf(records: readonly SinkRecord[], content: Content): Column[] {
     if (content === 'record') {
       if (record.keySchema !== undefined) schemas.set('key', record.keySchema);
       if (record.valueSchema !== undefined) schemas.set('value', record.valueSchema);
-      return wholeRecord(record);
+      return recordEnvelope(record);
     }
     for (const field of record.valueSchema?.fields ?? []) schemas.set(field.name, field.schema);
     const { value } = record;

@@ -7,7 +7,7 @@ import type { Schema, SinkRecord, SinkTaskContext, TopicPartitionOffset } from '
 import fc from 'fast-check';
 import { parseJsonExactly } from '@barnabas/protocol';
 import { toJson } from '../shared/json';
-import { PartitionCuts } from './cuts';
+import { PartitionRotation } from './cuts';
 import { jsonLines, parquet } from './formats';
 import { timeFolders } from './names';
 import { S3Store } from './s3';
@@ -53,15 +53,15 @@ test('formats time-based directory names in the given time zone', () => {
 
 test('rotates a file by record count, by record time and by age', () => {
   const rules = { records: 3, bytes: 1e9, spanMs: 10_000, ageMs: 60_000 };
-  const bounds = (cuts: { readonly next: bigint }[]) => cuts.map((cut) => Number(cut.next));
-  const cuts = new PartitionCuts(rules);
+  const bounds = (ranges: { readonly next: bigint }[]) => ranges.map((range) => Number(range.next));
+  const cuts = new PartitionRotation(rules);
   expect([0, 1, 2, 3, 20].map((offset) => bounds(cuts.add(record(offset, 'x'), 0)))).toEqual([[], [], [3], [], [20]]);
   expect(bounds(cuts.due(59_999))).toEqual([]);
   expect(bounds(cuts.due(60_000))).toEqual([21]);
   // A file that was already started keeps its end offset, regardless of the rules and even if its last record is gone.
-  const again = new PartitionCuts(rules, 45n);
-  expect([40, 41, 42, 43].flatMap((offset) => bounds(again.add(record(offset, 'x'), 0)))).toEqual([]);
-  expect(bounds(again.add(record(50, 'x'), 0))).toEqual([45]);
+  const resumed = new PartitionRotation(rules, 45n);
+  expect([40, 41, 42, 43].flatMap((offset) => bounds(resumed.add(record(offset, 'x'), 0)))).toEqual([]);
+  expect(bounds(resumed.add(record(50, 'x'), 0))).toEqual([45]);
 });
 
 test('derives Parquet columns from schemas, or infers them from values', async () => {
@@ -153,12 +153,12 @@ test('shortens names that are too long for a directory, and keeps them distinct'
 });
 
 test('detects an S3 error in a 200 response, and limits object keys to 1,024 bytes', async () => {
-  const answers = [
+  const responses = [
     '<?xml version="1.0"?>\n<Error><Code>InternalError</Code><Message>try again</Message></Error>',
     '',
     '<Error>the text of an object</Error>',
   ];
-  const server = http.createServer((_, response) => response.end(answers.shift()));
+  const server = http.createServer((_, response) => response.end(responses.shift()));
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const retries: (string | undefined)[] = [];
   const store = new S3Store({
@@ -261,12 +261,12 @@ test('reports records that do not fit the file format or name, and writes the ot
 });
 
 test('warns once of a timestamp field without a valid timestamp', async () => {
-  const [store, told] = [new FailingStore(), [] as string[]];
-  const task = await started(store, 3, () => {}, { timeField: 'at', log: (text) => void told.push(text) });
+  const [store, warnings] = [new FailingStore(), [] as string[]];
+  const task = await started(store, 3, () => {}, { timeField: 'at', log: (text) => void warnings.push(text) });
   await task.open([{ topic: 't', partition: 0 }]);
   await task.put([record(0, { at: '1970-01-01T00:00:08Z' }), record(1, { at: '31/01/2024' }), record(2, {})]);
   expect([...store.objects.keys()].filter((name) => name.includes('day')).length).toBe(2);
-  expect(told).toEqual([
+  expect(warnings).toEqual([
     expect.stringContaining('timestamp.field=at is not a timestamp in the record at t-0, offset 1'),
   ]);
 });

@@ -18,7 +18,7 @@ export interface Column {
 
 const TIMESTAMP = 'org.apache.kafka.connect.data.Timestamp';
 /** The maximum decimal precision that readers support. */
-const MOST_DIGITS = 38;
+const MAX_DIGITS = 38;
 
 export async function encodeColumns(columns: readonly Column[]): Promise<Buffer> {
   const { ByteWriter, ParquetWriter } = await import('hyparquet-writer');
@@ -94,7 +94,7 @@ function guess(values: readonly unknown[]): string {
   if (kinds.size > 1) return 'json';
   if (kind !== 'number') return kind;
   if (present.every((value) => typeof value !== 'bigint' && asDouble(value) !== undefined)) return 'double';
-  if (present.every((value) => wholeNumber(value, 64) !== undefined)) return 'long';
+  if (present.every((value) => toInteger(value, 64) !== undefined)) return 'long';
   return decimalFor(present) ?? 'json';
 }
 
@@ -114,7 +114,7 @@ function decimalFor(values: readonly unknown[]): string | undefined {
     whole = Math.max(whole, digits.length + Number(exponent));
     scale = Math.max(scale, part.length - Number(exponent));
   }
-  return whole + scale > MOST_DIGITS ? undefined : `decimal(${whole + scale}, ${scale})`;
+  return whole + scale > MAX_DIGITS ? undefined : `decimal(${whole + scale}, ${scale})`;
 }
 
 /** Returns undefined if the value does not fit the column. */
@@ -123,9 +123,9 @@ function convert(type: string, value: unknown): unknown {
     case 'json':
       return toJson(value);
     case 'long':
-      return wholeNumber(value, 64);
+      return toInteger(value, 64);
     case 'int': {
-      const whole = wholeNumber(value, 32);
+      const whole = toInteger(value, 32);
       return whole === undefined ? undefined : Number(whole);
     }
     case 'float':
@@ -142,7 +142,7 @@ function convert(type: string, value: unknown): unknown {
   }
 }
 
-function wholeNumber(value: unknown, bits: number): bigint | undefined {
+function toInteger(value: unknown, bits: number): bigint | undefined {
   if (typeof value !== 'bigint' && !Number.isInteger(value)) return undefined;
   const whole = BigInt(value as bigint | number);
   return BigInt.asIntN(bits, whole) === whole ? whole : undefined;

@@ -13,8 +13,8 @@
 import { randomUUID } from 'node:crypto';
 import { timeOfField } from '@barnabas/connect';
 import type { GivenPartition, SinkRecord, SinkTask, SinkTaskContext, TopicPartitionOffset } from '@barnabas/connect';
-import { PartitionCuts } from './cuts.js';
-import type { Cut, CutRules } from './cuts.js';
+import { PartitionRotation } from './cuts.js';
+import type { FileRange, RotationRules } from './cuts.js';
 import type { Content, Format } from './formats.js';
 import { fileName } from './names.js';
 import type { RetryContext } from '../shared/retry.js';
@@ -30,11 +30,11 @@ export interface ObjectsOptions {
   readonly folders: (timeMs: number) => string;
   /** The value field that holds the time. Default: the record's timestamp. */
   readonly timeField?: string;
-  readonly rules: CutRules;
+  readonly rules: RotationRules;
 }
 
 interface Partition extends GivenPartition {
-  cuts: PartitionCuts;
+  rotation: PartitionRotation;
   next: bigint | undefined;
   /** The offset after the last record received. Undefined if any offset may come next. */
   seen: bigint | undefined;
@@ -77,12 +77,12 @@ export class ObjectsSinkTask implements SinkTask {
     for (const given of partitions) {
       const { topic, partition } = given;
       const text = (await store.get(this.#marker(topic, partition)))?.toString('utf8');
-      const marker = text === undefined ? undefined : ofTopic(JSON.parse(text) as Marker, given);
+      const marker = text === undefined ? undefined : markerForTopic(JSON.parse(text) as Marker, given);
       const next = marker === undefined ? undefined : BigInt(marker.next);
       const bound = marker?.end === undefined ? undefined : BigInt(marker.end);
       const { generation = 0 } = marker ?? {};
-      const cuts = new PartitionCuts(rules, bound);
-      const opened = { ...given, cuts, next, seen: next, generation, marker: text };
+      const rotation = new PartitionRotation(rules, bound);
+      const opened = { ...given, rotation, next, seen: next, generation, marker: text };
       this.#partitions.set(keyOf(topic, partition), opened);
       if (marker === undefined || next === undefined) continue;
       await this.#note(opened, marker);
@@ -114,11 +114,10 @@ export class ObjectsSinkTask implements SinkTask {
       const partition = this.#partitions.get(keyOf(topic, number));
       if (partition === undefined)
         throw new Error(`Received a record for ${topic}-${number}, which is not assigned to this task`);
-      if (partition.seen !== undefined && record.offset < partition.seen)
-        await this.#beginAnew(partition, record.offset);
+      if (partition.seen !== undefined && record.offset < partition.seen) await this.#restart(partition, record.offset);
       partition.seen = record.offset + 1n;
       partition.next ??= record.offset;
-      for (const cut of partition.cuts.add(record, Date.now())) await this.#write(partition, cut);
+      for (const range of partition.rotation.add(record, Date.now())) await this.#write(partition, range);
     }
     await this.#writeDue();
   }
@@ -135,9 +134,9 @@ export class ObjectsSinkTask implements SinkTask {
     return Promise.resolve();
   }
 
-  async #beginAnew(partition: Partition, next: bigint): Promise<void> {
-    for (const cut of partition.cuts.rest()) await this.#write(partition, cut);
-    partition.cuts = new PartitionCuts(this.#started().rules);
+  async #restart(partition: Partition, next: bigint): Promise<void> {
+    for (const range of partition.rotation.flush()) await this.#write(partition, range);
+    partition.rotation = new PartitionRotation(this.#started().rules);
     partition.next = next;
     partition.generation++;
     const { topic, partition: number, generation } = partition;
@@ -149,11 +148,11 @@ export class ObjectsSinkTask implements SinkTask {
 
   async #writeDue(): Promise<void> {
     for (const partition of this.#partitions.values()) {
-      for (const cut of partition.cuts.due(Date.now())) await this.#write(partition, cut);
+      for (const range of partition.rotation.due(Date.now())) await this.#write(partition, range);
     }
   }
 
-  async #write(partition: Partition, { next, records }: Cut): Promise<void> {
+  async #write(partition: Partition, { next, records }: FileRange): Promise<void> {
     const { store, prefix, format, content, folders, timeField } = this.#started();
     const { topic } = partition;
     await this.#note(partition, { next: String(partition.next ?? 0n), end: String(next) });
@@ -243,7 +242,7 @@ export class ObjectsSinkTask implements SinkTask {
 }
 
 /** Returns the marker for the current topic, starting a new generation if the topic was recreated. */
-function ofTopic(marker: Marker, { topicId }: GivenPartition): Marker {
+function markerForTopic(marker: Marker, { topicId }: GivenPartition): Marker {
   const isOther = marker.topicId !== undefined && topicId !== undefined && marker.topicId !== topicId;
   return isOther ? { next: '0', generation: (marker.generation ?? 0) + 1 } : marker;
 }

@@ -13,11 +13,11 @@ export interface ObjectStore {
 }
 
 /** Less than the 255 bytes of most file systems, since an unfinished file has a longer name. */
-const MOST_PART = 242;
+const MAX_SEGMENT_BYTES = 242;
 
 /** A long topic name may leave no space for the offsets. An overlong path segment keeps its start and end. */
 function shortened(part: string): string {
-  if (Buffer.byteLength(part) <= MOST_PART) return part;
+  if (Buffer.byteLength(part) <= MAX_SEGMENT_BYTES) return part;
   const hash = createHash('sha256').update(part).digest('hex').slice(0, 16);
   return `${part.slice(0, 40)}~${hash}~${part.slice(-40)}`;
 }

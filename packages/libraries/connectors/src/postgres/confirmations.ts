@@ -5,22 +5,22 @@
 import type { Lsn } from './pgoutput.js';
 
 /** A record's position: its transaction's commit LSN, and its zero-based index in the transaction. */
-export interface Place {
+export interface WalPosition {
   readonly lsn: Lsn;
   readonly index: number;
 }
 
-export function isAfter(a: Place, b: Place): boolean {
+export function isAfter(a: WalPosition, b: WalPosition): boolean {
   return a.lsn > b.lsn || (a.lsn === b.lsn && a.index > b.index);
 }
 
 export class Confirmations {
   /** Transactions whose records are not all stored, the oldest first. */
-  #open: { readonly last: Place; readonly end: Lsn }[] = [];
-  #stored: Place = { lsn: 0n, index: -1 };
+  #open: { readonly last: WalPosition; readonly end: Lsn }[] = [];
+  #stored: WalPosition = { lsn: 0n, index: -1 };
 
   /** Marks a transaction as fully read. `last` is the position of its last record, if it has any. */
-  finished(last: Place | undefined, end: Lsn): void {
+  finished(last: WalPosition | undefined, end: Lsn): void {
     if (last !== undefined && isAfter(last, this.#stored)) this.#open.push({ last, end });
     else this.idle(end);
   }
@@ -33,7 +33,7 @@ export class Confirmations {
     else this.#confirmed = end;
   }
 
-  stored(place: Place): void {
+  stored(place: WalPosition): void {
     if (isAfter(place, this.#stored)) this.#stored = place;
     while (this.#open[0] !== undefined && !isAfter(this.#open[0].last, this.#stored)) {
       this.#confirmed = this.#open[0].end;

@@ -66,17 +66,17 @@ export const isDenied = (error: unknown): boolean => (error as { readonly code?:
  * errors. The rest are data errors, constraint violations, exceeded limits, mismatched names or types, and trigger
  * rejections, which may use custom codes.
  */
-const NOT_OF_DATA =
+const NON_DATA_ERRORS =
   /^(0[0-3]|08|09|0A|0B|0F|0L|0P|0Z|20|24|25|26|28|2B|2D|34|3B|3D|3F|40|53|55|57|58|72|F0|HV|XX)|^42501$/;
 
 /** Routines that deny access to one row, not the table: a row-level security policy or a trigger. */
 const DENIES_ROW = new Set<unknown>(['ExecWithCheckOptions', 'exec_stmt_raise']);
 
-export function isOfData(error: unknown): boolean {
+export function isDataError(error: unknown): boolean {
   const { code, routine } = error as { readonly code?: unknown; readonly routine?: unknown };
   if (isDenied(error) && DENIES_ROW.has(routine)) return true;
   // Connection errors have codes such as ECONNRESET.
-  return typeof code === 'string' && /^[0-9A-Z]{5}$/.test(code) && code !== 'EPIPE' && !NOT_OF_DATA.test(code);
+  return typeof code === 'string' && /^[0-9A-Z]{5}$/.test(code) && code !== 'EPIPE' && !NON_DATA_ERRORS.test(code);
 }
 
 /** PostgreSQL's privilege and replication errors, with their remedies. `$1` is the object named in the message. */
@@ -94,7 +94,7 @@ const REMEDIES: readonly (readonly [RegExp, string])[] = [
 
 export function withRemedy(error: unknown, user: string): Error {
   const { message } = error as Error;
-  const [pattern, remedy] = REMEDIES.find(([one]) => one.test(message)) ?? [];
+  const [pattern, remedy] = REMEDIES.find(([exp]) => exp.test(message)) ?? [];
   if (pattern === undefined || remedy === undefined) return error as Error;
   const quoted = (name: string): string => `"${name.replaceAll('"', '""')}"`;
   const named = remedy.replace('"$1"', () => quoted(pattern.exec(message)?.[1] ?? ''));

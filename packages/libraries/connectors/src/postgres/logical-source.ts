@@ -23,7 +23,7 @@ import type {
 import { retried, retrySignals } from '../shared/retry.js';
 import { Settings } from '../shared/settings.js';
 import { Schedule } from '../shared/wait.js';
-import { TablesAside } from '../tables/aside.js';
+import { SuspendedTables } from '../tables/aside.js';
 import { TableEvents } from '../tables/events.js';
 import type { Event, EventFormat, Row } from '../tables/events.js';
 import { followKeys } from '../tables/keys.js';
@@ -31,7 +31,7 @@ import { topicOf } from '../tables/topics.js';
 import { columnsOf, findTables, isListed, tableOf, typesOf, unreadable } from './catalog.js';
 import type { NamedTable, Table } from './catalog.js';
 import { Confirmations, isAfter } from './confirmations.js';
-import type { Place } from './confirmations.js';
+import type { WalPosition } from './confirmations.js';
 import { connect, connectionConfig, connectionKeys, withRemedy } from './connection.js';
 import type { Connection } from './connection.js';
 import { formatLsn, parseLsn } from './pgoutput.js';
@@ -40,9 +40,9 @@ import { Publication } from './publication.js';
 import { Replication } from './replication.js';
 import { beginSnapshot, snapshot, transactionsSeen } from './snapshot.js';
 import type { SnapshotTable, TransactionFilter } from './snapshot.js';
-import { findUnseen } from './unseen.js';
-import { RowsAhead, completed } from './unchanged.js';
-import type { Ahead } from './unchanged.js';
+import { findUncaptured } from './unseen.js';
+import { UpcomingRows, completed } from './unchanged.js';
+import type { Lookahead } from './unchanged.js';
 import { SOURCE_FIELDS, eventColumn, originOf } from './values.js';
 import type { LogOrigin } from './values.js';
 
@@ -86,7 +86,7 @@ interface Reading {
   readonly failed: ReadonlySet<string>;
   /** The snapshot's latest uncommitted record. */
   last: SourceRecord | undefined;
-  isOver: boolean;
+  isFinished: boolean;
 }
 
 /** Interval for rechecking tables that are waiting for transactions to end. */
@@ -94,7 +94,7 @@ const SETTLE_MS = 1_000;
 /** Covers the time for which a slot may still appear active after its reader has gone. */
 const SLOT_TRIES = { retries: 8, backoffMs: 250 };
 /** Warn when PostgreSQL retains this much WAL for the slot, and again each time that it doubles. */
-const MUCH_LOG_BYTES = 2 ** 30;
+const WAL_WARNING_BYTES = 2 ** 30;
 
 class LogicalTask implements SourceTask {
   #settings = new Settings([], {});
@@ -111,18 +111,18 @@ class LogicalTask implements SourceTask {
   readonly #settleSchedule = new Schedule(SETTLE_MS);
   #isUnsettled = false;
   /** Tables whose snapshot failed and must be retried. Their changes are still captured. */
-  #aside: TablesAside | undefined;
+  #suspendedTables: SuspendedTables | undefined;
   /** Tables that could not be read during the snapshot. */
   readonly #failed = new Set<string>();
-  #toldLogBytes = MUCH_LOG_BYTES / 2;
-  readonly #told = new Set<string>();
+  #reportedWalBytes = WAL_WARNING_BYTES / 2;
+  readonly #reported = new Set<string>();
   #reading: Reading | undefined;
   /** For tables discovered later, the transactions that their snapshot already includes. */
   readonly #seen = new Map<string, TransactionFilter>();
   /** All records up to this position are in the topic. */
-  #done: Place = { lsn: 0n, index: -1 };
+  #done: WalPosition = { lsn: 0n, index: -1 };
   /** The position of the latest record handed to the runtime. */
-  #last: Place = this.#done;
+  #last: WalPosition = this.#done;
   #transaction: Transaction | undefined;
   readonly #tables = new Map<number, TableEvents>();
   /** Relations that are published but not in `table.include.list`. */
@@ -135,7 +135,7 @@ class LogicalTask implements SourceTask {
     this.#context = context;
     this.#slot = settings.optional('slot.name') ?? slotOf(config.name ?? 'connector');
     this.#tableSchedule = new Schedule(settings.number('table.poll.interval.ms'));
-    this.#aside = new TablesAside(context, settings.number('table.poll.interval.ms'));
+    this.#suspendedTables = new SuspendedTables(context, settings.number('table.poll.interval.ms'));
     const [offset] = await context.offsets([{ slot: this.#slot }]);
     const connection = await connect(connectionConfig(settings));
     this.#connection = connection;
@@ -151,7 +151,7 @@ class LogicalTask implements SourceTask {
       throw new Error(
         [
           `No table matches table.include.list=${settings.text('table.include.list')} (views cannot be captured)`,
-          ...this.#told,
+          ...this.#reported,
         ].join(', or '),
       );
     }
@@ -195,7 +195,7 @@ class LogicalTask implements SourceTask {
    * start a snapshot.
    */
   async #waitForSlot({ client }: Connection, context: SourceTaskContext): Promise<void> {
-    const look = async (): Promise<void> => {
+    const check = async (): Promise<void> => {
       const { rows } = await client.query<{ pid: string; name: string | null }>(
         'SELECT s.active_pid::text AS pid, a.application_name AS name FROM pg_replication_slots s LEFT JOIN pg_stat_activity a ON a.pid = s.active_pid WHERE s.slot_name = $1 AND s.active',
         [this.#slot],
@@ -206,7 +206,7 @@ class LogicalTask implements SourceTask {
         `Replication slot ${this.#slot} is in use by "${user.name ?? ''}" (PID ${user.pid}). If that is another connector, set a unique slot.name.`,
       );
     };
-    await retried(look, { ...SLOT_TRIES, ...retrySignals(context) });
+    await retried(check, { ...SLOT_TRIES, ...retrySignals(context) });
   }
 
   /**
@@ -215,14 +215,14 @@ class LogicalTask implements SourceTask {
   async #findTables({ client }: Connection): Promise<Table[]> {
     const patterns = this.#settings.list('table.include.list');
     const tables = await findTables(client, patterns);
-    for (const text of await findUnseen(client, patterns)) this.#tell(text);
-    for (const table of tables) if (!table.isReadable) this.#tell(unreadable(client, table));
+    for (const text of await findUncaptured(client, patterns)) this.#warnOnce(text);
+    for (const table of tables) if (!table.isReadable) this.#warnOnce(unreadable(client, table));
     return tables.filter(({ isReadable }) => isReadable);
   }
 
-  #tell(text: string): void {
-    if (this.#told.has(text)) return;
-    this.#told.add(text);
+  #warnOnce(text: string): void {
+    if (this.#reported.has(text)) return;
+    this.#reported.add(text);
     this.#context?.log(text, 'warn');
   }
 
@@ -232,16 +232,16 @@ class LogicalTask implements SourceTask {
     if (this.#snapshot !== undefined) return this.#pollSnapshot(this.#snapshot, replication, context);
     const failure = connection.failure();
     if (failure !== undefined) throw failure;
-    if (this.#reading?.isOver === false) return this.#readRows(this.#reading);
+    if (this.#reading?.isFinished === false) return this.#readRows(this.#reading);
     if (this.#reading === undefined && (this.#tableSchedule.isNow || this.#isUnsettled)) {
-      if (await this.#lookForTables(connection, context)) return [];
+      if (await this.#discoverTables(connection, context)) return [];
     }
     const records: SourceRecord[] = [];
     const batch = await replication.next(this.#settings.number('max.batch.size'), context.signal);
-    const rows = new RowsAhead((relation) => this.#tables.get(relation)?.table);
+    const rows = new UpcomingRows((relation) => this.#tables.get(relation)?.table);
     for (const [place, message] of batch.entries()) {
-      const ahead = { rows, batch, place, signal: context.signal };
-      if (message.kind === 'data') records.push(...(await this.#read(message.message, connection, context, ahead)));
+      const lookahead = { rows, batch, place, signal: context.signal };
+      if (message.kind === 'data') records.push(...(await this.#read(message.message, connection, context, lookahead)));
       else if (this.#transaction === undefined) this.#confirmations.idle(message.endLsn);
     }
     replication.confirm(this.#confirmations.confirmed);
@@ -252,7 +252,7 @@ class LogicalTask implements SourceTask {
     const { sourceOffset } = record;
     if (this.#reading !== undefined && record === this.#reading.last) {
       this.#reading.last = undefined;
-      if (this.#reading.isOver) await this.#endReading(this.#reading);
+      if (this.#reading.isFinished) await this.#endReading(this.#reading);
     }
     if (typeof sourceOffset.lsn === 'string') {
       this.#confirmations.stored({ lsn: parseLsn(sourceOffset.lsn), index: Number(sourceOffset.index) });
@@ -268,12 +268,12 @@ class LogicalTask implements SourceTask {
   }
 
   /** Publishes new tables and starts their snapshot. Returns true if the stream was restarted. */
-  async #lookForTables(connection: Connection, context: SourceTaskContext): Promise<boolean> {
+  async #discoverTables(connection: Connection, context: SourceTaskContext): Promise<boolean> {
     const publication = this.#publication;
     if (publication === undefined) return false;
     const { client } = connection;
     if (this.#tableSchedule.isNow) {
-      this.#tableSchedule.rest();
+      this.#tableSchedule.postpone();
       const readsRows = this.#settings.choice('snapshot.mode') === 'initial';
       await publication.arrange(await this.#findTables(connection), readsRows);
       // Their snapshot is taken later, and includes all changes published until then.
@@ -282,16 +282,16 @@ class LogicalTask implements SourceTask {
       this.#isUnsettled = true;
     }
     if (!this.#settleSchedule.isNow) return false;
-    this.#settleSchedule.rest();
+    this.#settleSchedule.postpone();
     if (this.#transaction === undefined && (await publication.isReady(this.#slot))) {
-      await this.#streamAnew(publication, context);
+      await this.#restartStream(publication, context);
       // Now tables can move to the second publication.
       this.#tableSchedule = new Schedule(this.#settings.number('table.poll.interval.ms'));
       return true;
     }
     const listed = this.#settings.list('table.include.list');
     const unread = (await publication.unread()).filter(
-      (name) => isListed(name, listed) && this.#aside?.isResting(name) !== true,
+      (name) => isListed(name, listed) && this.#suspendedTables?.isSuspended(name) !== true,
     );
     this.#isUnsettled = publication.isWaiting || (unread.length > 0 && !(await publication.isSettled()));
     if (unread.length === 0 || this.#isUnsettled) return false;
@@ -304,7 +304,7 @@ class LogicalTask implements SourceTask {
     const events = await this.#allEvents(connection, found);
     const failed = new Set<string>();
     const rows = this.#rowsOf(client, events, this.#last.lsn, failed);
-    this.#reading = { tables: unread, rows, failed, last: undefined, isOver: false };
+    this.#reading = { tables: unread, rows, failed, last: undefined, isFinished: false };
     return false;
   }
 
@@ -317,12 +317,12 @@ class LogicalTask implements SourceTask {
     const origin = originOf(formatLsn(lsn), null, Date.now());
     return snapshot(client, tables, origin, this.#settings.number('max.batch.size'), ({ schema, name }, error) => {
       failed.add(`${schema}.${name}`);
-      this.#aside?.add(`${schema}.${name}`, error);
+      this.#suspendedTables?.add(`${schema}.${name}`, error);
     });
   }
 
   /** Restarts the stream. Records that were handed over but not yet confirmed are received again and skipped. */
-  async #streamAnew(publication: Publication, context: SourceTaskContext): Promise<void> {
+  async #restartStream(publication: Publication, context: SourceTaskContext): Promise<void> {
     await this.#replication?.close();
     this.#done = this.#last;
     this.#tables.clear();
@@ -338,9 +338,9 @@ class LogicalTask implements SourceTask {
       [this.#slot],
     );
     const bytes = Number(rows[0]?.bytes ?? 0);
-    if (bytes < MUCH_LOG_BYTES) this.#toldLogBytes = MUCH_LOG_BYTES / 2;
-    if (bytes < 2 * this.#toldLogBytes) return;
-    this.#toldLogBytes = bytes;
+    if (bytes < WAL_WARNING_BYTES) this.#reportedWalBytes = WAL_WARNING_BYTES / 2;
+    if (bytes < 2 * this.#reportedWalBytes) return;
+    this.#reportedWalBytes = bytes;
     context.log(
       `PostgreSQL retains ${(bytes / 2 ** 30).toFixed(1)} GB of WAL for slot ${this.#slot}. Either the connector is lagging or a transaction has been open for a long time (see pg_stat_activity). Changes are lost if the size exceeds max_slot_wal_keep_size.`,
       'warn',
@@ -350,7 +350,7 @@ class LogicalTask implements SourceTask {
   async #readRows(reading: Reading): Promise<readonly SourceRecord[]> {
     const next = await reading.rows.next();
     if (next.done === true) {
-      reading.isOver = true;
+      reading.isFinished = true;
       // Otherwise `commit` ends it.
       if (reading.last === undefined) await this.#endReading(reading);
       return [];
@@ -364,7 +364,7 @@ class LogicalTask implements SourceTask {
   async #endReading({ tables, failed }: Reading): Promise<void> {
     this.#reading = undefined;
     const read = tables.filter((name) => !failed.has(name));
-    for (const name of read) this.#aside?.remove(name);
+    for (const name of read) this.#suspendedTables?.remove(name);
     await this.#publication?.read(read);
   }
 
@@ -386,7 +386,7 @@ class LogicalTask implements SourceTask {
     this.#snapshot = undefined;
     this.#held = [];
     if (this.#publication !== undefined) {
-      await this.#publication.unreadAgain([...this.#failed]);
+      await this.#publication.markUnread([...this.#failed]);
       await this.#stream(replication, context, this.#publication);
     }
     this.#last = { lsn: this.#slotStart, index: -1 };
@@ -407,7 +407,7 @@ class LogicalTask implements SourceTask {
     message: LogicalMessage,
     connection: Connection,
     context: SourceTaskContext,
-    ahead: Ahead,
+    lookahead: Lookahead,
   ): Promise<SourceRecord[]> {
     switch (message.kind) {
       case 'begin': {
@@ -434,7 +434,7 @@ class LogicalTask implements SourceTask {
       case 'other':
         return [];
       default:
-        return this.#change(message, connection, ahead);
+        return this.#change(message, connection, lookahead);
     }
   }
 
@@ -449,13 +449,13 @@ class LogicalTask implements SourceTask {
     this.#unlisted.add(id);
     // Snapshot the table if it is listed again. An explicitly named publication is left alone, because other connectors
     // may share it.
-    if (this.#settings.optional('publication.name') === undefined) await this.#publication?.unreadAgain([fullName]);
+    if (this.#settings.optional('publication.name') === undefined) await this.#publication?.markUnread([fullName]);
   }
 
   async #change(
     change: Exclude<Change, { kind: 'truncate' }>,
     { client }: Connection,
-    ahead: Ahead,
+    lookahead: Lookahead,
   ): Promise<SourceRecord[]> {
     const replication = this.#replication;
     const [events, transaction] = [this.#tables.get(change.relation), this.#transaction];
@@ -469,7 +469,7 @@ class LogicalTask implements SourceTask {
       change.kind === 'delete'
         ? undefined
         : events.row(
-            isLeftOut ? change.after : await completed(change, events.table, txId, { client, replication }, ahead),
+            isLeftOut ? change.after : await completed(change, events.table, txId, { client, replication }, lookahead),
           );
     const isKnown = isLeftOut || this.#seen.get(`${schema}.${name}`)?.(txId) === true;
     const operation = ({ insert: 'c', update: 'u', delete: 'd' } as const)[change.kind];
@@ -493,7 +493,7 @@ class LogicalTask implements SourceTask {
     const found = (await columnsOf(connection.client, table.sql)) ?? [];
     const generated = found.filter(({ isGenerated }) => isGenerated).map(({ name }) => name);
     if (generated.length > 0) {
-      this.#tell(
+      this.#warnOnce(
         `Generated columns of ${table.fullName} are omitted, because PostgreSQL does not replicate them: ${generated.join(', ')}`,
       );
     }
@@ -513,7 +513,7 @@ class LogicalTask implements SourceTask {
     const primary = (now ?? []).filter((column) => column.isKey).map((column) => column.name);
     const types = await typesOf(
       client,
-      relation.columns.map((one) => ({ oid: one.typeOid, modifier: one.typeModifier })),
+      relation.columns.map((column) => ({ oid: column.typeOid, modifier: column.typeModifier })),
     );
     // With REPLICA IDENTITY FULL all columns are marked, though the primary key is enough. Without an identity none is.
     const marked = relation.columns.filter(({ isKey }) => isKey).length;

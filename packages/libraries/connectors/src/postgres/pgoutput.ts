@@ -131,13 +131,13 @@ export function readStreamMessage(bytes: Buffer): StreamMessage {
   return { kind: 'keepalive', endLsn, wantsReply: reader.uint8() === 1 };
 }
 
-/** Confirms the durable position, so that the server can remove earlier WAL. `asks` requests an immediate reply. */
-export function statusUpdate(confirmed: Lsn, nowMs: number, asks = false): Buffer {
+/** Confirms the durable position, so that the server can remove earlier WAL. `wantsReply` requests an immediate reply. */
+export function statusUpdate(confirmed: Lsn, nowMs: number, wantsReply = false): Buffer {
   const bytes = Buffer.alloc(34);
   bytes.write('r', 0, 'latin1');
   for (const at of [1, 9, 17]) bytes.writeBigUInt64BE(confirmed, at);
   bytes.writeBigInt64BE(BigInt(Math.round(nowMs - EPOCH_MS)) * 1000n, 25);
-  bytes.writeUInt8(asks ? 1 : 0, 33);
+  bytes.writeUInt8(wantsReply ? 1 : 0, 33);
   return bytes;
 }
 

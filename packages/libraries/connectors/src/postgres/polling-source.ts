@@ -17,11 +17,11 @@ import type {
 } from '@barnabas/connect';
 import { Settings, atLeast, oneOf, TASK_KEYS } from '../shared/settings.js';
 import { Schedule, wait } from '../shared/wait.js';
-import { TablesAside } from '../tables/aside.js';
+import { SuspendedTables } from '../tables/aside.js';
 import { topicOf } from '../tables/topics.js';
 import { columnsOf, findTables, typesOf, unreadable } from './catalog.js';
 import type { TableColumn } from './catalog.js';
-import { connect, connectionConfig, connectionKeys, isDenied, isOfData } from './connection.js';
+import { connect, connectionConfig, connectionKeys, isDenied, isDataError } from './connection.js';
 import type { Connection } from './connection.js';
 import { POSITION, earliestRunning, highestNumber, pollStatement, writersOf } from './polling.js';
 import type { PollColumns, PollMode, PollOffset, Statement } from './polling.js';
@@ -139,7 +139,7 @@ class PollingTask implements SourceTask {
   #settings = new Settings([], {});
   #context: SourceTaskContext | undefined;
   #connection: Connection | undefined;
-  #aside: TablesAside | undefined;
+  #suspendedTables: SuspendedTables | undefined;
   #polled: Polled[] = [];
   #next = 0;
   #schedule = new Schedule(0);
@@ -153,11 +153,11 @@ class PollingTask implements SourceTask {
     this.#context = context;
     this.#schedule = new Schedule(this.#settings.number('poll.interval.ms'));
     this.#tableSchedule = new Schedule(this.#settings.number('table.poll.interval.ms'));
-    this.#aside = new TablesAside(context, this.#settings.number('table.poll.interval.ms'));
+    this.#suspendedTables = new SuspendedTables(context, this.#settings.number('table.poll.interval.ms'));
     this.#connection = await connect(connectionConfig(this.#settings));
     this.#polled = await this.#find(this.#connection);
-    const offsets = await context.offsets(this.#polled.map((one) => one.partition));
-    this.#polled.forEach((one, index) => (one.offset = offsets[index] ?? {}));
+    const offsets = await context.offsets(this.#polled.map((polled) => polled.partition));
+    this.#polled.forEach((polled, index) => (polled.offset = offsets[index] ?? {}));
   }
 
   async poll(): Promise<readonly SourceRecord[]> {
@@ -166,16 +166,18 @@ class PollingTask implements SourceTask {
     if (context === undefined || connection === undefined) return [];
     const failure = connection.failure();
     if (failure !== undefined) throw failure;
-    if (this.#tableSchedule.isNow) await this.#lookForTables(connection, context);
+    if (this.#tableSchedule.isNow) await this.#discoverTables(connection, context);
     if (polled === undefined || !(await this.#schedule.isDue(context.signal))) return [];
     this.#next = (this.#next + 1) % this.#polled.length;
     const records =
-      this.#aside?.isResting(polled.source) === true ? [] : await this.#tryToRead(connection, polled, context);
+      this.#suspendedTables?.isSuspended(polled.source) === true
+        ? []
+        : await this.#tryToRead(connection, polled, context);
     const isAll = polled.columns.mode === 'bulk' || records.length < this.#settings.number('batch.max.rows');
     this.#idle = isAll ? this.#idle + 1 : 0;
     if (this.#idle >= this.#polled.length) {
       this.#idle = 0;
-      this.#schedule.rest();
+      this.#schedule.postpone();
     }
     return records;
   }
@@ -183,12 +185,12 @@ class PollingTask implements SourceTask {
   async #tryToRead(connection: Connection, polled: Polled, context: SourceTaskContext): Promise<SourceRecord[]> {
     try {
       const records = await this.#read(connection, polled, context.signal);
-      this.#aside?.remove(polled.source);
+      this.#suspendedTables?.remove(polled.source);
       return records;
     } catch (error) {
       // If this is the only source, fail the task, so that its status shows the error.
-      if (this.#polled.length === 1 || !(isOfData(error) || isDenied(error))) throw error;
-      this.#aside?.add(polled.source, error);
+      if (this.#polled.length === 1 || !(isDataError(error) || isDenied(error))) throw error;
+      this.#suspendedTables?.add(polled.source, error);
       return [];
     }
   }
@@ -236,12 +238,12 @@ class PollingTask implements SourceTask {
       }
     }
     if (found.length === 0 && wrong.length > 0) throw new Error(wrong.join('; '));
-    for (const one of wrong) this.#context?.log(`Skipped a table: ${one}`, 'warn');
+    for (const item of wrong) this.#context?.log(`Skipped a table: ${item}`, 'warn');
     return found;
   }
 
-  async #lookForTables({ client }: Connection, context: SourceTaskContext): Promise<void> {
-    this.#tableSchedule.rest();
+  async #discoverTables({ client }: Connection, context: SourceTaskContext): Promise<void> {
+    this.#tableSchedule.postpone();
     if (this.#settings.optional('query') !== undefined) return;
     const tables = await findTables(client, this.#settings.list('table.whitelist'));
     const all = JSON.stringify(tables.map(({ fullName }) => fullName));
@@ -253,7 +255,7 @@ class PollingTask implements SourceTask {
     const incrementing =
       this.#settings.optional('incrementing.column.name') ?? (key.length === 1 ? (key[0]?.name ?? '') : '');
     const named = (name: string): TableColumn => {
-      const column = columns.find((one) => one.name === name);
+      const column = columns.find((column) => column.name === name);
       if (column === undefined) throw new Error(`${table} has no column ${name || 'for incrementing.column.name'}`);
       return column;
     };
@@ -306,17 +308,19 @@ class PollingTask implements SourceTask {
 
   /** Returns the bound up to which all rows are committed, or undefined if there are no new rows. */
   async #bound({ client }: Connection, polled: Polled, signal: AbortSignal): Promise<string | undefined> {
-    const ask = async (statement: Statement): Promise<Record<string, string | null>[]> =>
+    const runQuery = async (statement: Statement): Promise<Record<string, string | null>[]> =>
       (await client.query<Record<string, string | null>>(statement.text, [...statement.values])).rows;
     const { mode, incrementing } = polled.columns;
     if (mode === 'bulk') return '';
     if (mode !== 'incrementing') {
-      return (await ask(earliestRunning(this.#settings.number('timestamp.delay.interval.ms'))))[0]?.bound ?? undefined;
+      return (
+        (await runQuery(earliestRunning(this.#settings.number('timestamp.delay.interval.ms'))))[0]?.bound ?? undefined
+      );
     }
-    const bound = (await ask(highestNumber(polled.source, incrementing, polled.offset)))[0]?.bound;
+    const bound = (await runQuery(highestNumber(polled.source, incrementing, polled.offset)))[0]?.bound;
     if (bound === null || bound === undefined || polled.table === undefined) return bound ?? undefined;
     const writers = async (): Promise<Set<string | null>> =>
-      new Set((await ask(writersOf(polled.table ?? ''))).map((row) => row.writer ?? null));
+      new Set((await runQuery(writersOf(polled.table ?? ''))).map((row) => row.writer ?? null));
     // Transactions that begin to write after the bound was read take higher numbers.
     const before = await writers();
     for (let now = before; [...before].some((writer) => now.has(writer)); now = await writers()) {
@@ -331,12 +335,12 @@ class PollingTask implements SourceTask {
     polled: Polled,
     fields: readonly { readonly name: string; readonly dataTypeID: number; readonly dataTypeModifier: number }[],
   ): Promise<Schema> {
-    const key = JSON.stringify(fields.map((one) => [one.name, one.dataTypeID, one.dataTypeModifier]));
+    const key = JSON.stringify(fields.map((field) => [field.name, field.dataTypeID, field.dataTypeModifier]));
     const known = this.#schemas.get(polled.source);
     if (known?.key === key) return known.schema;
     const types = await typesOf(
       client,
-      fields.map((one) => ({ oid: one.dataTypeID, modifier: one.dataTypeModifier })),
+      fields.map((field) => ({ oid: field.dataTypeID, modifier: field.dataTypeModifier })),
     );
     const schema: Schema = {
       type: 'struct',
@@ -352,7 +356,7 @@ class PollingTask implements SourceTask {
 }
 
 /** Assigns tables to tasks by name, so that all tasks use the same list. */
-async function divide(config: ConnectorConfig, maxTasks: number): Promise<readonly ConnectorConfig[]> {
+async function distributeTables(config: ConnectorConfig, maxTasks: number): Promise<readonly ConnectorConfig[]> {
   if (config.query) return [config];
   const settings = new Settings(keys, config);
   const { client } = await connect(connectionConfig(settings));
@@ -377,6 +381,6 @@ export const postgresSource: Connector = {
   type: 'source',
   version: VERSION,
   config: keys,
-  taskConfigs: divide,
+  taskConfigs: distributeTables,
   createTask: () => new PollingTask(),
 };

@@ -1,6 +1,6 @@
 import type { Schema, SinkRecord } from '@barnabas/connect';
 import { isListed } from './catalog';
-import { unseen } from './unseen';
+import { uncapturedWarnings } from './unseen';
 import type { Relation } from './unseen';
 import { Confirmations } from './confirmations';
 import { withRemedy } from './connection';
@@ -15,7 +15,7 @@ import { createTable, insertRows, parseTableName } from '../tables/sql';
 import { topicOf } from '../tables/topics';
 import { seenBy } from './snapshot';
 import { columnType, postgres, quoteName, quoteTable, quoteText } from './sql';
-import { RowsAhead } from './unchanged';
+import { UpcomingRows } from './unchanged';
 import { SOURCE_FIELDS, eventColumn, originOf, valueOf } from './values';
 
 test('quotes PostgreSQL identifiers and strings, and rejects invalid table names', () => {
@@ -186,7 +186,7 @@ test('detects rows that later replication messages change again', () => {
     ...(before === undefined ? {} : { before: [before, null] }),
   });
   const data = (message: LogicalMessage): StreamMessage => ({ kind: 'data', message });
-  const rows = new RowsAhead(() => table);
+  const rows = new UpcomingRows(() => table);
   const batch = [data(update('1')), data(update('2')), data(update('1'))];
   rows.see(batch, 0);
   expect([rows.isChangedAfter(update('1'), 0), rows.isChangedAfter(update('2'), 1)]).toEqual([true, false]);
@@ -195,10 +195,12 @@ test('detects rows that later replication messages change again', () => {
 });
 
 test('adds a remedy to PostgreSQL replication errors', () => {
-  const told = (message: string) => withRemedy(new Error(message), 'shop').message;
-  expect(told('must be superuser or replication role to start walsender')).toContain('ALTER ROLE "shop" REPLICATION');
-  expect(told('logical decoding requires wal_level >= logical')).toContain('SET wal_level = logical');
-  expect(told('syntax error')).toBe('syntax error');
+  const explain = (message: string) => withRemedy(new Error(message), 'shop').message;
+  expect(explain('must be superuser or replication role to start walsender')).toContain(
+    'ALTER ROLE "shop" REPLICATION',
+  );
+  expect(explain('logical decoding requires wal_level >= logical')).toContain('SET wal_level = logical');
+  expect(explain('syntax error')).toBe('syntax error');
 });
 
 test('emits a tombstone and a new row when a primary key changes', () => {
@@ -207,8 +209,8 @@ test('emits a tombstone and a new row when a primary key changes', () => {
   const rows = new TableEvents(table, 'rows');
   const origin = originOf('0/1', 7, 5);
   const [before, after] = [rows.row(['1', null]), rows.row(['2', 'x'])];
-  const told = rows.events('u', before, after, origin).map(({ key, value }) => [key, value]);
-  expect(told).toEqual([
+  const explain = rows.events('u', before, after, origin).map(({ key, value }) => [key, value]);
+  expect(explain).toEqual([
     [{ id: 1 }, undefined],
     [{ id: 2 }, { id: 2, n: 'x' }],
   ]);
@@ -295,9 +297,11 @@ test('warns of entries in table.include.list that the source cannot capture', ()
     ...[relation('orders'), relation('orders_2024', { parent: 'orders' }), relation('sums', { kind: 'v' })],
     ...[relation('cache', { isLogged: false }), relation('users', { isFiltered: true })],
   ];
-  expect(unseen(relations, ['orders'], 'ann')).toEqual([]);
-  const told = unseen(relations, ['*', 'sums', 'orders_2024', '"Items"'], 'ann').map((text) => text.slice(0, 60));
-  expect(told).toEqual([
+  expect(uncapturedWarnings(relations, ['orders'], 'ann')).toEqual([]);
+  const explain = uncapturedWarnings(relations, ['*', 'sums', 'orders_2024', '"Items"'], 'ann').map((text) =>
+    text.slice(0, 60),
+  );
+  expect(explain).toEqual([
     'public.orders_2024 is a partition. Its rows are captured thr',
     'public.sums is not captured: it is a view, which logical rep',
     'public.cache is UNLOGGED and is not captured. To capture it,',

@@ -34,7 +34,7 @@ interface Known {
 export class Publication {
   readonly #inserts: string;
   #known = new Map<string, Known>();
-  readonly #told = new Set<string>();
+  readonly #reported = new Set<string>();
   /**
    * Tables that this task has added and whose snapshot has not started. None of their changes were published before.
    */
@@ -68,7 +68,7 @@ export class Publication {
 
   /** Creates missing publications. `hasSlot` means that the slot predates them. */
   async open(tables: readonly Table[], hasSlot: boolean): Promise<void> {
-    await this.#look();
+    await this.#refresh();
     if (!this.#known.has(this.name)) {
       await this.client
         .query(`CREATE PUBLICATION ${quoteName(this.name)} WITH (${VIA_ROOT})`)
@@ -87,10 +87,10 @@ export class Publication {
         if (!isDenied(error)) throw error;
       });
     }
-    await this.#look();
+    await this.#refresh();
   }
 
-  async #look(): Promise<void> {
+  async #refresh(): Promise<void> {
     const { rows } = await this.client.query<{ name: string; every: string; comment: string | null }>(
       "SELECT pubname AS name, puballtables::text AS every, obj_description(oid, 'pg_publication') AS comment FROM pg_publication WHERE pubname IN ($1, $2)",
       [this.name, this.#inserts],
@@ -133,7 +133,7 @@ export class Publication {
         : publication === this.name
           ? 'the application cannot update or delete its rows'
           : 'only its inserts are captured';
-    this.#tell(
+    this.#warnOnce(
       `${fullName} has no primary key and no replica identity: ${what}, because PostgreSQL rejects UPDATE and DELETE on such a table if they are published. To capture all changes, run: ALTER TABLE ${sql} REPLICA IDENTITY FULL${isPartitioned ? ', and the same for each of its partitions' : ''}`,
     );
   }
@@ -162,7 +162,7 @@ export class Publication {
       if (code === LOCK_NOT_AVAILABLE) this.log(`Postponed capturing ${table.fullName} because it is locked`);
       else {
         const hint = isDenied(error) ? `. Its owner can run: ${statements.join('; ')}` : '';
-        this.#tell(
+        this.#warnOnce(
           `Failed to ${from === undefined ? 'add' : 'update'} ${table.fullName} in the publication: ${message}${hint}`,
         );
       }
@@ -170,9 +170,9 @@ export class Publication {
     }
   }
 
-  #tell(text: string): void {
-    if (this.#told.has(text)) return;
-    this.#told.add(text);
+  #warnOnce(text: string): void {
+    if (this.#reported.has(text)) return;
+    this.#reported.add(text);
     this.log(text, 'warn');
   }
 
@@ -223,7 +223,7 @@ export class Publication {
     );
     if (rows[0]?.past !== 'true') return false;
     await this.#comment(this.#inserts, '');
-    await this.#look();
+    await this.#refresh();
     return true;
   }
 
@@ -238,7 +238,7 @@ export class Publication {
   }
 
   /** Marks these tables as needing a snapshot again. */
-  async unreadAgain(tables: readonly string[]): Promise<void> {
+  async markUnread(tables: readonly string[]): Promise<void> {
     if (tables.length === 0) return;
     const unread = new Set([...(await this.unread()), ...tables]);
     await this.#note([...unread]).catch((error: unknown) => {

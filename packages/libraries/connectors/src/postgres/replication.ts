@@ -2,7 +2,7 @@
 import type { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
 import type { ClientConfig } from 'pg';
-import { Bell } from '../shared/wait.js';
+import { Notifier } from '../shared/wait.js';
 import { connect } from './connection.js';
 import type { Connection } from './connection.js';
 import { formatLsn, parseLsn, readStreamMessage, statusUpdate } from './pgoutput.js';
@@ -18,14 +18,14 @@ interface WireConnection extends EventEmitter {
 /** The server ends a connection that is silent for `wal_sender_timeout`, a minute by default. */
 const STATUS_INTERVAL_MS = 10_000;
 /** Reading from the socket pauses while this many messages are buffered. */
-const MOST_WAITING = 10_000;
+const MAX_BUFFERED = 10_000;
 /** The server replies immediately unless it has a backlog. */
-const MOST_WAITS = 10;
+const MAX_WAITS = 10;
 
 export class Replication {
   readonly #waiting: StreamMessage[] = [];
   #failure: Error | undefined;
-  readonly #bell = new Bell();
+  readonly #notifier = new Notifier();
   #status: NodeJS.Timeout | undefined;
   #confirmed: Lsn = 0n;
   /** Everything committed before this position has been received. */
@@ -72,11 +72,11 @@ export class Replication {
   }
 
   /** Returns buffered messages, or waits for the next ones. Returns none after a timeout. */
-  async next(most: number, signal: AbortSignal): Promise<StreamMessage[]> {
-    if (this.#waiting.length === 0 && this.#failure === undefined) await this.#bell.wait(signal);
+  async next(max: number, signal: AbortSignal): Promise<StreamMessage[]> {
+    if (this.#waiting.length === 0 && this.#failure === undefined) await this.#notifier.wait(signal);
     if (this.#waiting.length === 0 && this.#failure !== undefined && !signal.aborted) throw this.#failure;
-    const messages = this.#waiting.splice(0, most);
-    if (this.#waiting.length < MOST_WAITING / 2 && this.wire.stream.isPaused()) this.wire.stream.resume();
+    const messages = this.#waiting.splice(0, max);
+    if (this.#waiting.length < MAX_BUFFERED / 2 && this.wire.stream.isPaused()) this.wire.stream.resume();
     return messages;
   }
 
@@ -88,10 +88,10 @@ export class Replication {
   /** Whether everything committed before `lsn` has been received. Waits briefly if necessary. */
   async hasReached(lsn: Lsn, signal: AbortSignal): Promise<boolean> {
     for (let tries = 0; this.#reached < lsn; tries++) {
-      if (tries === MOST_WAITS || this.#failure !== undefined || signal.aborted || this.wire.stream.isPaused())
+      if (tries === MAX_WAITS || this.#failure !== undefined || signal.aborted || this.wire.stream.isPaused())
         return false;
       this.#report(true);
-      await this.#bell.wait(signal);
+      await this.#notifier.wait(signal);
     }
     return true;
   }
@@ -124,17 +124,17 @@ export class Replication {
       if (message.wantsReply) this.#report();
     } else if (message.message.kind === 'commit') this.#reached = message.message.endLsn;
     this.#waiting.push(message);
-    if (this.#waiting.length >= MOST_WAITING) this.wire.stream.pause();
-    this.#bell.ring();
+    if (this.#waiting.length >= MAX_BUFFERED) this.wire.stream.pause();
+    this.#notifier.notify();
   }
 
-  #report(asks = false): void {
+  #report(wantsReply = false): void {
     if (!this.wire.stream.writable) return;
-    this.wire.sendCopyFromChunk(statusUpdate(this.#confirmed, Date.now(), asks));
+    this.wire.sendCopyFromChunk(statusUpdate(this.#confirmed, Date.now(), wantsReply));
   }
 
   #fail(error: Error): void {
     this.#failure ??= error;
-    this.#bell.ring();
+    this.#notifier.notify();
   }
 }

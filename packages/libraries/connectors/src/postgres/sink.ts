@@ -7,7 +7,7 @@ import { sameForAll } from '../shared/settings.js';
 import { TableSinkTask, sinkKeys } from '../tables/sink.js';
 import type { SinkDatabase } from '../tables/sink.js';
 import { columnsOf } from './catalog.js';
-import { connect, connectionConfig, connectionKeys, inTransaction, isOfData, withRemedy } from './connection.js';
+import { connect, connectionConfig, connectionKeys, inTransaction, isDataError, withRemedy } from './connection.js';
 import { postgres } from './sql.js';
 
 const keys = [...connectionKeys, ...sinkKeys];
@@ -26,9 +26,9 @@ async function open(settings: Settings): Promise<SinkDatabase> {
     change: async (text, values = []) => (await remedied(client.query(text, [...values]))).rowCount ?? 0,
     define: (text) => remedied(define(client, text)),
     transaction: (action) => inTransaction(client, action),
-    checkAtOnce: async () => void (await client.query('SET CONSTRAINTS ALL IMMEDIATE')),
+    checkConstraintsImmediately: async () => void (await client.query('SET CONSTRAINTS ALL IMMEDIATE')),
     columnsOf: (table) => columnsOf(client, table),
-    isOfData,
+    isDataError: isDataError,
     end: () => client.end(),
   };
 }

@@ -2,7 +2,7 @@
 import type { Client } from 'pg';
 import type { TableEvents } from '../tables/events.js';
 import type { Event, Origin } from '../tables/events.js';
-import { isDenied, isOfData } from './connection.js';
+import { isDenied, isDataError } from './connection.js';
 import { quoteName, quoteTable, quoteText } from './sql.js';
 
 export interface SnapshotTable {
@@ -15,15 +15,15 @@ export async function* snapshot(
   client: Client,
   tables: readonly SnapshotTable[],
   origin: Origin,
-  rowsAtOnce: number,
+  batchRows: number,
   onFailure: (table: TableEvents['table'], error: unknown) => void,
 ): AsyncGenerator<Event[]> {
   for (const table of tables) {
     await client.query('SAVEPOINT before_table');
     try {
-      yield* readTable(client, table, origin, rowsAtOnce);
+      yield* readTable(client, table, origin, batchRows);
     } catch (error) {
-      if (!isOfTable(error)) throw error;
+      if (!isTableError(error)) throw error;
       await client.query('ROLLBACK TO SAVEPOINT before_table');
       onFailure(table.events.table, error);
     }
@@ -32,21 +32,21 @@ export async function* snapshot(
 }
 
 /** Errors specific to one table: its data, its privileges, or corruption of its files. */
-const isOfTable = (error: unknown): boolean =>
-  isOfData(error) || isDenied(error) || /^XX00[12]$/.test(String((error as { readonly code?: unknown }).code));
+const isTableError = (error: unknown): boolean =>
+  isDataError(error) || isDenied(error) || /^XX00[12]$/.test(String((error as { readonly code?: unknown }).code));
 
 async function* readTable(
   client: Client,
   { events, isPartitioned }: SnapshotTable,
   origin: Origin,
-  rowsAtOnce: number,
+  batchRows: number,
 ): AsyncGenerator<Event[]> {
   const names = events.table.columns.map(({ name }) => quoteName(name)).join(', ');
   await client.query(
     `DECLARE rows NO SCROLL CURSOR FOR SELECT ${names} FROM ${isPartitioned ? '' : 'ONLY '}${quoteTable(events.table)}`,
   );
   for (;;) {
-    const { rows } = await client.query<(string | null)[]>({ text: `FETCH ${rowsAtOnce} FROM rows`, rowMode: 'array' });
+    const { rows } = await client.query<(string | null)[]>({ text: `FETCH ${batchRows} FROM rows`, rowMode: 'array' });
     if (rows.length === 0) break;
     yield rows.flatMap((row) => events.events('r', undefined, events.row(row), origin));
   }

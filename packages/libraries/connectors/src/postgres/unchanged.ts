@@ -17,7 +17,7 @@ type RowChange = Exclude<Change, { readonly kind: 'truncate' }>;
 type Update = Exclude<RowChange, { readonly kind: 'delete' }>;
 
 /** Tracks which rows the received messages change, and the last message that changes each. Pure. */
-export class RowsAhead {
+export class UpcomingRows {
   readonly #last = new Map<string, number>();
   #count = 0;
 
@@ -27,9 +27,9 @@ export class RowsAhead {
   /** `messages` may include some that were already seen. */
   see(messages: readonly StreamMessage[], from: number): void {
     for (; this.#count < from + messages.length; this.#count++) {
-      const one = messages[this.#count - from];
-      if (one?.kind !== 'data') continue;
-      const { message } = one;
+      const streamMessage = messages[this.#count - from];
+      if (streamMessage?.kind !== 'data') continue;
+      const { message } = streamMessage;
       if (message.kind !== 'insert' && message.kind !== 'update' && message.kind !== 'delete') continue;
       for (const row of this.#rowsOf(message)) this.#last.set(row, this.#count);
     }
@@ -49,8 +49,8 @@ export class RowsAhead {
   }
 }
 
-export interface Ahead {
-  readonly rows: RowsAhead;
+export interface Lookahead {
+  readonly rows: UpcomingRows;
   /** The current batch, and the update's index in it. */
   readonly batch: readonly StreamMessage[];
   readonly place: number;
@@ -63,7 +63,7 @@ export async function completed(
   table: EventTable,
   transaction: number,
   { client, replication }: { readonly client: Client; readonly replication: Replication },
-  { rows: ahead, batch, place, signal }: Ahead,
+  { rows: upcoming, batch, place, signal }: Lookahead,
 ): Promise<Tuple> {
   const old = change.kind === 'update' ? change.before : undefined;
   const filled = change.after.map((text, index) => (text === undefined ? (old?.[index] ?? undefined) : text));
@@ -81,9 +81,9 @@ export async function completed(
   // id.
   const isOwn = found.writer === String(transaction);
   if (!isOwn && !(await replication.hasReached(found.lsn, signal))) return filled;
-  ahead.see(batch, 0);
-  ahead.see(replication.waiting, batch.length);
-  if (ahead.isChangedAfter(change, place)) return filled;
+  upcoming.see(batch, 0);
+  upcoming.see(replication.waiting, batch.length);
+  if (upcoming.isChangedAfter(change, place)) return filled;
   const values = new Map(missing.map(({ name }, index) => [name, found.values[index] ?? null]));
   return filled.map((text, index) => (text === undefined ? values.get(table.columns[index]?.name ?? '') : text));
 }

@@ -23,7 +23,11 @@ const WITHOUT_LOG: Readonly<Record<string, string>> = {
 };
 
 /** Wildcard patterns may match relations unintentionally, whereas an exact name is deliberate. */
-export function unseen(relations: readonly Relation[], patterns: readonly string[], user: string): readonly string[] {
+export function uncapturedWarnings(
+  relations: readonly Relation[],
+  patterns: readonly string[],
+  user: string,
+): readonly string[] {
   const names = patterns.filter((pattern) => !/[*?]/.test(pattern));
   const texts = relations.flatMap(({ schema, name, kind, parent, isLogged, isFiltered }): string[] => {
     const fullName = `${schema}.${name}`;
@@ -58,7 +62,7 @@ export function unseen(relations: readonly Relation[], patterns: readonly string
   ];
 }
 
-export async function findUnseen(client: Client, patterns: readonly string[]): Promise<readonly string[]> {
+export async function findUncaptured(client: Client, patterns: readonly string[]): Promise<readonly string[]> {
   const { rows } = await client.query<
     Record<'schema' | 'name' | 'kind' | 'logged' | 'filtered', string> & {
       parent: string | null;
@@ -79,5 +83,5 @@ export async function findUnseen(client: Client, patterns: readonly string[]): P
     isLogged: logged === 'true',
     isFiltered: filtered === 'true',
   }));
-  return unseen(relations, patterns, client.user ?? 'USER');
+  return uncapturedWarnings(relations, patterns, client.user ?? 'USER');
 }

@@ -59,7 +59,7 @@ export function commandsOf(record: SinkRecord, settings: Settings): Command[] {
   const keyspace = fill(settings.text('redis.keyspace'), (name) => ({ topic: record.topic })[name]);
   const { value } = record;
   const isDeleted = value === undefined || value === null;
-  if (type === 'STREAM') return isDeleted ? [] : lasting(keyspace, [entry(keyspace, value, settings)], settings);
+  if (type === 'STREAM') return isDeleted ? [] : withExpiry(keyspace, [entry(keyspace, value, settings)], settings);
   const key = keyOf(record, keyspace, settings);
   if (isDeleted) return [['DEL', key]];
   switch (type) {
@@ -69,7 +69,7 @@ export function commandsOf(record: SinkRecord, settings: Settings): Command[] {
       // Delete the key first. Otherwise fields removed from the value would remain.
       return fields.length === 0
         ? [['DEL', key]]
-        : lasting(
+        : withExpiry(
             key,
             [
               ['DEL', key],
@@ -79,22 +79,22 @@ export function commandsOf(record: SinkRecord, settings: Settings): Command[] {
           );
     }
     case 'JSON':
-      return lasting(key, [['JSON.SET', key, '$', jsonOf(value)]], settings);
+      return withExpiry(key, [['JSON.SET', key, '$', jsonOf(value)]], settings);
     default:
-      return lasting(key, [['SET', key, writePayload(value)]], settings);
+      return withExpiry(key, [['SET', key, writePayload(value)]], settings);
   }
 }
 
-function lasting(key: Argument, commands: readonly Command[], settings: Settings): Command[] {
+function withExpiry(key: Argument, commands: readonly Command[], settings: Settings): Command[] {
   const seconds = settings.number('redis.key.ttl');
   return seconds < 0 ? [...commands] : [...commands, ['EXPIRE', key, String(seconds)]];
 }
 
 function entry(stream: string, value: unknown, settings: Settings): Command {
-  const most = settings.number('redis.stream.max.length');
+  const maxLength = settings.number('redis.stream.max.length');
   const fields = fieldsOf(value) ?? ['value', writePayload(value)];
   if (fields.length === 0) throw new Error('The record value has no fields, but a stream entry requires at least one');
-  return ['XADD', stream, ...(most < 0 ? [] : ['MAXLEN', '~', String(most)]), '*', ...fields];
+  return ['XADD', stream, ...(maxLength < 0 ? [] : ['MAXLEN', '~', String(maxLength)]), '*', ...fields];
 }
 
 function keyOf({ key }: SinkRecord, keyspace: string, settings: Settings): Buffer {

@@ -42,9 +42,9 @@ export const connectionKeys: readonly ConfigKey[] = [
 ];
 
 /** A server that is silent for this long is considered dead. Blocking commands use a shorter timeout. */
-const MOST_SILENCE_MS = 30_000;
+const MAX_SILENCE_MS = 30_000;
 /** The handshake timeout. A server responds sooner unless only one side uses TLS. */
-const MOST_GREETING_MS = 10_000;
+const MAX_GREETING_MS = 10_000;
 
 interface Waiting {
   readonly left: number;
@@ -60,7 +60,7 @@ export class RedisConnection {
 
   private constructor(private readonly socket: net.Socket) {
     socket.setNoDelay(true);
-    socket.setTimeout(MOST_GREETING_MS);
+    socket.setTimeout(MAX_GREETING_MS);
     socket.on('data', (chunk: Buffer) => this.#receive(chunk));
     socket.on('error', (error) => this.#fail(error));
     socket.on('close', () => this.#fail(new Error('The Redis server closed the connection')));
@@ -90,7 +90,7 @@ export class RedisConnection {
     if (database !== '') greeting.push(['SELECT', database]);
     try {
       await connection.all([...greeting, ['PING']]);
-      connection.socket.setTimeout(MOST_SILENCE_MS);
+      connection.socket.setTimeout(MAX_SILENCE_MS);
       return connection;
     } catch (error) {
       connection.close();

@@ -58,11 +58,11 @@ type Content = Pick<SourceRecord, 'key' | 'keySchema' | 'value' | 'valueSchema'>
 export function recordOf(stream: string, { id, fields = [] }: Entry): Content {
   const isText = fields.every((field) => isUtf8(field));
   const body: Record<string, string | Buffer> = {};
-  for (let at = 0; at < fields.length; at += 2) {
+  for (let index = 0; index < fields.length; index += 2) {
     // A field may be called __proto__.
-    const bytes = fields[at + 1] ?? Buffer.alloc(0);
+    const bytes = fields[index + 1] ?? Buffer.alloc(0);
     const value = isText ? bytes.toString() : bytes;
-    Object.defineProperty(body, fields[at]?.toString() ?? '', { value, enumerable: true, writable: true });
+    Object.defineProperty(body, fields[index]?.toString() ?? '', { value, enumerable: true, writable: true });
   }
   const valueSchema = isText ? ENTRY : BYTES_ENTRY;
   return { key: id, keySchema: TEXT, value: { id, stream, body }, valueSchema };

@@ -56,8 +56,8 @@ export class GroupReader {
   async join(stream: string, first: string, stored: SourcePosition | undefined): Promise<void> {
     // A deleted group is recreated at the stored offset, so that nothing is written twice.
     const start = stored === undefined ? first : String(stored.offset);
-    const [made] = await this.connection.send([['XGROUP', 'CREATE', stream, this.#group, start, 'MKSTREAM']]);
-    if (made instanceof RedisError && !made.message.startsWith('BUSYGROUP')) throw made;
+    const [created] = await this.connection.send([['XGROUP', 'CREATE', stream, this.#group, start, 'MKSTREAM']]);
+    if (created instanceof RedisError && !created.message.startsWith('BUSYGROUP')) throw created;
     const consumers = consumersOf(await this.connection.one('XINFO', 'CONSUMERS', stream, this.#group));
     for (const { name, pending, idle } of consumers) {
       if (!name.startsWith(this.#prefix) || name === this.consumer) continue;
@@ -80,8 +80,10 @@ export class GroupReader {
         return found;
       }
     }
-    const news = streams.map(() => '>');
-    return entriesOf(await this.connection.one(...group, 'BLOCK', String(blockMs), 'STREAMS', ...streams, ...news));
+    const newEntries = streams.map(() => '>');
+    return entriesOf(
+      await this.connection.one(...group, 'BLOCK', String(blockMs), 'STREAMS', ...streams, ...newEntries),
+    );
   }
 
   done(stream: string, id: string): void {
@@ -115,7 +117,7 @@ export class GroupReader {
 /** Each consumer is a flat list of alternating names and values. */
 function consumersOf(reply: Reply): Consumer[] {
   return (reply as readonly (readonly Reply[])[]).map((fields) => {
-    const value = (name: string): Reply => fields[fields.findIndex((one) => String(one) === name) + 1] ?? null;
+    const value = (name: string): Reply => fields[fields.findIndex((field) => String(field) === name) + 1] ?? null;
     return { name: String(value('name')), pending: Number(value('pending')), idle: Number(value('idle')) };
   });
 }

@@ -21,14 +21,14 @@ interface Stream {
   readonly entries: [string, string[]][];
   readonly groups: Map<string, Group>;
 }
-type Answer = string | number | null | Error | readonly Answer[];
+type FakeReply = string | number | null | Error | readonly FakeReply[];
 
-const encodeAnswer = (answer: Answer): string => {
-  if (answer === null) return '*-1\r\n';
-  if (answer instanceof Error) return `-${answer.message}\r\n`;
-  if (typeof answer === 'number') return `:${answer}\r\n`;
-  if (typeof answer === 'string') return `$${Buffer.byteLength(answer)}\r\n${answer}\r\n`;
-  return `*${answer.length}\r\n${answer.map(encodeAnswer).join('')}`;
+const encodeReply = (reply: FakeReply): string => {
+  if (reply === null) return '*-1\r\n';
+  if (reply instanceof Error) return `-${reply.message}\r\n`;
+  if (typeof reply === 'number') return `:${reply}\r\n`;
+  if (typeof reply === 'string') return `$${Buffer.byteLength(reply)}\r\n${reply}\r\n`;
+  return `*${reply.length}\r\n${reply.map(encodeReply).join('')}`;
 };
 
 class RedisServer {
@@ -37,7 +37,7 @@ class RedisServer {
   /** Runs once, between the commands of a transaction and its EXEC. */
   beforeExec: (() => void) | undefined;
   /** The server rejects the command when it is queued, so the transaction is not executed. */
-  refuse: (command: string) => string | undefined = () => undefined;
+  reject: (command: string) => string | undefined = () => undefined;
   readonly #sockets = new Set<net.Socket>();
   readonly #server = net.createServer((socket) => this.#serve(socket));
   #time = 0;
@@ -72,15 +72,15 @@ class RedisServer {
     let queued: string[][] | undefined;
     let isKnown = false;
     let isAborted = false;
-    const answer = (command: string[]): Answer => {
+    const execute = (command: string[]): FakeReply => {
       const [name, ...rest] = command;
       if (name === 'AUTH') isKnown = rest.at(-1) === 'secret';
       if (!isKnown) return new Error('NOAUTH Authentication required.');
-      const refusal = this.refuse(command.join(' '));
-      if (refusal !== undefined) {
+      const rejection = this.reject(command.join(' '));
+      if (rejection !== undefined) {
         isAborted = queued !== undefined;
-        if (refusal.startsWith('ERR Protocol')) setImmediate(() => socket.end());
-        return new Error(refusal);
+        if (rejection.startsWith('ERR Protocol')) setImmediate(() => socket.end());
+        return new Error(rejection);
       }
       if (name === 'WATCH') watched = new Map(rest.map((key) => [key, this.strings.get(key)]));
       else if (name === 'MULTI') queued = [];
@@ -94,7 +94,7 @@ class RedisServer {
         this.beforeExec?.();
         this.beforeExec = undefined;
         const isChanged = [...watched].some(([key, value]) => this.strings.get(key) !== value);
-        return isChanged ? null : commands.map((one) => this.#run(one));
+        return isChanged ? null : commands.map((command) => this.#run(command));
       } else if (queued !== undefined) queued.push(command);
       else return this.#run(command);
       return 'OK';
@@ -102,15 +102,15 @@ class RedisServer {
     socket.on('data', (chunk: Buffer) => {
       // Commands are arrays of strings, like some replies.
       for (const reply of reader.push(chunk)) {
-        socket.write(encodeAnswer(answer((reply as readonly Reply[]).map(String))));
+        socket.write(encodeReply(execute((reply as readonly Reply[]).map(String))));
       }
     });
   }
 
-  #run([name = '', key = '', ...rest]: string[]): Answer {
+  #run([name = '', key = '', ...rest]: string[]): FakeReply {
     switch (name) {
       case 'MGET':
-        return [key, ...rest].map((one) => this.strings.get(one) ?? null);
+        return [key, ...rest].map((item) => this.strings.get(item) ?? null);
       case 'SET':
         this.strings.set(key, rest[0] ?? '');
         return 'OK';
@@ -141,13 +141,13 @@ class RedisServer {
     }
   }
 
-  #runInGroup(name: string, stream: Stream, rest: string[]): Answer {
+  #runInGroup(name: string, stream: Stream, rest: string[]): FakeReply {
     const group = stream.groups.get(rest[name === 'XINFO' ? 1 : 0] ?? '');
     if (group === undefined) return 'OK';
     const of = (consumer: string) => [...group.pending].filter(([, owner]) => owner === consumer).map(([id]) => [id]);
     switch (name) {
       case 'XINFO':
-        return [...group.consumers].map((one) => ['name', one, 'pending', of(one).length, 'idle', 0]);
+        return [...group.consumers].map((item) => ['name', item, 'pending', of(item).length, 'idle', 0]);
       case 'XPENDING':
         return of(rest[4] ?? '');
       case 'XACK':
@@ -160,13 +160,13 @@ class RedisServer {
     }
   }
 
-  #read(words: string[], find: (stream: Stream, last: string) => [string, string[]][]): Answer {
+  #read(words: string[], find: (stream: Stream, last: string) => [string, string[]][]): FakeReply {
     const count = Number(words[words.indexOf('COUNT') + 1]);
     const places = words.slice(words.indexOf('STREAMS') + 1);
     const names = places.slice(0, places.length / 2);
-    const found = names.map((one, index): [string, [string, string[]][]] => [
-      one,
-      find(this.stream(one), places[names.length + index] ?? '').slice(0, count),
+    const found = names.map((name, index): [string, [string, string[]][]] => [
+      name,
+      find(this.stream(name), places[names.length + index] ?? '').slice(0, count),
     ]);
     const some = found.filter(([, entries]) => entries.length > 0);
     return some.length === 0 ? null : some;
@@ -177,10 +177,10 @@ function deliver(group: Group | undefined, consumer: string, { entries }: Stream
   if (group === undefined) throw new Error('there is no group');
   group.consumers.add(consumer);
   if (last !== '>') return entries.filter(([id]) => group.pending.get(id) === consumer && isAfter(id, last));
-  const news = entries.filter(([id]) => isAfter(id, group.last));
-  for (const [id] of news) group.pending.set(id, consumer);
-  group.last = news.at(-1)?.[0] ?? group.last;
-  return news;
+  const newEntries = entries.filter(([id]) => isAfter(id, group.last));
+  for (const [id] of newEntries) group.pending.set(id, consumer);
+  group.last = newEntries.at(-1)?.[0] ?? group.last;
+  return newEntries;
 }
 
 const cleanups: (() => Promise<void>)[] = [];
@@ -217,8 +217,8 @@ async function startSink(config: ConnectorConfig, isTolerant = true, topicId?: s
       signal: new AbortController().signal,
       log: () => undefined,
       seek: (to) => sought.push(...to.map(({ offset }) => offset)),
-      report: (one, error) => {
-        reported.push(`${one.offset} ${error.message}`);
+      report: (record, error) => {
+        reported.push(`${record.offset} ${error.message}`);
         return isTolerant ? Promise.resolve() : Promise.reject(error);
       },
     },
@@ -284,12 +284,12 @@ test('reports a record that Redis rejects, or starts the next run at that record
 
 test.each(['NOPERM No permissions to access a key', 'ERR Protocol error: invalid bulk length'])(
   'reports a record that aborts the Redis transaction, and writes the others: %s',
-  async (refusal) => {
+  async (rejection) => {
     const { server, uri } = await serve();
     const { task, reported } = await startSink({ 'redis.uri': uri, 'redis.type': 'STRING' });
-    server.refuse = (command) => (command.startsWith('SET jobs:bad') ? refusal : undefined);
+    server.reject = (command) => (command.startsWith('SET jobs:bad') ? rejection : undefined);
     await task.put(['a', 'bad', 'b', 'c'].map((key, offset) => record(offset, key, key)));
-    expect(reported).toEqual([`1 ${refusal}`]);
+    expect(reported).toEqual([`1 ${rejection}`]);
     expect(Object.fromEntries(server.strings)).toEqual({ 'jobs:a': 'a', 'jobs:b': 'b', 'jobs:c': 'c', [OFFSET]: '4' });
   },
 );
@@ -300,9 +300,9 @@ test('retries without duplicates or record errors while Redis is out of memory',
   const records = Array.from({ length: 1_500 }, (_, offset) => record(offset, 'a', { n: offset }));
   let added = 0;
   const full = "OOM command not allowed when used memory > 'maxmemory'.";
-  server.refuse = (command) => (command.startsWith('XADD') && ++added > 1_200 ? full : undefined);
+  server.reject = (command) => (command.startsWith('XADD') && ++added > 1_200 ? full : undefined);
   await expect(task.put(records)).rejects.toMatchObject({ retriable: true, message: full });
-  server.refuse = () => undefined;
+  server.reject = () => undefined;
   await task.put(records);
   expect(reported).toEqual([]);
   expect(server.stream('jobs').entries.map(([, [, n]]) => Number(n))).toEqual(records.map((_, offset) => offset));
@@ -344,17 +344,17 @@ class Topic {
     if (!('poll' in task)) throw new Error('a source is expected');
     cleanups.push(() => task.stop());
     const offsets = (partitions: readonly SourcePosition[]) =>
-      Promise.resolve(partitions.map((one) => this.offsets.get(JSON.stringify(one))));
+      Promise.resolve(partitions.map((partition) => this.offsets.get(JSON.stringify(partition))));
     await task.start({ name: 'c', ...config }, { signal: new AbortController().signal, log: () => undefined, offsets });
     return task;
   }
 
   /** Stores the records of one poll. A worker that crashes at this point has not notified the task. */
   async take(task: SourceTask, { tells = true } = {}): Promise<void> {
-    for (const one of await task.poll()) {
-      this.offsets.set(JSON.stringify(one.sourcePartition), one.sourceOffset);
-      if (one.isOffsetOnly !== true) this.keys.push(one.key);
-      if (tells) await task.commit?.(one);
+    for (const record of await task.poll()) {
+      this.offsets.set(JSON.stringify(record.sourcePartition), record.sourceOffset);
+      if (record.isOffsetOnly !== true) this.keys.push(record.key);
+      if (tells) await task.commit?.(record);
     }
   }
 }
@@ -421,7 +421,8 @@ test('parses Redis replies that arrive in arbitrary chunks', () => {
   for (let size = 1; size < 9; size++) {
     const reader = new ReplyReader();
     const replies: Reply[] = [];
-    for (let at = 0; at < bytes.length; at += size) replies.push(...reader.push(bytes.subarray(at, at + size)));
+    for (let index = 0; index < bytes.length; index += size)
+      replies.push(...reader.push(bytes.subarray(index, index + size)));
     expect(replies).toEqual(whole);
   }
   expect(encode([['SET', 'é', Buffer.from([0])]]).toString()).toBe('*3\r\n$3\r\nSET\r\n$2\r\né\r\n$1\r\n\0\r\n');

@@ -17,13 +17,14 @@ export class RedisError extends Error {
 export class ProtocolError extends RedisError {}
 
 /** Transient error types: the server is starting, is out of memory or disk space, or has become a replica. */
-const PASSING = 'LOADING|BUSY|READONLY|MASTERDOWN|NOREPLICAS|MISCONF|OOM|TRYAGAIN|CLUSTERDOWN';
-const IS_PASSING = new RegExp(`^(?:EXECABORT .*: )?(?:${PASSING})\\b`);
+const RETRIABLE_PREFIXES = 'LOADING|BUSY|READONLY|MASTERDOWN|NOREPLICAS|MISCONF|OOM|TRYAGAIN|CLUSTERDOWN';
+const RETRIABLE_PATTERN = new RegExp(`^(?:EXECABORT .*: )?(?:${RETRIABLE_PREFIXES})\\b`);
 
-export const mayPass = (error: unknown): boolean => error instanceof RedisError && IS_PASSING.test(error.message);
+export const isRetriable = (error: unknown): boolean =>
+  error instanceof RedisError && RETRIABLE_PATTERN.test(error.message);
 
 /** Errors that would affect every record: an unknown command, a missing permission, or a server in cluster mode. */
-export const isOfAll = ({ message }: RedisError): boolean =>
+export const affectsAllRecords = ({ message }: RedisError): boolean =>
   /^(?:ERR unknown command|NOPERM .*\bcommand\b|NOAUTH|MOVED|ASK|CROSSSLOT|EXECABORT)/.test(message);
 
 export function encode(commands: readonly Command[]): Buffer {

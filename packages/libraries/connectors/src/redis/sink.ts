@@ -18,24 +18,24 @@ import type {
   SinkTaskContext,
   TopicPartition,
 } from '@barnabas/connect';
-import { portions } from '../shared/portions.js';
+import { splitIntoChunks } from '../shared/portions.js';
 import { Settings, sameForAll } from '../shared/settings.js';
 import { commandsOf, dataKeys } from './commands.js';
 import { RedisConnection, connectionKeys } from './connection.js';
-import { ProtocolError, RedisError, isOfAll, mayPass } from './resp.js';
+import { ProtocolError, RedisError, affectsAllRecords, isRetriable } from './resp.js';
 import type { Command, Reply } from './resp.js';
 
 const keys = [...connectionKeys, ...dataKeys];
 
 /** Limits per transaction. The server buffers a transaction in memory and blocks while running it. */
-const MOST_AT_ONCE = 1_000;
-const MOST_BYTES = 16 * 1024 * 1024;
+const MAX_IN_FLIGHT = 1_000;
+const MAX_BYTES = 16 * 1024 * 1024;
 
 interface Write {
   readonly record: SinkRecord;
   readonly commands: readonly Command[];
   /** Set if the server rejected one of the commands. */
-  readonly refusal?: RedisError;
+  readonly rejection?: RedisError;
 }
 
 /** The server is temporarily not accepting writes. */
@@ -61,18 +61,18 @@ class RedisSinkTask implements SinkTask {
   async open(partitions: readonly GivenPartition[]): Promise<void> {
     if (partitions.length === 0) return;
     await this.#identify(partitions);
-    const offsets = await this.#offsets(partitions.map((one) => this.#offsetKey(one)));
-    const known = partitions.flatMap((one) => {
-      const offset = offsets.get(this.#offsetKey(one));
+    const offsets = await this.#offsets(partitions.map((partition) => this.#offsetKey(partition)));
+    const known = partitions.flatMap((partition) => {
+      const offset = offsets.get(this.#offsetKey(partition));
       if (offset === undefined) return [];
-      this.#next.set(this.#offsetKey(one), offset);
-      return [{ topic: one.topic, partition: one.partition, offset }];
+      this.#next.set(this.#offsetKey(partition), offset);
+      return [{ topic: partition.topic, partition: partition.partition, offset }];
     });
     if (known.length > 0) this.#running.context.seek(known);
   }
 
   close(partitions: readonly TopicPartition[]): Promise<void> {
-    for (const one of partitions) this.#next.delete(this.#offsetKey(one));
+    for (const partition of partitions) this.#next.delete(this.#offsetKey(partition));
     return Promise.resolve();
   }
 
@@ -82,7 +82,7 @@ class RedisSinkTask implements SinkTask {
       for (const some of transactionsOf(this.#prepared(records.filter((record) => !this.#done.has(record)))))
         await this.#write(some);
     } catch (error) {
-      if (!mayPass(error)) throw error;
+      if (!isRetriable(error)) throw error;
       // Reconnect, because another server may have replaced one that is starting or has become a replica.
       this.#running.connection.close();
       throw new NotNow((error as Error).message, { cause: error });
@@ -106,13 +106,13 @@ class RedisSinkTask implements SinkTask {
    */
   async #identify(partitions: readonly GivenPartition[]): Promise<void> {
     const { connection } = this.#running;
-    const keyOf = (one: TopicPartition): string => `${this.#offsetKey(one)}:topic`;
+    const keyOf = (partition: TopicPartition): string => `${this.#offsetKey(partition)}:topic`;
     const noted = (await connection.one('MGET', ...partitions.map(keyOf))) as readonly (Buffer | null)[];
-    for (const [index, one] of partitions.entries()) {
-      const [before, { topicId }] = [noted[index]?.toString(), one];
+    for (const [index, partition] of partitions.entries()) {
+      const [before, { topicId }] = [noted[index]?.toString(), partition];
       if (topicId === undefined || topicId === before) continue;
-      if (before !== undefined) await connection.one('SET', this.#offsetKey(one), '0');
-      await connection.one('SET', keyOf(one), topicId);
+      if (before !== undefined) await connection.one('SET', this.#offsetKey(partition), '0');
+      await connection.one('SET', keyOf(partition), topicId);
     }
   }
 
@@ -130,7 +130,7 @@ class RedisSinkTask implements SinkTask {
       try {
         return { record, commands: commandsOf(record, this.#settings) };
       } catch (error) {
-        return { record, commands: [], refusal: new RedisError((error as Error).message) };
+        return { record, commands: [], rejection: new RedisError((error as Error).message) };
       }
     });
   }
@@ -142,8 +142,8 @@ class RedisSinkTask implements SinkTask {
     let writes = given;
     for (;;) {
       // Report before advancing the offset, so that each failure is reported at least once.
-      for (const { record, refusal } of writes) if (refusal !== undefined) await context.report(record, refusal);
-      writes = writes.filter(({ refusal }) => refusal === undefined);
+      for (const { record, rejection } of writes) if (rejection !== undefined) await context.report(record, rejection);
+      writes = writes.filter(({ rejection }) => rejection === undefined);
       const replies = await this.#transact(writes, ends).catch((error: unknown) => {
         if (!(error instanceof ProtocolError)) throw error;
         return error;
@@ -151,7 +151,7 @@ class RedisSinkTask implements SinkTask {
       if (replies instanceof ProtocolError) {
         // The server ran nothing, and does not identify the oversized argument.
         this.#connection = await RedisConnection.open(this.#settings);
-        if (writes.length <= 1) writes = writes.map((write) => ({ ...write, refusal: replies }));
+        if (writes.length <= 1) writes = writes.map((write) => ({ ...write, rejection: replies }));
         else {
           const middle = Math.ceil(writes.length / 2);
           for (const half of [writes.slice(0, middle), writes.slice(middle)]) await this.#write(half);
@@ -165,7 +165,7 @@ class RedisSinkTask implements SinkTask {
         for (const { record } of given) this.#done.add(record);
         return this.#reportErrors(writes, results as readonly Reply[]);
       }
-      writes = refusedOf(writes, replies);
+      writes = rejectedWrites(writes, replies);
     }
   }
 
@@ -204,26 +204,26 @@ class RedisSinkTask implements SinkTask {
 }
 
 /** Marks the records that caused a transaction to be discarded. Throws if no record is the cause. */
-function refusedOf(writes: readonly Write[], replies: readonly Reply[]): Write[] {
+function rejectedWrites(writes: readonly Write[], replies: readonly Reply[]): Write[] {
   // The cause is in the reply to the failed command. The reply to EXEC says only that there was an error.
   const first = replies.find((reply) => reply instanceof RedisError);
   if (first === undefined) throw new Error('Another task has written the same partition, so this task must restart');
-  if (mayPass(first) || isOfAll(first)) throw first;
+  if (isRetriable(first) || affectsAllRecords(first)) throw first;
   let at = 1;
   const marked = writes.map((write) => {
     const own = replies.slice(at, at + write.commands.length);
     at += write.commands.length;
-    const refusal = own.find((reply) => reply instanceof RedisError);
-    return refusal === undefined ? write : { ...write, refusal };
+    const rejection = own.find((reply) => reply instanceof RedisError);
+    return rejection === undefined ? write : { ...write, rejection };
   });
-  if (marked.every(({ refusal }) => refusal === undefined)) throw first;
+  if (marked.every(({ rejection }) => rejection === undefined)) throw first;
   return marked;
 }
 
 /** Splits writes into transactions within the limits. An oversized record is written alone. */
 function transactionsOf(writes: readonly Write[]): Write[][] {
   const bytesOf = ({ commands }: Write) => commands.flat().reduce((sum, argument) => sum + argument.length, 0);
-  return portions(writes, bytesOf, MOST_AT_ONCE, MOST_BYTES);
+  return splitIntoChunks(writes, bytesOf, MAX_IN_FLIGHT, MAX_BYTES);
 }
 
 export const redisSink: Connector = {

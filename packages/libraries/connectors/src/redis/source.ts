@@ -15,7 +15,7 @@ import type {
 } from '@barnabas/connect';
 import { fill, topicName } from '../shared/messages.js';
 import { Settings, TASK_KEYS, atLeast, notEmpty, shares, splitList } from '../shared/settings.js';
-import { MOST_POLL_MS } from '../shared/wait.js';
+import { MAX_POLL_MS } from '../shared/wait.js';
 import { RedisConnection, connectionKeys } from './connection.js';
 import { entriesOf, isAfter, recordOf } from './entries.js';
 import type { Entry } from './entries.js';
@@ -80,7 +80,7 @@ class RedisStreamSourceTask implements SourceTask {
   #streams: readonly Stream[] = [];
   #group: GroupReader | undefined;
   /** Initial offsets of streams that are read from their end, stored before any record arrives. */
-  #beginnings: SourceRecord[] = [];
+  #startOffsets: SourceRecord[] = [];
 
   async start(config: ConnectorConfig, context: SourceTaskContext): Promise<void> {
     const settings = new Settings(keys, config);
@@ -111,13 +111,13 @@ class RedisStreamSourceTask implements SourceTask {
         await this.#warnOfTrimming(connection, stream);
       } else if (stream.last === '$') {
         stream.last = await newestOf(connection, stream.name);
-        this.#beginnings.push(beginningOf(stream));
+        this.#startOffsets.push(startOffsetRecord(stream));
       }
     }
   }
 
   async poll(): Promise<readonly SourceRecord[]> {
-    if (this.#beginnings.length > 0) return this.#beginnings.splice(0);
+    if (this.#startOffsets.length > 0) return this.#startOffsets.splice(0);
     try {
       return await this.#read();
     } catch (error) {
@@ -145,11 +145,11 @@ class RedisStreamSourceTask implements SourceTask {
     const names = streams.map(({ name }) => name);
     if (group !== undefined) {
       await group.acknowledge();
-      const found = await group.read(names, count, MOST_POLL_MS);
+      const found = await group.read(names, count, MAX_POLL_MS);
       return streams.flatMap((stream) => this.#recordsOf(stream, found.get(stream.name) ?? []));
     }
     const places = [...names, ...streams.map(({ last }) => last)];
-    const reply = await connection.one('XREAD', 'COUNT', count, 'BLOCK', String(MOST_POLL_MS), 'STREAMS', ...places);
+    const reply = await connection.one('XREAD', 'COUNT', count, 'BLOCK', String(MAX_POLL_MS), 'STREAMS', ...places);
     const found = entriesOf(reply);
     // While the task lags, the stream may be trimmed before it is read.
     for (const stream of streams) {
@@ -194,7 +194,7 @@ async function newestOf(connection: RedisConnection, stream: string): Promise<st
   return newest?.[0].toString() ?? '0-0';
 }
 
-const beginningOf = ({ partition, topic, last }: Stream): SourceRecord => ({
+const startOffsetRecord = ({ partition, topic, last }: Stream): SourceRecord => ({
   sourcePartition: partition,
   sourceOffset: { offset: last },
   topic,

@@ -51,7 +51,7 @@ export function fill(pattern: string, part: (name: string) => string | undefined
   });
 }
 
-const MOST_TOPIC = 249;
+const MAX_TOPIC_LENGTH = 249;
 
 /** Topic names allow only letters, digits, dots, underscores and hyphens. Slashes become dots. */
 export function topicName(text: string): string {
@@ -59,5 +59,5 @@ export function topicName(text: string): string {
     .replace(/^\/+|\/+$/g, '')
     .replaceAll('/', '.')
     .replace(/[^a-zA-Z0-9._-]/g, '_');
-  return /^\.{0,2}$/.test(name) ? '_' : name.slice(0, MOST_TOPIC);
+  return /^\.{0,2}$/.test(name) ? '_' : name.slice(0, MAX_TOPIC_LENGTH);
 }

@@ -8,7 +8,7 @@ export interface RetryOptions {
   readonly backoffMs: number;
   readonly signal: AbortSignal;
   /** Whether to give up after this failure, even if retries remain. */
-  readonly isEnough?: ((error: unknown) => boolean) | undefined;
+  readonly shouldStop?: ((error: unknown) => boolean) | undefined;
   /** Called with the reason for each retry, and without one once there is a response. See a task's `retrying`. */
   readonly onRetry?: ((message?: string) => void) | undefined;
 }
@@ -35,7 +35,7 @@ export class LaterError extends Error {
 }
 
 export async function retried<T>(action: () => Promise<T>, options: RetryOptions): Promise<T> {
-  const { retries, backoffMs, signal, isEnough, onRetry } = options;
+  const { retries, backoffMs, signal, shouldStop, onRetry } = options;
   const backoff = newBackoff(backoffMs);
   for (let attempt = 1; ; attempt++) {
     try {
@@ -43,7 +43,8 @@ export async function retried<T>(action: () => Promise<T>, options: RetryOptions
       if (attempt > 1) onRetry?.();
       return result;
     } catch (error) {
-      if (error instanceof FinalError || attempt > retries || signal.aborted || isEnough?.(error) === true) throw error;
+      if (error instanceof FinalError || attempt > retries || signal.aborted || shouldStop?.(error) === true)
+        throw error;
       onRetry?.((error as Error).message);
       await wait(Math.max(backoff.next(), error instanceof LaterError ? error.delayMs : 0), signal);
     }

@@ -1,5 +1,5 @@
 import type { SinkRecord, SinkTaskContext } from '@barnabas/connect';
-import { BrokenOff, RecordSender, RefusedMessage } from './sender';
+import { ConnectionLost, RecordSender, RejectedMessage } from './sender';
 
 const records = Array.from({ length: 5 }, (_, offset): SinkRecord => {
   const place = { topic: 't', partition: 0 };
@@ -15,9 +15,9 @@ function start(publish: (value: number) => Promise<void>) {
     report: (record, error) => Promise.resolve(void reported.push([record.value, error.message])),
   };
   const sender = new RecordSender(context);
-  const put = (mostAtOnce = 3): Promise<string> => {
+  const put = (maxInFlight = 3): Promise<string> => {
     const sending = {
-      mostAtOnce,
+      maxInFlight: maxInFlight,
       prepare: ({ value }: SinkRecord) => Number(value),
       publish: (value: number) => {
         sent.push(value);
@@ -33,32 +33,35 @@ function start(publish: (value: number) => Promise<void>) {
 }
 
 test('a retried call sends only the messages that the broker has not accepted', async () => {
-  let room = 2;
+  let capacity = 2;
   const full = Object.assign(new Error('full'), { retriable: true });
   const { put, reported, sent } = start((value) => {
-    if (value === 1) return Promise.reject(new RefusedMessage('too large'));
-    return room-- > 0 ? Promise.resolve() : Promise.reject(full);
+    if (value === 1) return Promise.reject(new RejectedMessage('too large'));
+    return capacity-- > 0 ? Promise.resolve() : Promise.reject(full);
   });
-  expect([await put(), (room = 5) && (await put())]).toEqual(['full', 'done']);
+  expect([await put(), (capacity = 5) && (await put())]).toEqual(['full', 'done']);
   expect(reported).toEqual([[1, 'too large']]);
   // The broker had capacity for two messages. The others were in flight.
   expect([...sent].sort()).toEqual([0, 1, 2, 3, 3, 4, 4]);
 });
 
-test.each([true, false])('isolates the message that makes the broker disconnect (reason given: %s)', async (isTold) => {
-  let isBroken = false;
-  const { put, reported } = start(async (value) => {
-    if (value === 2) isBroken = true;
-    await new Promise(setImmediate);
-    if (isBroken) throw new BrokenOff('the connection has ended', isTold);
-  });
-  const ends: string[] = [];
-  while (ends.at(-1) !== 'done' && ends.length < 9) {
-    isBroken = false;
-    ends.push(await put());
-  }
-  expect(ends).toHaveLength(isTold ? 3 : 5);
-  expect(reported).toEqual([
-    [2, 'The broker closes the connection whenever it receives this record: the connection has ended'],
-  ]);
-});
+test.each([true, false])(
+  'isolates the message that makes the broker disconnect (reason given: %s)',
+  async (hasReason) => {
+    let isBroken = false;
+    const { put, reported } = start(async (value) => {
+      if (value === 2) isBroken = true;
+      await new Promise(setImmediate);
+      if (isBroken) throw new ConnectionLost('the connection has ended', hasReason);
+    });
+    const ends: string[] = [];
+    while (ends.at(-1) !== 'done' && ends.length < 9) {
+      isBroken = false;
+      ends.push(await put());
+    }
+    expect(ends).toHaveLength(hasReason ? 3 : 5);
+    expect(reported).toEqual([
+      [2, 'The broker closes the connection whenever it receives this record: the connection has ended'],
+    ]);
+  },
+);

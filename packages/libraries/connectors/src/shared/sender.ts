@@ -5,16 +5,16 @@
  * closing the connection, which also fails every other unacknowledged message. In that case:
  *   1. The unacknowledged records are resent one at a time.
  *   2. If the connection closes with a single record in flight, that record is at fault: immediately if the broker
- *      says so, otherwise after MOST_BREAKS disconnects. A broker that is down accepts no connections, so its restart
+ *      says so, otherwise after MAX_DISCONNECTS disconnects. A broker that is down accepts no connections, so its restart
  *      is not counted.
  */
 import type { SinkRecord, SinkTaskContext } from '@barnabas/connect';
 
 /** The broker rejected this message permanently. */
-export class RefusedMessage extends Error {}
+export class RejectedMessage extends Error {}
 
 /** The connection closed before the broker responded. */
-export class BrokenOff extends Error {
+export class ConnectionLost extends Error {
   readonly retriable = true;
   constructor(
     message: string,
@@ -25,14 +25,14 @@ export class BrokenOff extends Error {
   }
 }
 
-const MOST_BREAKS = 3;
+const MAX_DISCONNECTS = 3;
 
 export interface Sending<Message> {
   /** Throws if the record is invalid. */
   readonly prepare: (record: SinkRecord) => Message;
   /** Resolves when the broker has the message. */
   readonly publish: (message: Message) => Promise<void>;
-  readonly mostAtOnce: number;
+  readonly maxInFlight: number;
 }
 
 export class RecordSender {
@@ -47,9 +47,9 @@ export class RecordSender {
     const failures = new Map<SinkRecord, unknown>();
     for (const record of records) {
       if (this.#done.has(record)) continue;
-      const most = this.#suspects.size > 0 ? 1 : sending.mostAtOnce;
+      const max = this.#suspects.size > 0 ? 1 : sending.maxInFlight;
       for (const first of open.values()) {
-        if (open.size < most || failures.size > 0) break;
+        if (open.size < max || failures.size > 0) break;
         await first;
       }
       if (failures.size > 0) break;
@@ -59,7 +59,7 @@ export class RecordSender {
       } catch (error) {
         // Hold back later records. If errors are not tolerated, the task's next run starts here.
         await Promise.all(open.values());
-        await this.#refuse(record, error as Error);
+        await this.#reject(record, error as Error);
         continue;
       }
       const one = this.#publish(record, message, sending).catch((error: unknown) => void failures.set(record, error));
@@ -69,36 +69,38 @@ export class RecordSender {
       );
     }
     await Promise.all(open.values());
-    await this.#judge(failures);
+    await this.#handleFailures(failures);
   }
 
   async #publish<Message>(record: SinkRecord, message: Message, { publish }: Sending<Message>): Promise<void> {
     try {
       await publish(message);
     } catch (error) {
-      if (!(error instanceof RefusedMessage)) throw error;
-      await this.#refuse(record, error);
+      if (!(error instanceof RejectedMessage)) throw error;
+      await this.#reject(record, error);
       return;
     }
     this.#end(record);
   }
 
   /** Throws the error that determines what happens next. Fatal errors take precedence over retriable ones. */
-  async #judge(failures: ReadonlyMap<SinkRecord, unknown>): Promise<void> {
-    const broken = [...failures].flatMap(([record, error]) => (error instanceof BrokenOff ? [{ record, error }] : []));
-    for (const { record, error } of broken) {
-      const breaks = (this.#suspects.get(record) ?? 0) + (broken.length === 1 ? 1 : 0);
-      this.#suspects.set(record, breaks);
-      if (breaks < (error.isAboutMessage ? 1 : MOST_BREAKS)) continue;
+  async #handleFailures(failures: ReadonlyMap<SinkRecord, unknown>): Promise<void> {
+    const disconnected = [...failures].flatMap(([record, error]) =>
+      error instanceof ConnectionLost ? [{ record, error }] : [],
+    );
+    for (const { record, error } of disconnected) {
+      const disconnects = (this.#suspects.get(record) ?? 0) + (disconnected.length === 1 ? 1 : 0);
+      this.#suspects.set(record, disconnects);
+      if (disconnects < (error.isAboutMessage ? 1 : MAX_DISCONNECTS)) continue;
       const reason = `The broker closes the connection whenever it receives this record: ${error.message}`;
-      await this.#refuse(record, new Error(reason, { cause: error }));
+      await this.#reject(record, new Error(reason, { cause: error }));
     }
     const errors = [...failures.values()];
     const isFinal = (error: unknown): boolean => (error as { readonly retriable?: boolean }).retriable !== true;
     if (errors.length > 0) throw errors.find(isFinal) ?? errors[0];
   }
 
-  async #refuse(record: SinkRecord, error: Error): Promise<void> {
+  async #reject(record: SinkRecord, error: Error): Promise<void> {
     await this.context.report(record, error);
     this.#end(record);
   }

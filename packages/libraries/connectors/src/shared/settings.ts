@@ -49,17 +49,17 @@ export class Settings {
 export function splitList(text: string): string[] {
   return text
     .split(',')
-    .map((one) => one.trim())
-    .filter((one) => one !== '');
+    .map((item) => item.trim())
+    .filter((item) => item !== '');
 }
 
 type Validate = NonNullable<ConfigKey['validate']>;
 
 /** A validator may receive either the raw string or the value that the runtime parsed from it. */
 export const atLeast =
-  (least: number): Validate =>
+  (min: number): Validate =>
   (value) =>
-    Number(value) >= least ? undefined : `must be at least ${least}`;
+    Number(value) >= min ? undefined : `must be at least ${min}`;
 
 export const oneOf =
   (...names: readonly string[]): Validate =>

@@ -11,28 +11,28 @@ export async function wait(delayMs: number, signal: AbortSignal): Promise<void> 
   }
 }
 
-/** The delay before `attempt` (starting at 1). It doubles up to `mostMs`, and half of it is random jitter. */
-export function backoff(attempt: number, firstMs: number, mostMs: number, random: () => number = Math.random): number {
-  const full = growingPauseMs({ minMs: firstMs, maxMs: mostMs }, attempt);
+/** The delay before `attempt` (starting at 1). It doubles up to `maxMs`, and half of it is random jitter. */
+export function backoff(attempt: number, firstMs: number, maxMs: number, random: () => number = Math.random): number {
+  const full = growingPauseMs({ minMs: firstMs, maxMs }, attempt);
   return full / 2 + (full / 2) * random();
 }
 
 /** The maximum wait of an empty poll, so that the runtime can commit or pause between polls. */
-export const MOST_POLL_MS = 500;
+export const MAX_POLL_MS = 500;
 
 /** Lets a poll wait for data that arrives through events. */
-export class Bell {
-  #ring: () => void = () => undefined;
+export class Notifier {
+  #wake: () => void = () => undefined;
 
-  ring(): void {
-    this.#ring();
+  notify(): void {
+    this.#wake();
   }
 
-  /** Resolves when notified, when the task stops, or after MOST_POLL_MS. */
+  /** Resolves when notified, when the task stops, or after MAX_POLL_MS. */
   async wait(signal: AbortSignal): Promise<void> {
-    const rung = new AbortController();
-    this.#ring = () => rung.abort();
-    await wait(MOST_POLL_MS, AbortSignal.any([signal, rung.signal]));
+    const notified = new AbortController();
+    this.#wake = () => notified.abort();
+    await wait(MAX_POLL_MS, AbortSignal.any([signal, notified.signal]));
   }
 }
 
@@ -45,8 +45,8 @@ export class Schedule {
   /** Waits for part of the remaining time. Returns true once the source is due. */
   async isDue(signal: AbortSignal): Promise<boolean> {
     const leftMs = this.#dueMs - performance.now();
-    if (leftMs > 0) await wait(Math.min(leftMs, MOST_POLL_MS), signal);
-    return leftMs <= MOST_POLL_MS && !signal.aborted;
+    if (leftMs > 0) await wait(Math.min(leftMs, MAX_POLL_MS), signal);
+    return leftMs <= MAX_POLL_MS && !signal.aborted;
   }
 
   get isNow(): boolean {
@@ -54,7 +54,7 @@ export class Schedule {
   }
 
   /** Postpones the next poll, because there is no more data for now. */
-  rest(durationMs = this.intervalMs): void {
+  postpone(durationMs = this.intervalMs): void {
     this.#dueMs = performance.now() + durationMs;
   }
 }

@@ -125,20 +125,20 @@ export const textOfMessage = (bytes: Buffer): string => utf8.decode(bytes).text.
  * Splits a TCP stream into length-prefixed or newline-terminated messages (RFC 6587). Oversized messages are truncated.
  */
 export class SyslogFrames {
-  #rest: Buffer = Buffer.alloc(0);
+  #remainder: Buffer = Buffer.alloc(0);
   /** The remainder of an oversized message to discard: a byte count, or everything up to the line break. */
   #left: number | 'line' = 0;
-  #cut = 0;
+  #truncated = 0;
 
   constructor(private readonly maxBytes: number) {}
 
   /** The number of truncated messages. */
-  get cut(): number {
-    return this.#cut;
+  get truncated(): number {
+    return this.#truncated;
   }
 
   push(chunk: Buffer): string[] {
-    this.#rest = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
+    this.#remainder = this.#remainder.length === 0 ? chunk : Buffer.concat([this.#remainder, chunk]);
     const messages: string[] = [];
     for (let frame = this.#next(); frame !== undefined; frame = this.#next()) {
       const text = textOfMessage(frame);
@@ -149,40 +149,40 @@ export class SyslogFrames {
 
   /** Returns any unterminated message left when the sender closes the connection. */
   end(): string[] {
-    return this.#rest.length === 0 ? [] : this.push(Buffer.from('\n'));
+    return this.#remainder.length === 0 ? [] : this.push(Buffer.from('\n'));
   }
 
   #next(): Buffer | undefined {
-    if (!this.#passRest()) return undefined;
-    const counted = /^([1-9]\d{0,8}) (?=<|$)/.exec(this.#rest.toString('latin1', 0, 12));
-    const lineEnd = this.#rest.indexOf(10);
+    if (!this.#skipRemainder()) return undefined;
+    const counted = /^([1-9]\d{0,8}) (?=<|$)/.exec(this.#remainder.toString('latin1', 0, 12));
+    const lineEnd = this.#remainder.indexOf(10);
     const from = counted?.[0].length ?? 0;
     const to = counted === null ? lineEnd : from + Number(counted[1]);
-    const most = from + this.maxBytes;
-    if (to > most || (to === -1 && this.#rest.length > most)) {
-      if (this.#rest.length < most) return undefined;
-      this.#cut += 1;
-      this.#left = counted === null ? 'line' : to - most;
-      return this.#take(from, most, most);
+    const max = from + this.maxBytes;
+    if (to > max || (to === -1 && this.#remainder.length > max)) {
+      if (this.#remainder.length < max) return undefined;
+      this.#truncated += 1;
+      this.#left = counted === null ? 'line' : to - max;
+      return this.#take(from, max, max);
     }
-    if (to === -1 || to > this.#rest.length) return undefined;
+    if (to === -1 || to > this.#remainder.length) return undefined;
     return this.#take(from, to, counted === null ? to + 1 : to);
   }
 
   #take(from: number, to: number, next: number): Buffer {
-    const frame = this.#rest.subarray(from, to);
-    this.#rest = this.#rest.subarray(next);
+    const frame = this.#remainder.subarray(from, to);
+    this.#remainder = this.#remainder.subarray(next);
     return frame;
   }
 
   /** Returns false until the rest of an oversized message has been discarded. */
-  #passRest(): boolean {
+  #skipRemainder(): boolean {
     if (this.#left === 0) return true;
-    const end = this.#left === 'line' ? this.#rest.indexOf(10) + 1 : Math.min(this.#left, this.#rest.length);
-    const isOver = this.#left === 'line' ? end > 0 : end === this.#left;
+    const end = this.#left === 'line' ? this.#remainder.indexOf(10) + 1 : Math.min(this.#left, this.#remainder.length);
+    const isFinished = this.#left === 'line' ? end > 0 : end === this.#left;
     if (this.#left !== 'line') this.#left -= end;
-    else if (isOver) this.#left = 0;
-    this.#rest = isOver ? this.#rest.subarray(end) : Buffer.alloc(0);
-    return isOver;
+    else if (isFinished) this.#left = 0;
+    this.#remainder = isFinished ? this.#remainder.subarray(end) : Buffer.alloc(0);
+    return isFinished;
   }
 }

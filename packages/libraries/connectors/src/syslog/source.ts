@@ -15,7 +15,7 @@ import type {
   SourceTaskContext,
 } from '@barnabas/connect';
 import { Settings, atLeast, notEmpty } from '../shared/settings.js';
-import { Bell } from '../shared/wait.js';
+import { Notifier } from '../shared/wait.js';
 import { SyslogFrames, parseSyslog, textOfMessage } from './parse.js';
 
 const keys: readonly ConfigKey[] = [
@@ -31,7 +31,7 @@ const keys: readonly ConfigKey[] = [
         .flat()
         .join(',')
         .split(',')
-        .every((one) => ['tcp', 'udp'].includes(one.trim()))
+        .every((item) => ['tcp', 'udp'].includes(item.trim()))
         ? undefined
         : 'must be tcp, udp, or both',
   },
@@ -86,7 +86,7 @@ const valueSchema: Schema = {
  * When this many messages are buffered, TCP senders are paused. UDP has no flow control, so its messages are dropped
  * and counted.
  */
-const MOST_WAITING = 50_000;
+const MAX_BUFFERED = 50_000;
 
 class SyslogTask implements SourceTask {
   #settings = new Settings([], {});
@@ -94,8 +94,8 @@ class SyslogTask implements SourceTask {
   #waiting: SourceRecord[] = [];
   #received = 0;
   #dropped = 0;
-  #cut = 0;
-  readonly #bell = new Bell();
+  #truncated = 0;
+  readonly #notifier = new Notifier();
   #server: net.Server | undefined;
   #socket: dgram.Socket | undefined;
   readonly #connections = new Set<net.Socket>();
@@ -125,7 +125,7 @@ class SyslogTask implements SourceTask {
 
   async poll(): Promise<readonly SourceRecord[]> {
     const signal = this.#context?.signal;
-    if (this.#waiting.length === 0 && signal !== undefined) await this.#bell.wait(signal);
+    if (this.#waiting.length === 0 && signal !== undefined) await this.#notifier.wait(signal);
     if (this.#dropped > 0) {
       this.#context?.log(
         `Dropped ${this.#dropped} UDP ${this.#dropped === 1 ? 'message' : 'messages'} that arrived faster than the task could write`,
@@ -133,15 +133,15 @@ class SyslogTask implements SourceTask {
       );
       this.#dropped = 0;
     }
-    if (this.#cut > 0) {
+    if (this.#truncated > 0) {
       this.#context?.log(
-        `Truncated ${this.#cut} ${this.#cut === 1 ? 'message' : 'messages'} longer than syslog.max.bytes`,
+        `Truncated ${this.#truncated} ${this.#truncated === 1 ? 'message' : 'messages'} longer than syslog.max.bytes`,
         'warn',
       );
-      this.#cut = 0;
+      this.#truncated = 0;
     }
     const records = this.#waiting.splice(0, this.#settings.number('batch.size'));
-    if (this.#waiting.length < MOST_WAITING) for (const connection of this.#connections) connection.resume();
+    if (this.#waiting.length < MAX_BUFFERED) for (const connection of this.#connections) connection.resume();
     return records;
   }
 
@@ -158,10 +158,10 @@ class SyslogTask implements SourceTask {
     this.#connections.add(connection);
     const frames = new SyslogFrames(this.#settings.number('syslog.max.bytes'));
     connection.on('data', (chunk) => {
-      const before = frames.cut;
+      const before = frames.truncated;
       this.#take(frames.push(chunk));
-      this.#cut += frames.cut - before;
-      if (this.#waiting.length >= MOST_WAITING) connection.pause();
+      this.#truncated += frames.truncated - before;
+      if (this.#waiting.length >= MAX_BUFFERED) connection.pause();
     });
     connection.on('end', () => this.#take(frames.end()));
     connection.on('error', (error) =>
@@ -171,7 +171,7 @@ class SyslogTask implements SourceTask {
   }
 
   #datagram(message: Buffer): void {
-    if (this.#waiting.length >= MOST_WAITING) this.#dropped += 1;
+    if (this.#waiting.length >= MAX_BUFFERED) this.#dropped += 1;
     else this.#take([textOfMessage(message)]);
   }
 
@@ -190,7 +190,7 @@ class SyslogTask implements SourceTask {
         valueSchema,
       });
     }
-    if (messages.length > 0) this.#bell.ring();
+    if (messages.length > 0) this.#notifier.notify();
   }
 }
 

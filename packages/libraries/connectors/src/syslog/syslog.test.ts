@@ -53,10 +53,10 @@ test('truncates an oversized syslog message and continues with the next ones', (
   for (const size of [1, 7, text.length]) {
     const frames = new SyslogFrames(10);
     const messages: string[] = [];
-    for (let at = 0; at < text.length; at += size)
-      messages.push(...frames.push(Buffer.from(text.slice(at, at + size))));
+    for (let index = 0; index < text.length; index += size)
+      messages.push(...frames.push(Buffer.from(text.slice(index, index + size))));
     expect(messages).toEqual(['<13>012345', '<13>next', '<13>456789', '<13>last']);
-    expect(frames.cut).toBe(2);
+    expect(frames.truncated).toBe(2);
   }
 });
 
@@ -99,8 +99,8 @@ test('receives syslog messages over both TCP and UDP', async () => {
   socket.send('<13>Jan  2 01:02:03 b x: over udp', port, '127.0.0.1', () => socket.close());
   const records = [];
   while (records.length < 2) records.push(...(await task.poll()));
-  const told = records.map(({ key, value }) => [key, (value as { readonly message: string }).message]);
-  expect(told.sort()).toEqual([
+  const received = records.map(({ key, value }) => [key, (value as { readonly message: string }).message]);
+  expect(received.sort()).toEqual([
     ['a', 'over tcp'],
     ['b', 'over udp'],
   ]);

@@ -1,14 +1,18 @@
-import { TablesAside } from './aside';
+import { SuspendedTables } from './aside';
 
 test('backs off from an unreadable table, and shows that in the status until it is readable', () => {
-  const told: (string | undefined)[] = [];
-  const aside = new TablesAside({ log: () => undefined, retrying: (text) => told.push(text) }, 60_000);
-  aside.add('shop.a', new Error('denied'));
-  aside.add('shop.b', new Error('damaged'));
-  expect([aside.isResting('shop.a'), aside.isResting('shop.c'), aside.has('shop.b')]).toEqual([true, false, true]);
-  aside.remove('shop.a');
-  aside.remove('shop.b');
-  aside.remove('shop.c');
+  const statuses: (string | undefined)[] = [];
+  const suspended = new SuspendedTables({ log: () => undefined, retrying: (text) => statuses.push(text) }, 60_000);
+  suspended.add('shop.a', new Error('denied'));
+  suspended.add('shop.b', new Error('damaged'));
+  expect([suspended.isSuspended('shop.a'), suspended.isSuspended('shop.c'), suspended.has('shop.b')]).toEqual([
+    true,
+    false,
+    true,
+  ]);
+  suspended.remove('shop.a');
+  suspended.remove('shop.b');
+  suspended.remove('shop.c');
   const [a, b] = ['Cannot read shop.a: denied', 'Cannot read shop.b: damaged'];
-  expect(told).toEqual([a, `${a}; ${b}`, b, undefined]);
+  expect(statuses).toEqual([a, `${a}; ${b}`, b, undefined]);
 });

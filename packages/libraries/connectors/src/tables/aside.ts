@@ -5,16 +5,16 @@ import type { SourceTaskContext } from '@barnabas/connect';
 import { newBackoff } from '@barnabas/connect/backoff';
 import type { Backoff } from '@barnabas/connect/backoff';
 
-const MOST_PAUSE_MS = 3_600_000;
+const MAX_PAUSE_MS = 3_600_000;
 
-interface Aside {
+interface Suspension {
   readonly backoff: Backoff;
   readonly untilMs: number;
-  readonly why: string;
+  readonly reason: string;
 }
 
-export class TablesAside {
-  readonly #tables = new Map<string, Aside>();
+export class SuspendedTables {
+  readonly #tables = new Map<string, Suspension>();
 
   constructor(
     private readonly context: Pick<SourceTaskContext, 'log' | 'retrying'>,
@@ -22,12 +22,12 @@ export class TablesAside {
   ) {}
 
   add(table: string, error: unknown): void {
-    const backoff = this.#tables.get(table)?.backoff ?? newBackoff(this.firstMs, MOST_PAUSE_MS);
+    const backoff = this.#tables.get(table)?.backoff ?? newBackoff(this.firstMs, MAX_PAUSE_MS);
     const pauseMs = backoff.next();
-    const why = `Cannot read ${table}: ${(error as Error).message}`;
-    this.#tables.set(table, { backoff, untilMs: performance.now() + pauseMs, why });
-    this.context.log(`${why}. Retrying in ${Math.ceil(pauseMs / 1_000)} s; other tables are not affected.`, 'warn');
-    this.#tell();
+    const reason = `Cannot read ${table}: ${(error as Error).message}`;
+    this.#tables.set(table, { backoff, untilMs: performance.now() + pauseMs, reason });
+    this.context.log(`${reason}. Retrying in ${Math.ceil(pauseMs / 1_000)} s; other tables are not affected.`, 'warn');
+    this.#report();
   }
 
   has(table: string): boolean {
@@ -35,17 +35,17 @@ export class TablesAside {
   }
 
   /** Whether the table is currently suspended. */
-  isResting(table: string): boolean {
+  isSuspended(table: string): boolean {
     return (this.#tables.get(table)?.untilMs ?? 0) > performance.now();
   }
 
   /** Ends the suspension after the table has been read. */
   remove(table: string): void {
-    if (this.#tables.delete(table)) this.#tell();
+    if (this.#tables.delete(table)) this.#report();
   }
 
-  #tell(): void {
-    const all = [...this.#tables.values()].map(({ why }) => why);
+  #report(): void {
+    const all = [...this.#tables.values()].map(({ reason }) => reason);
     this.context.retrying?.(all.length === 0 ? undefined : all.join('; '));
   }
 }

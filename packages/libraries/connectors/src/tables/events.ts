@@ -59,10 +59,12 @@ export class TableEvents {
 
   /** `row` is the value itself, or the row's state after the change. */
   #schemaOf(row: Row | undefined): Schema {
-    const lacks = this.table.columns.filter(({ name }) => row !== undefined && !(name in row)).map(({ name }) => name);
-    if (lacks.length === 0) return this.#valueSchema;
-    const id = JSON.stringify(lacks);
-    const fields = (this.#rowSchema.fields ?? []).filter(({ name }) => !lacks.includes(name));
+    const missingColumns = this.table.columns
+      .filter(({ name }) => row !== undefined && !(name in row))
+      .map(({ name }) => name);
+    if (missingColumns.length === 0) return this.#valueSchema;
+    const id = JSON.stringify(missingColumns);
+    const fields = (this.#rowSchema.fields ?? []).filter(({ name }) => !missingColumns.includes(name));
     const rowSchema: Schema = { ...this.#rowSchema, fields };
     const schema = this.#partial.get(id) ?? (this.format === 'rows' ? rowSchema : this.#changeSchema(rowSchema));
     this.#partial.set(id, schema);
@@ -84,13 +86,13 @@ export class TableEvents {
     const events: Event[] = [];
     const [oldKey, newKey] = [before, after].map((row) => (row === undefined ? undefined : this.#key(row)));
     const identity = (key: Row | undefined): string => identityOf(Object.values(key ?? {}));
-    const isGone = before !== undefined && (after === undefined || identity(oldKey) !== identity(newKey));
+    const isRemoved = before !== undefined && (after === undefined || identity(oldKey) !== identity(newKey));
     if (this.format === 'changes') {
       const value = this.#change(operation, before, after, origin);
       events.push(this.#event(after === undefined ? oldKey : newKey, value, origin, this.#schemaOf(after)));
     }
     // A tombstone needs a key. It also lets compaction remove the changes of the row.
-    if (isGone && oldKey !== undefined) events.push(this.#event(oldKey, undefined, origin));
+    if (isRemoved && oldKey !== undefined) events.push(this.#event(oldKey, undefined, origin));
     if (this.format === 'rows' && after !== undefined) {
       events.push(this.#event(newKey, after, origin, this.#schemaOf(after)));
     }

@@ -1,6 +1,6 @@
 import type { SinkRecord } from '@barnabas/connect';
-import { isOfData as isOfMysqlData } from '../mysql/sink';
-import { isOfData } from '../postgres/connection';
+import { isDataError as isMysqlDataError } from '../mysql/sink';
+import { isDataError } from '../postgres/connection';
 import { postgres } from '../postgres/sql';
 import { StatementTooLarge, TableSinkTask, sinkKeys } from './sink';
 import type { SinkDatabase, TableColumn } from './sink';
@@ -18,13 +18,13 @@ const column = (name: string, more: Partial<TableColumn> = {}): TableColumn => (
  * only at commit unless configured otherwise. `#` shuts it down.
  */
 function fakeDatabase(written: string[]): SinkDatabase {
-  let checksAtOnce = false;
+  let checksImmediately = false;
   const change = (text: string, values: readonly unknown[] = []): Promise<number> => {
     if (!text.startsWith('INSERT INTO "t"')) return Promise.resolve(1);
     const all = values.join('');
     if (all.length > 10) return Promise.reject(new StatementTooLarge(`${all.length} letters`));
     if (all.includes('#')) return Promise.reject(Object.assign(new Error('shuts down'), { code: '57P01' }));
-    if (all.includes('!') || (checksAtOnce && all.includes('?')))
+    if (all.includes('!') || (checksImmediately && all.includes('?')))
       return Promise.reject(Object.assign(new Error('refused'), { code: 'SHOP1' }));
     written.push(`${/\(.*?\)/.exec(text)?.[0]} ${values.join(' ')}`);
     return Promise.resolve(1);
@@ -33,13 +33,13 @@ function fakeDatabase(written: string[]): SinkDatabase {
   return {
     dialect: postgres,
     change,
-    isOfData,
+    isDataError: isDataError,
     failure: () => undefined,
     query: () => Promise.resolve([]),
     define: () => Promise.resolve(),
     transaction: async (action) => {
       const before = written.length;
-      checksAtOnce = false;
+      checksImmediately = false;
       try {
         await action();
         if (written.slice(before).join('').includes('?')) throw Object.assign(new Error('refused'), { code: '23503' });
@@ -48,8 +48,8 @@ function fakeDatabase(written: string[]): SinkDatabase {
         throw error;
       }
     },
-    checkAtOnce: () => {
-      checksAtOnce = true;
+    checkConstraintsImmediately: () => {
+      checksImmediately = true;
       return Promise.resolve();
     },
     columnsOf: () => Promise.resolve(columns),
@@ -129,9 +129,9 @@ test('the table sink does not apply the offset of a deleted topic to a recreated
 });
 
 test('warns once per binary column of text that looks like base64', async () => {
-  const [written, told]: [string[], string[]] = [[], []];
+  const [written, warnings]: [string[], string[]] = [[], []];
   const task = new TableSinkTask(sinkKeys, () => Promise.resolve(fakeDatabase(written)));
-  const log = (text: string) => void told.push(text);
+  const log = (text: string) => void warnings.push(text);
   const report = () => Promise.reject(new Error('no record is at fault'));
   await task.start(
     { name: 'c', topics: 't' },
@@ -147,26 +147,29 @@ test('warns once per binary column of text that looks like base64', async () => 
     headers: [],
   });
   await task.put([record(0, 'no')]);
-  expect(told).toEqual([]);
+  expect(warnings).toEqual([]);
   await task.put([record(1, 'AP8='), record(2, 'AP8=')]);
-  expect(told).toEqual([expect.stringContaining('Binary column b of "t" received text that looks like base64')]);
+  expect(warnings).toEqual([expect.stringContaining('Binary column b of "t" received text that looks like base64')]);
 });
 
 test('distinguishes record errors from database errors by error code', () => {
   const codes = ['22001', '23514', '54000', '44000', 'P0001', 'SHOP1', '42703'];
-  expect(codes.map((code) => isOfData({ code }))).toEqual(codes.map(() => true));
+  expect(codes.map((code) => isDataError({ code }))).toEqual(codes.map(() => true));
   const others = ['42501', '57P01', '53300', '40P01', '08006', 'XX000', '25006', 'ECONNRESET', 'EPIPE', undefined];
-  expect(others.map((code) => isOfData({ code }))).toEqual(others.map(() => false));
-  const denied = (routine: string) => isOfData({ code: '42501', routine });
+  expect(others.map((code) => isDataError({ code }))).toEqual(others.map(() => false));
+  const denied = (routine: string) => isDataError({ code: '42501', routine });
   expect([denied('ExecWithCheckOptions'), denied('aclcheck_error')]).toEqual([true, false]);
-  const ofMysql = (errno: number, sqlState: string) => isOfMysqlData({ errno, sqlState });
-  expect([ofMysql(1406, '22001'), ofMysql(1644, '45000'), ofMysql(1526, 'HY000'), ofMysql(3105, 'HY000')]).toEqual([
-    ...[true, true, true, true],
-  ]);
+  const isMysqlDataError = (errno: number, sqlState: string) => isMysqlDataError({ errno, sqlState });
   expect([
-    ofMysql(1142, '42000'),
-    ofMysql(1205, 'HY000'),
-    ofMysql(1114, 'HY000'),
-    isOfMysqlData({ errno: -104 }),
+    isMysqlDataError(1406, '22001'),
+    isMysqlDataError(1644, '45000'),
+    isMysqlDataError(1526, 'HY000'),
+    isMysqlDataError(3105, 'HY000'),
+  ]).toEqual([...[true, true, true, true]]);
+  expect([
+    isMysqlDataError(1142, '42000'),
+    isMysqlDataError(1205, 'HY000'),
+    isMysqlDataError(1114, 'HY000'),
+    isMysqlDataError({ errno: -104 }),
   ]).toEqual([...[false, false, false, false]]);
 });

@@ -127,10 +127,10 @@ export interface SinkDatabase {
   /** Rolls back if `action` throws. `action` may be retried. */
   transaction(action: () => Promise<void>): Promise<void>;
   /** Checks DEFERRABLE constraints after each statement for the rest of the transaction, instead of at commit. */
-  checkAtOnce?(): Promise<void>;
+  checkConstraintsImmediately?(): Promise<void>;
   columnsOf(table: string): Promise<readonly TableColumn[] | undefined>;
   /** Whether the error is caused by the record, as opposed to the connection, for example. */
-  isOfData(error: unknown): boolean;
+  isDataError(error: unknown): boolean;
   end(): Promise<void>;
 }
 
@@ -143,7 +143,7 @@ const OFFSET_COLUMNS: readonly (readonly [string, 'string' | 'int32' | 'int64'])
 ];
 const OFFSET_KEY = ['connector', 'topic', 'partition'];
 /** PostgreSQL and MySQL allow 65,535 parameters per statement. */
-const MOST_PARAMETERS = 60_000;
+const MAX_PARAMETERS = 60_000;
 
 /** The statement was not sent, because the server would reject it and might close the connection. */
 export class StatementTooLarge extends Error {}
@@ -204,12 +204,12 @@ export class TableSinkTask implements SinkTask {
     const own: TopicPartitionOffset[] = [];
     for (const given of partitions) {
       const rowOfPartition = (partition: number): TopicPartitionOffset | undefined =>
-        found.find((one) => one.topic === given.topic && one.partition === partition);
+        found.find((item) => item.topic === given.topic && item.partition === partition);
       const known = rowOfPartition(given.partition);
       const next = await this.#identify(database, given, known, rowOfPartition(-1 - given.partition));
       if (next !== undefined) own.push(next);
     }
-    for (const one of own) this.#next.set(keyOf(one), one);
+    for (const offset of own) this.#next.set(keyOf(offset), offset);
     if (own.length > 0) this.#context?.seek(own);
   }
 
@@ -232,7 +232,7 @@ export class TableSinkTask implements SinkTask {
   }
 
   close(partitions: readonly { readonly topic: string; readonly partition: number }[]): Promise<void> {
-    for (const one of partitions) this.#next.delete(keyOf(one));
+    for (const partition of partitions) this.#next.delete(keyOf(partition));
     return Promise.resolve();
   }
 
@@ -252,15 +252,15 @@ export class TableSinkTask implements SinkTask {
 
   async #write(records: readonly SinkRecord[]): Promise<void> {
     const database = this.#connected();
-    const broken = database.failure();
-    if (broken !== undefined) throw broken;
+    const failure = database.failure();
+    if (failure !== undefined) throw failure;
     try {
       const steps = await this.#plan(database, records);
       await this.#transaction(database, records, () => this.#apply(database, steps));
     } catch (error) {
       // The table may have been altered or replaced.
       this.#columns.clear();
-      if (!isOfData(database, error)) throw error;
+      if (!isDataError(database, error)) throw error;
       await this.#writeEach(database, records);
     }
   }
@@ -270,7 +270,7 @@ export class TableSinkTask implements SinkTask {
     const plans: { readonly record: SinkRecord; readonly steps: readonly Step[] | Error }[] = [];
     for (const record of records) {
       const steps = await this.#plan(database, [record]).catch((error: Error) => {
-        if (!isOfData(database, error)) throw error;
+        if (!isDataError(database, error)) throw error;
         return error;
       });
       plans.push({ record, steps });
@@ -282,10 +282,10 @@ export class TableSinkTask implements SinkTask {
         database,
         some.map(({ record }) => record),
         async () => {
-          await database.checkAtOnce?.();
+          await database.checkConstraintsImmediately?.();
           done = 0;
           for (const { record, steps } of some) {
-            const error = steps instanceof Error ? steps : await this.#alone(database, steps);
+            const error = steps instanceof Error ? steps : await this.#writeSingly(database, steps);
             if (error !== undefined && !reported.has(record)) await this.#context?.report(record, error);
             if (error !== undefined) reported.add(record);
             done++;
@@ -302,14 +302,14 @@ export class TableSinkTask implements SinkTask {
     }
   }
 
-  async #alone(database: SinkDatabase, steps: readonly Step[]): Promise<Error | undefined> {
+  async #writeSingly(database: SinkDatabase, steps: readonly Step[]): Promise<Error | undefined> {
     await database.change('SAVEPOINT record');
     try {
       await this.#apply(database, steps);
       await database.change('RELEASE SAVEPOINT record');
       return undefined;
     } catch (error) {
-      if (!isOfData(database, error)) throw error;
+      if (!isDataError(database, error)) throw error;
       await database.change('ROLLBACK TO SAVEPOINT record');
       return error as Error;
     }
@@ -390,18 +390,18 @@ export class TableSinkTask implements SinkTask {
       const { row, key } = changes[0] as RowChange;
       const fields = row ?? (changes[0] as RowChange).keyValues;
       const types = [...fields.keys()].flatMap((name) => {
-        const column = columns.find((one) => one.name === name);
+        const column = columns.find((column) => column.name === name);
         if (column === undefined)
           throw new DataError(`Table ${table} has no column ${name}. Add it, or set auto.evolve=true.`);
         const { cast: type, isGenerated, isNumbered = false } = column;
         return isGenerated === true ? [] : [{ name, type, isNumbered }];
       });
       const write = async (some: readonly RowChange[]): Promise<void> => {
-        const values = some.flatMap((one) => {
-          const own = one.row ?? one.keyValues;
+        const values = some.flatMap((change) => {
+          const own = change.row ?? change.keyValues;
           return types.map(({ name, type }) => {
             const value = own.get(name)?.value ?? null;
-            if (BINARY_TYPE.test(type) && one.record.valueSchema === undefined && isBase64(value))
+            if (BINARY_TYPE.test(type) && change.record.valueSchema === undefined && isBase64(value))
               this.#warnOfBytes(table, name);
             return value === null ? null : describe(() => dialect.valueFor(value, type));
           });
@@ -419,7 +419,7 @@ export class TableSinkTask implements SinkTask {
           await write(some.slice(half));
         }
       };
-      const atOnce = Math.max(1, Math.floor(MOST_PARAMETERS / Math.max(1, types.length)));
+      const atOnce = Math.max(1, Math.floor(MAX_PARAMETERS / Math.max(1, types.length)));
       for (let from = 0; from < changes.length; from += atOnce) await write(changes.slice(from, from + atOnce));
     }
   }
@@ -429,7 +429,7 @@ export class TableSinkTask implements SinkTask {
     const { dialect } = database;
     const fields = [...(change.row ?? change.keyValues)];
     const known = this.#columns.get(table);
-    if (known !== undefined && fields.every(([name]) => known.some((one) => one.name === name))) return known;
+    if (known !== undefined && fields.every(([name]) => known.some((column) => column.name === name))) return known;
     const wanted: Column[] = fields.map(([name, { schema }]) => {
       const isKey = change.key.includes(name);
       return { name, type: dialect.columnType(schema, isKey), isNullable: !isKey };
@@ -442,7 +442,7 @@ export class TableSinkTask implements SinkTask {
       columns = (await database.columnsOf(table)) ?? [];
     }
     const existing = columns;
-    const missing = wanted.filter(({ name }) => !existing.some((one) => one.name === name));
+    const missing = wanted.filter(({ name }) => !existing.some((column) => column.name === name));
     if (missing.length > 0 && this.#settings.boolean('auto.evolve')) {
       await database.define(addColumns(dialect, table, missing));
       columns = (await database.columnsOf(table)) ?? [];
@@ -485,8 +485,8 @@ const offsetColumns = ({ columnType }: Dialect): Column[] =>
 /** A record that does not fit its table, as opposed to an unreachable database. */
 class DataError extends Error {}
 
-const isOfData = (database: SinkDatabase, error: unknown): boolean =>
-  error instanceof DataError || error instanceof StatementTooLarge || database.isOfData(error);
+const isDataError = (database: SinkDatabase, error: unknown): boolean =>
+  error instanceof DataError || error instanceof StatementTooLarge || database.isDataError(error);
 
 function describe<T>(action: () => T): T {
   try {

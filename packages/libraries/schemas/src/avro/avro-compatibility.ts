@@ -63,10 +63,10 @@ class Comparison {
   #intoUnion(branches: readonly AvroType[], writer: AvroType, path: string): readonly string[] {
     const found = branches.map((branch) => this.compare(branch, writer, path));
     if (found.some((problems) => problems.length === 0)) return [];
-    const alike = branches.findIndex(
+    const matching = branches.findIndex(
       (branch) => branch.kind === writer.kind && (!('name' in branch) || isSameName(branch, writer as AvroRecord)),
     );
-    if (alike !== -1) return found[alike] ?? [];
+    if (matching !== -1) return found[matching] ?? [];
     return [
       `${place(path)} can be ${described(writer)} in ${this.names.writer}, which ${this.names.reader} does not allow`,
     ];
@@ -88,9 +88,9 @@ class Comparison {
       return [`field ${at} of ${this.names.reader} has no default value and is missing in ${this.names.writer}`];
     });
     // Limit the list, because a nested record's problems are repeated wherever it is used.
-    const told = problems.slice(0, MAX_PROBLEMS);
-    compared.set(writer, told);
-    return told;
+    const reported = problems.slice(0, MAX_PROBLEMS);
+    compared.set(writer, reported);
+    return reported;
   }
 
   #enums(reader: AvroEnum, writer: AvroEnum, path: string): readonly string[] {

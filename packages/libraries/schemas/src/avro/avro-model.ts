@@ -91,16 +91,16 @@ export function parseAvro({ text, references }: SchemaSource, isNew: boolean): A
 function withoutComments(text: string): string {
   const parts: string[] = [];
   let copied = 0;
-  for (let at = 0; at < text.length; at++) {
-    if (text[at] === '"') {
-      for (at++; at < text.length && text[at] !== '"'; at++) if (text[at] === '\\') at++;
-    } else if (text[at] === '/' && (text[at + 1] === '/' || text[at + 1] === '*')) {
-      const closing = text[at + 1] === '/' ? '\n' : '*/';
-      const end = text.indexOf(closing, at + 2);
+  for (let index = 0; index < text.length; index++) {
+    if (text[index] === '"') {
+      for (index++; index < text.length && text[index] !== '"'; index++) if (text[index] === '\\') index++;
+    } else if (text[index] === '/' && (text[index + 1] === '/' || text[index + 1] === '*')) {
+      const closing = text[index + 1] === '/' ? '\n' : '*/';
+      const end = text.indexOf(closing, index + 2);
       if (end < 0 && closing === '*/') throw new Error('unterminated comment');
-      parts.push(text.slice(copied, at));
+      parts.push(text.slice(copied, index));
       copied = end < 0 ? text.length : end + closing.length;
-      at = copied - 1;
+      index = copied - 1;
     }
   }
   return [...parts, text.slice(copied)].join(' ');
@@ -124,7 +124,7 @@ interface Read {
 
 const NAME = /^[A-Za-z_][A-Za-z0-9_]*$/;
 /** Attributes that Avro interprets, which are written separately or omitted. */
-const OWN_OF_FIELD = new Set(['name', 'type', 'aliases', 'order', 'default', 'doc']);
+const FIELD_ATTRIBUTES = new Set(['name', 'type', 'aliases', 'order', 'default', 'doc']);
 const NAMED_KINDS = new Set(['record', 'error', 'enum', 'fixed']);
 
 class Reader {
@@ -246,8 +246,8 @@ class Reader {
     try {
       read = this.read(given, namespace);
     } catch (error) {
-      const why = error instanceof Error ? error.message : String(error);
-      throw new Error(why.startsWith('field ') ? why : `${place}: ${why}`);
+      const reason = error instanceof Error ? error.message : String(error);
+      throw new Error(reason.startsWith('field ') ? reason : `${place}: ${reason}`);
     }
     const { type, canonical } = read;
     if (order !== undefined && !['ascending', 'descending', 'ignore'].includes(String(order))) {
@@ -258,7 +258,7 @@ class Reader {
     }
     const aliases = namesOf(json['aliases'], `the aliases of ${place}`);
     record.fields.push({ name, aliases, type, hasDefault: fallback !== undefined });
-    const others = Object.fromEntries(Object.entries(json).filter(([key]) => !OWN_OF_FIELD.has(key)));
+    const others = Object.fromEntries(Object.entries(json).filter(([key]) => !FIELD_ATTRIBUTES.has(key)));
     return sorted({
       ...others,
       name,
@@ -309,7 +309,7 @@ function isDefault(type: AvroType, value: unknown): boolean {
       return typeof value === 'boolean';
     case 'int':
     case 'long':
-      return isWhole(value, type.kind === 'int' ? 32 : 64);
+      return isInteger(value, type.kind === 'int' ? 32 : 64);
     case 'float':
     case 'double':
       return typeof value === 'number' || typeof value === 'bigint';
@@ -335,12 +335,12 @@ function isDefault(type: AvroType, value: unknown): boolean {
   }
 }
 
-function isWhole(value: unknown, bits: number): boolean {
+function isInteger(value: unknown, bits: number): boolean {
   if (typeof value !== 'bigint' && !(typeof value === 'number' && Number.isInteger(value))) return false;
   return BigInt.asIntN(bits, BigInt(value)) === BigInt(value);
 }
 
-const isPrimitive = (name: string): name is Primitive => PRIMITIVES.some((one) => one === name);
+const isPrimitive = (name: string): name is Primitive => PRIMITIVES.some((item) => item === name);
 const isObject = (value: unknown): value is JsonObject =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 const qualified = (name: string, namespace: string): string =>
@@ -358,7 +358,7 @@ function fullNameOf({ name, namespace, type }: JsonObject, outer: string): strin
 
 function namesOf(value: unknown, what: string, isNeeded = false): readonly string[] {
   if (value === undefined && !isNeeded) return [];
-  if (Array.isArray(value) && value.every((one) => typeof one === 'string')) return value;
+  if (Array.isArray(value) && value.every((item) => typeof item === 'string')) return value;
   throw new Error(`${what} must be an array of strings`);
 }
 

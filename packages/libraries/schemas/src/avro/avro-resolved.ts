@@ -10,7 +10,7 @@ export function inlineReferences(schema: unknown, references: readonly unknown[]
     if (isNamed(type)) definitions.set(String(type['name']), type);
     return mapChildren(type, collect);
   };
-  for (const one of [...references, schema]) collect(one);
+  for (const item of [...references, schema]) collect(item);
   const defined = new Set<string>();
   const inline = (type: unknown, outer: string): unknown => {
     const definition = typeof type === 'string' ? definitions.get(type) : isNamed(type) ? type : undefined;

@@ -3,7 +3,7 @@
  * explicitly when encoding: {"string": "x"}. Decimals are strings, and longs beyond 2^53 are bigints.
  */
 import { Type } from 'avsc';
-import { bytesOf, eitherOf, isFields, shortened, wholeOf, within, wrong } from '../codec/value-codec.js';
+import { bytesOf, eitherOf, isFields, shortened, toInteger, within, wrong } from '../codec/value-codec.js';
 import type { FieldType, ValueCodec } from '../codec/value-codec.js';
 import type { SchemaSource } from '../schema.js';
 import { parseAvro } from './avro-model.js';
@@ -18,8 +18,8 @@ export function avroCodec(source: SchemaSource): ValueCodec {
       wrapUnions: true,
       typeHook: exactLongs,
     });
-  const parsed = source.references.map(({ text }, at) => {
-    const before = source.references.slice(0, at);
+  const parsed = source.references.map(({ text }, index) => {
+    const before = source.references.slice(0, index);
     return parseAvro({ text, references: before }, false).text;
   });
   for (const text of parsed) make(text);
@@ -61,52 +61,52 @@ function fieldTypeOf(type: AvroType): FieldType {
 
 /** Throws an Error if the value does not fit the type. */
 function toAvro(type: AvroType, value: unknown, path: string): unknown {
-  const refuse = (expected: string) => wrong(path, expected, value);
+  const reject = (expected: string) => wrong(path, expected, value);
   switch (type.kind) {
     case 'null':
       if (value === null || value === undefined) return null;
-      throw refuse('null');
+      throw reject('null');
     case 'boolean':
     case 'string':
       if (typeof value === type.kind) return value;
-      throw refuse(type.kind === 'string' ? 'a string' : 'true or false');
+      throw reject(type.kind === 'string' ? 'a string' : 'true or false');
     case 'int':
     case 'long': {
       const given =
         value instanceof Date && type.unitMs !== undefined ? Math.floor(value.getTime() / type.unitMs) : value;
-      const whole = wholeOf(given, type.kind === 'int' ? 32 : 64);
-      if (whole === undefined) throw refuse(`an integer (${type.kind})`);
+      const whole = toInteger(given, type.kind === 'int' ? 32 : 64);
+      if (whole === undefined) throw reject(`an integer (${type.kind})`);
       return type.kind === 'int' ? Number(whole) : whole;
     }
     case 'float':
     case 'double':
       if (typeof value === 'number') return value;
-      throw refuse('a number');
+      throw reject('a number');
     case 'bytes':
     case 'fixed': {
       const bytes =
         type.kind === 'bytes' && type.scale !== undefined ? decimalBytes(value, type.scale) : bytesOf(value);
       if (bytes === undefined) {
-        throw refuse(
+        throw reject(
           type.kind === 'bytes' && type.scale !== undefined
             ? `a decimal with scale ${type.scale}`
             : 'base64-encoded bytes',
         );
       }
-      if (type.kind === 'fixed' && bytes.length !== type.size) throw refuse(`${type.size} base64-encoded bytes`);
+      if (type.kind === 'fixed' && bytes.length !== type.size) throw reject(`${type.size} base64-encoded bytes`);
       return bytes;
     }
     case 'enum':
       if (typeof value === 'string' && type.symbols.includes(value)) return value;
-      throw refuse(`one of ${type.symbols.join(', ')}`);
+      throw reject(`one of ${type.symbols.join(', ')}`);
     case 'array':
-      if (!Array.isArray(value)) throw refuse('an array');
-      return value.map((item, at) => toAvro(type.items, item, `${path}[${at}]`));
+      if (!Array.isArray(value)) throw reject('an array');
+      return value.map((item, index) => toAvro(type.items, item, `${path}[${index}]`));
     case 'map':
-      if (!isFields(value)) throw refuse('an object');
+      if (!isFields(value)) throw reject('an object');
       return mapped(value, (item, key) => toAvro(type.values, item, within(path, key)));
     case 'record': {
-      if (!isFields(value)) throw refuse(`an object (${type.name})`);
+      if (!isFields(value)) throw reject(`an object (${type.name})`);
       const unknown = Object.keys(value).find((name) => !type.fields.some((field) => field.name === name));
       if (unknown !== undefined) throw new Error(`Unknown field ${within(path, unknown)} in ${type.name}`);
       return Object.fromEntries(
@@ -175,7 +175,7 @@ function fromAvro(type: AvroType, value: unknown, hasDates: boolean): unknown {
     case 'union': {
       if (value === null) return null;
       const [entry] = Object.entries(value as object) as [string, unknown][];
-      const branch = type.branches.find((one) => branchName(one) === entry?.[0]);
+      const branch = type.branches.find((branch) => branchName(branch) === entry?.[0]);
       return branch === undefined ? value : inner(branch, entry?.[1]);
     }
     default:

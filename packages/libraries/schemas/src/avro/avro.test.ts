@@ -10,7 +10,7 @@ const parse = (schema: unknown, isNew = true, references: readonly object[] = []
   avro.parse(
     {
       text: typeof schema === 'string' ? schema : JSON.stringify(schema),
-      references: references.map((one, at) => ({ name: `${at}`, text: JSON.stringify(one) })),
+      references: references.map((reference, index) => ({ name: `${index}`, text: JSON.stringify(reference) })),
     },
     isNew,
   );
@@ -70,7 +70,7 @@ test.each<[what: string, reader: object, writer: object, problem: string | undef
     of({ type: 'map', values: inner() }),
     'field f{}.g of the new',
   ],
-])('checks Avro compatibility for %s', (_what, reader, writer, problem) => {
+])('checks Avro compatibility for %s', (_name, reader, writer, problem) => {
   const problems = avro.problems(parse(reader), parse(writer), names);
   if (problem === undefined) expect(problems).toEqual([]);
   else expect(problems).toEqual([expect.stringContaining(problem)]);
@@ -97,8 +97,8 @@ test.each<[what: string, schema: unknown, why: string]>([
   ['a default value of the wrong type', of('int', { default: 'x' }), 'the default "x", which does not match its type'],
   ['a union in a union', of(['null', ['int']]), 'cannot directly contain another union'],
   ['a duplicate union branch', of(['int', 'int']), 'contains int twice'],
-])('rejects an Avro schema with %s', (_what, schema, why) => {
-  expect(() => parse(schema)).toThrow(why);
+])('rejects an Avro schema with %s', (_name, schema, reason) => {
+  expect(() => parse(schema)).toThrow(reason);
 });
 
 test('still parses a stored Avro schema that violates a newer rule', () => {

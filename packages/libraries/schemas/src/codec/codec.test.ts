@@ -54,8 +54,8 @@ test('round-trips an Avro value', () => {
     tags: { a: 1, b: { string: 'x' } },
   };
   expect(avro.decode(avro.encode(typed))).toEqual(value);
-  const least = { id: 1, customer: null, amount: '1.25', at: 0, photo: Buffer.from(''), status: 'NEW', tags: {} };
-  expect(avro.decode(avro.encode({ id: 1, amount: 1.25 }))).toEqual(least);
+  const minimal = { id: 1, customer: null, amount: '1.25', at: 0, photo: Buffer.from(''), status: 'NEW', tags: {} };
+  expect(avro.decode(avro.encode({ id: 1, amount: 1.25 }))).toEqual(minimal);
   // The bytes that fastavro writes for this value.
   expect(avro.encode({ id: 1, customer: 'ann', amount: '1.25' }).toString('hex')).toBe(
     '02' + '0206616e6e' + '027d' + '00000000',
@@ -132,8 +132,8 @@ test.each<[value: unknown, codec: ValueCodec, why: string]>([
   [{ at: 'soon' }, proto('Order'), 'field at must be a time'],
   [{ id: 'x' }, json, 'field /id must be integer'],
   [{}, json, "the record must have required property 'id'"],
-])('rejects the value %j, which does not match its schema', (value, codec, why) => {
-  expect(() => codec.encode(value)).toThrow(why);
+])('rejects the value %j, which does not match its schema', (value, codec, reason) => {
+  expect(() => codec.encode(value)).toThrow(reason);
 });
 
 test('writes the schema id before the value', () => {

@@ -56,7 +56,7 @@ export const shortened = (value: bigint): number | bigint =>
   value >= Number.MIN_SAFE_INTEGER && value <= Number.MAX_SAFE_INTEGER ? Number(value) : value;
 
 /** Returns undefined unless the value is an integer that fits in `bits` bits. */
-export function wholeOf(value: unknown, bits: 32 | 64, isUnsigned = false): bigint | undefined {
+export function toInteger(value: unknown, bits: 32 | 64, isUnsigned = false): bigint | undefined {
   const isText = typeof value === 'string' && bits === 64 && /^-?\d{1,20}$/.test(value);
   if (!isText && typeof value !== 'bigint' && !(typeof value === 'number' && Number.isInteger(value))) return undefined;
   const number = BigInt(value);

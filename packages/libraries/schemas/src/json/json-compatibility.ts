@@ -89,14 +89,14 @@ class Comparison {
     const writer = followed(givenWriter, this.writer);
     if (writer.node === false || allowsAll(reader.node)) return [];
     const compared = this.#seen.get(reader.node) ?? new Map<Node, readonly string[]>();
-    const isKept = isObject(reader.node) && isObject(writer.node);
-    const known = isKept ? compared.get(writer.node) : undefined;
+    const isCacheable = isObject(reader.node) && isObject(writer.node);
+    const known = isCacheable ? compared.get(writer.node) : undefined;
     if (known !== undefined) return known;
-    if (isKept) this.#seen.set(reader.node, compared.set(writer.node, []));
+    if (isCacheable) this.#seen.set(reader.node, compared.set(writer.node, []));
     const found = this.#decide(reader, writer, path);
     // Contradictory conditions are not analyzed, but identical schemas are always compatible.
     const problems = found.length > 0 && this.#isSame(reader.node, writer.node) ? [] : found.slice(0, MAX_PROBLEMS);
-    if (isKept) compared.set(writer.node, problems);
+    if (isCacheable) compared.set(writer.node, problems);
     return problems;
   }
 
@@ -111,7 +111,8 @@ class Comparison {
     const [readerParts, writerParts] = [partsOf(reader), partsOf(writer)];
     // The reader must accept each of the writer's alternatives.
     const alternatives = alternativesOf(writer);
-    if (alternatives !== undefined) return alternatives.flatMap((one) => this.compare(reader, one, path));
+    if (alternatives !== undefined)
+      return alternatives.flatMap((alternative) => this.compare(reader, alternative, path));
     // Each of the reader's conditions must hold.
     if (readerParts !== undefined) return readerParts.flatMap((part) => this.compare(part, writer, path));
     if (writerParts !== undefined) {
@@ -122,11 +123,11 @@ class Comparison {
     }
     const choices = alternativesOf(reader);
     if (choices !== undefined) {
-      const found = choices.map((one) => this.compare(one, writer, path));
+      const found = choices.map((choice) => this.compare(choice, writer, path));
       if (found.some((problems) => problems.length === 0)) return [];
       const types = typesOf(writer.node);
-      const alike = choices.findIndex(({ node }) => typesOf(node).some((type) => types.includes(type)));
-      return found[alike === -1 ? 0 : alike] ?? [];
+      const matching = choices.findIndex(({ node }) => typesOf(node).some((type) => types.includes(type)));
+      return found[matching === -1 ? 0 : matching] ?? [];
     }
     return this.#plain(reader, writer, path);
   }
@@ -177,24 +178,24 @@ class Comparison {
   }
 
   #limits(own: JsonObject, before: JsonObject, types: readonly Type[], path: string): readonly string[] {
-    const isOf = (type: Type) => types.includes(type) || (type === 'number' && types.includes('integer'));
+    const hasType = (type: Type) => types.includes(type) || (type === 'number' && types.includes('integer'));
     const narrower = (keyword: string) => [
       `${place(path)} has a narrower ${keyword} in ${this.names.reader} than in ${this.names.writer}`,
     ];
     const problems = LIMITS.flatMap(([keyword, type, isUpper]) => {
       const [now, then] = [own[keyword], before[keyword]];
-      if (!isOf(type) || typeof now !== 'number') return [];
+      if (!hasType(type) || typeof now !== 'number') return [];
       const isWider = typeof then === 'number' && (isUpper ? now >= then : now <= then);
       return isWider ? [] : narrower(keyword);
     });
-    if (isOf('string') && own['pattern'] !== undefined && own['pattern'] !== before['pattern']) {
+    if (hasType('string') && own['pattern'] !== undefined && own['pattern'] !== before['pattern']) {
       problems.push(...narrower('pattern'));
     }
-    if (isOf('number') && own['multipleOf'] !== undefined) {
+    if (hasType('number') && own['multipleOf'] !== undefined) {
       const ratio = Number(before['multipleOf']) / Number(own['multipleOf']);
       if (!(Math.abs(ratio - Math.round(ratio)) < 1e-9)) problems.push(...narrower('multipleOf'));
     }
-    if (isOf('array') && own['uniqueItems'] === true && before['uniqueItems'] !== true) {
+    if (hasType('array') && own['uniqueItems'] === true && before['uniqueItems'] !== true) {
       problems.push(...narrower('uniqueItems'));
     }
     return problems;
@@ -240,11 +241,11 @@ class Comparison {
     const unknown = [...before].flatMap(([pattern, node]) => (patterns.has(pattern) ? [] : [node]));
     const others = [...unknown, othersOf(writer)];
     return [
-      ...others.flatMap((one) => this.compare(othersOf(reader), one, `${path}{}`)),
+      ...others.flatMap((located) => this.compare(othersOf(reader), located, `${path}{}`)),
       ...[...patterns].flatMap(([pattern, node]) => {
         const same = before.get(pattern);
         const met = same === undefined ? [...before.values(), othersOf(writer)] : [same];
-        return met.flatMap((one) => this.compare(node, one, `${path}{${pattern}}`));
+        return met.flatMap((located) => this.compare(node, located, `${path}{${pattern}}`));
       }),
     ];
   }
@@ -274,8 +275,8 @@ class Comparison {
   #arrays(reader: Located, writer: Located, path: string): readonly string[] {
     const [now, then] = [itemsOf(reader), itemsOf(writer)];
     const count = Math.max(now.first.length, then.first.length);
-    const problems = Array.from({ length: count }, (_, at) =>
-      this.compare(now.first[at] ?? now.others, then.first[at] ?? then.others, `${path}[${at}]`),
+    const problems = Array.from({ length: count }, (_, index) =>
+      this.compare(now.first[index] ?? now.others, then.first[index] ?? then.others, `${path}[${index}]`),
     ).flat();
     const [own, before] = [reader.node, writer.node].map((node) => (isObject(node) ? node : {})) as [
       JsonObject,
@@ -293,19 +294,19 @@ class Comparison {
 
 /** Memoizes derived nodes, so that comparing recursive schemas terminates. */
 function once<K extends object, V>(make: (key: K, document: Document) => V): (key: K, document: Document) => V {
-  const made = new WeakMap<K, V>();
+  const created = new WeakMap<K, V>();
   return (key, document) => {
-    const value = made.get(key) ?? make(key, document);
-    made.set(key, value);
+    const value = created.get(key) ?? make(key, document);
+    created.set(key, value);
     return value;
   };
 }
 
 const both = once((found: JsonObject, _document) => {
-  const made = new WeakMap<JsonObject, JsonObject>();
-  return (beside: JsonObject) => {
-    const node = made.get(beside) ?? { allOf: [withoutReference(beside), found] };
-    made.set(beside, node);
+  const created = new WeakMap<JsonObject, JsonObject>();
+  return (siblings: JsonObject) => {
+    const node = created.get(siblings) ?? { allOf: [withoutReference(siblings), found] };
+    created.set(siblings, node);
     return node;
   };
 });
@@ -415,12 +416,15 @@ function propertyOf(at: Located, name: string, isWriter: boolean): Located {
   const { node, document } = at;
   if (!isObject(node)) return { node: true, document };
   const own = objectOf(node['properties'])[name];
-  const matches = [...patternsOf(at)].map(([pattern, one]) => ({ node: one.node, isMatch: isMatch(pattern, name) }));
-  const sure = matches.filter((one) => one.isMatch ?? !isWriter).map((one) => one.node);
-  const said = [...(own === undefined ? [] : [own as Node]), ...sure];
-  const [only] = said;
-  if (only !== undefined) return { node: said.length === 1 ? only : { allOf: said }, document };
-  const unsure = matches.filter((one) => one.isMatch === undefined).map((one) => one.node);
+  const matches = [...patternsOf(at)].map(([pattern, located]) => ({
+    node: located.node,
+    isMatch: isMatch(pattern, name),
+  }));
+  const certain = matches.filter((match) => match.isMatch ?? !isWriter).map((item) => item.node);
+  const constraints = [...(own === undefined ? [] : [own as Node]), ...certain];
+  const [only] = constraints;
+  if (only !== undefined) return { node: constraints.length === 1 ? only : { allOf: constraints }, document };
+  const unsure = matches.filter((match) => match.isMatch === undefined).map((item) => item.node);
   const others = othersOf(at);
   return unsure.length === 0 ? others : { node: { anyOf: [...unsure, others.node] }, document };
 }
@@ -459,5 +463,5 @@ function itemsOf({ node, document }: Located): { readonly first: readonly Locate
 
 const objectOf = (value: unknown): JsonObject => (isObject(value) ? value : {});
 const textsOf = (value: unknown): readonly string[] =>
-  Array.isArray(value) ? value.filter((one) => typeof one === 'string') : [];
+  Array.isArray(value) ? value.filter((item) => typeof item === 'string') : [];
 const place = (path: string): string => (path === '' ? 'the schema' : `property ${path}`);

@@ -91,8 +91,11 @@ const MAX_VALUES = 5_000;
 function checkByDraft(root: Node): void {
   for (const { enum: values, pattern, patternProperties } of nodesIn(root)) {
     const named = isObject(patternProperties) ? Object.keys(patternProperties) : [];
-    const broken = [...(typeof pattern === 'string' ? [pattern] : []), ...named].find((one) => !isPattern(one));
-    if (broken !== undefined) throw new Error(`pattern ${JSON.stringify(broken)} is not a valid regular expression`);
+    const invalidPattern = [...(typeof pattern === 'string' ? [pattern] : []), ...named].find(
+      (item) => !isPattern(item),
+    );
+    if (invalidPattern !== undefined)
+      throw new Error(`pattern ${JSON.stringify(invalidPattern)} is not a valid regular expression`);
     if (Array.isArray(values) && values.length > MAX_VALUES) {
       throw new Error(`an enum can have at most ${MAX_VALUES} values, but has ${values.length}`);
     }

@@ -22,8 +22,8 @@ export function jsonCodec({ text, references }: SchemaSource): ValueCodec {
       const encoded = stringifyJson(value);
       // Validate the serialized form that readers receive, in which dates are strings, for example.
       if (validate(JSON.parse(encoded)) !== true) {
-        const why = validator.errorsText(validate.errors?.slice(0, 3), { dataVar: 'the record' });
-        throw new Error(why.replaceAll('the record/', 'field /'));
+        const reason = validator.errorsText(validate.errors?.slice(0, 3), { dataVar: 'the record' });
+        throw new Error(reason.replaceAll('the record/', 'field /'));
       }
       return Buffer.from(encoded);
     },
@@ -70,6 +70,6 @@ function typesOf(given: unknown, root: unknown, depth: number): readonly FieldTy
     if (name === 'array') return [{ items: eitherOf(typesOf(items, root, depth + 1) ?? []) }];
     return name === 'null'
       ? []
-      : [(['boolean', 'integer', 'number', 'string'] as const).find((one) => one === name) ?? 'any'];
+      : [(['boolean', 'integer', 'number', 'string'] as const).find((item) => item === name) ?? 'any'];
   });
 }

@@ -83,7 +83,7 @@ test.each<[what: string, reader: unknown, writer: unknown, problem: string | und
     { items: number },
     'property [] is string in the new schema and number in version 1',
   ],
-])('checks JSON Schema compatibility for %s', (_what, reader, writer, problem) => {
+])('checks JSON Schema compatibility for %s', (_name, reader, writer, problem) => {
   const problems = json.problems(parse(reader), parse(writer), names);
   if (problem === undefined) expect(problems).toEqual([]);
   else expect(problems).toEqual([expect.stringContaining(problem)]);
@@ -116,8 +116,8 @@ test.each([
     '{"$schema":"http://json-schema.org/draft-04/schema#","exclusiveMinimum":1}',
     'exclusiveMin',
   ],
-])('rejects %s as a JSON schema', (_what, given, why) => {
-  expect(() => json.parse({ text: given, references: [] }, true)).toThrow(why);
+])('rejects %s as a JSON schema', (_name, given, reason) => {
+  expect(() => json.parse({ text: given, references: [] }, true)).toThrow(reason);
 });
 
 test('accepts patterns in the regular expression dialects of other clients', () => {
@@ -128,7 +128,7 @@ test('accepts patterns in the regular expression dialects of other clients', () 
 
 test('rejects JSON schemas that are too expensive to compare', () => {
   const many = (type: string) => {
-    const names = Array.from({ length: 1_500 }, (_, at) => `${at}`);
+    const names = Array.from({ length: 1_500 }, (_, index) => `${index}`);
     const patternProperties = Object.fromEntries(names.map((name) => [`^${type}${name}`, { type }]));
     return { patternProperties, properties: Object.fromEntries(names.map((name) => [name, { type }])) };
   };
@@ -136,9 +136,9 @@ test('rejects JSON schemas that are too expensive to compare', () => {
   const refer = (type: string) => ({
     $ref: '#/definitions/0',
     definitions: Object.fromEntries(
-      Array.from({ length: 40 }, (_, at) => {
-        const next = (by: number) => ({ $ref: `#/definitions/${(at * by + 1) % 40}` });
-        return [`${at}`, { anyOf: [{ items: next(1) }, object({ a: next(7), b: next(3) }), { type }] }];
+      Array.from({ length: 40 }, (_, index) => {
+        const next = (by: number) => ({ $ref: `#/definitions/${(index * by + 1) % 40}` });
+        return [`${index}`, { anyOf: [{ items: next(1) }, object({ a: next(7), b: next(3) }), { type }] }];
       }),
     ),
   });
@@ -195,26 +195,34 @@ test('a compatible JSON schema accepts every value that the previous schema acce
   const values = [
     ...plain,
     {},
-    ...plain.flatMap((one) => [{ a: one }, { b: one }, { ab: one }, { c: one }, { a: 'a', b: one }, [one], ['a', one]]),
+    ...plain.flatMap((item) => [
+      { a: item },
+      { b: item },
+      { ab: item },
+      { c: item },
+      { a: 'a', b: item },
+      [item],
+      ['a', item],
+    ]),
   ];
   const validator = makeValidator({});
-  let judged = 0;
+  let checked = 0;
   fc.assert(
     fc.property(pair, ([reader, writer]) => {
-      const [own, before] = [reader, writer].map((one) =>
-        json.parse({ text: JSON.stringify(one), references: [] }, false),
+      const [own, before] = [reader, writer].map((item) =>
+        json.parse({ text: JSON.stringify(item), references: [] }, false),
       );
       if (own === undefined || before === undefined) throw new Error('two are given');
       expect(json.problems(own, own, names)).toEqual([]);
       if (json.problems(own, before, names).length > 0) return;
-      const [reads, writes] = [reader, writer].map((one) => validator.compile(one as object));
-      judged++;
-      const refused = values.filter((value) => writes?.(value) === true && reads?.(value) !== true);
-      expect(refused).toEqual([]);
+      const [reads, writes] = [reader, writer].map((item) => validator.compile(item as object));
+      checked++;
+      const rejected = values.filter((value) => writes?.(value) === true && reads?.(value) !== true);
+      expect(rejected).toEqual([]);
     }),
     { seed: 3, numRuns: 300 },
   );
-  expect(judged).toBeGreaterThan(runs(50, 0));
+  expect(checked).toBeGreaterThan(runs(50, 0));
 });
 
 test('a record cannot cause catastrophic backtracking in a schema pattern', () => {

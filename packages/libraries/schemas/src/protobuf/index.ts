@@ -38,9 +38,9 @@ function parseProto({ text, references }: SchemaSource, isNew: boolean): ProtoSc
   const canonical = printed + (given.unprinted ?? '');
   // Fields of imported messages are compared too, so they need full names as well.
   const all = new Map(
-    [file, ...files].flatMap((one) => (one === undefined ? [] : [...typesIn(withFullNames(one, types, false))])),
+    [file, ...files].flatMap((file) => (file === undefined ? [] : [...typesIn(withFullNames(file, types, false))])),
   );
-  const packages = [file, ...files].flatMap((one) => (one === undefined ? [] : [one.package]));
+  const packages = [file, ...files].flatMap((file) => (file === undefined ? [] : [file.package]));
   return { text: isDescriptor ? printed : text, canonical, isDescriptor, file, types: all, packages };
 }
 

@@ -49,7 +49,7 @@ class Comparison {
   ) {}
 
   messages(own: readonly ProtoMessage[], before: readonly ProtoMessage[], outer: string): readonly string[] {
-    const byName = new Map(own.map((one) => [one.name, one]));
+    const byName = new Map(own.map((message) => [message.name, message]));
     return before.flatMap((message) => {
       const name = `${outer}${message.name}`;
       const same = byName.get(message.name);
@@ -67,7 +67,7 @@ class Comparison {
       if (field.label === 'required')
         return [`field ${name}.${field.name}, required in ${writer}, is missing in ${reader}`];
       const rest = before.fields.filter(({ oneof }) => oneof !== undefined && oneof === field.oneof);
-      const isSplit = rest.some(({ number }) => own.fields.some((one) => one.number === number));
+      const isSplit = rest.some(({ number }) => own.fields.some((field) => field.number === number));
       const isKnown = own.fields.some(({ oneof }) => oneof !== undefined && oneof === field.oneof);
       if (!isSplit && !isKnown) return [];
       return [

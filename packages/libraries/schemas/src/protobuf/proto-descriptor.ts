@@ -73,17 +73,17 @@ export function readDescriptor(bytes: Uint8Array): ProtoFile {
   return {
     syntax: syntax === 'editions' ? String(edition).replace('EDITION_', '') : syntax,
     package: descriptor.package ?? '',
-    imports: dependency.map((path, at) => ({ path, isPublic: publicDependency.includes(at) })),
+    imports: dependency.map((path, index) => ({ path, isPublic: publicDependency.includes(index) })),
     messages: (descriptor.messageType ?? []).map((message) => messageOf(message, isProto2)),
     enums: (descriptor.enumType ?? []).map(enumOf),
     services: (descriptor.service ?? []).map(({ name = '', method = [] }) => ({
       name,
-      methods: method.map((one) => ({
-        name: one.name ?? '',
-        request: one.inputType ?? '',
-        isRequestStream: one.clientStreaming === true,
-        response: one.outputType ?? '',
-        isResponseStream: one.serverStreaming === true,
+      methods: method.map((descriptor) => ({
+        name: descriptor.name ?? '',
+        request: descriptor.inputType ?? '',
+        isRequestStream: descriptor.clientStreaming === true,
+        response: descriptor.outputType ?? '',
+        isResponseStream: descriptor.serverStreaming === true,
       })),
     })),
     options: snakeOptions(descriptor.options),
@@ -98,11 +98,13 @@ function messageOf(message: MessageDescriptor, isProto2: boolean): ProtoMessage 
   const range = ({ start = 0, end = 0 }: Range) => [start, end - 1] as const;
   return {
     name,
-    fields: field.map((one) => {
-      const entry = entries.get(one.typeName?.split('.').at(-1));
-      return fieldOf(one, entry?.field, oneofDecl, isProto2);
+    fields: field.map((descriptor) => {
+      const entry = entries.get(descriptor.typeName?.split('.').at(-1));
+      return fieldOf(descriptor, entry?.field, oneofDecl, isProto2);
     }),
-    messages: nestedType.filter((one) => !entries.has(one.name)).map((one) => messageOf(one, isProto2)),
+    messages: nestedType
+      .filter((descriptor) => !entries.has(descriptor.name))
+      .map((descriptor) => messageOf(descriptor, isProto2)),
     enums: enumType.map(enumOf),
     reserved: [...(message.reservedRange ?? []).map(range), ...(message.reservedName ?? [])],
     extensionRanges: (message.extensionRange ?? []).map(range),
@@ -141,7 +143,7 @@ function defaultOf({ type }: FieldDescriptor, text: string): unknown {
 }
 
 function enumOf({ name = '', value = [], options }: EnumDescriptor): ProtoEnum {
-  return { name, values: value.map((one) => [one.name ?? '', one.number ?? 0]), options: snakeOptions(options) };
+  return { name, values: value.map((item) => [item.name ?? '', item.number ?? 0]), options: snakeOptions(options) };
 }
 
 /** Converts option names to the snake case used in .proto files. */
@@ -161,7 +163,7 @@ export function writeDescriptor({ file, types }: { readonly file: ProtoFile; rea
     ...(file.syntax === 'proto2' ? {} : { syntax: isEdition ? 'editions' : file.syntax }),
     ...(isEdition ? { edition: `EDITION_${file.syntax}` } : {}),
     dependency: file.imports.map(({ path }) => path),
-    publicDependency: file.imports.flatMap(({ isPublic }, at) => (isPublic ? [at] : [])),
+    publicDependency: file.imports.flatMap(({ isPublic }, index) => (isPublic ? [index] : [])),
     messageType: file.messages.map((message) => messageDescriptor(message, types, file.syntax === 'proto3')),
     enumType: file.enums.map(enumDescriptor),
     service: file.services.map(({ name, methods }) => ({
@@ -183,10 +185,10 @@ function messageDescriptor(message: ProtoMessage, types: Types, isProto3: boolea
   const { name, fields, messages, enums, reserved, extensionRanges, options } = message;
   const oneofs = [...new Set(fields.flatMap(({ oneof }) => (oneof === undefined ? [] : [oneof])))];
   // In proto3, `optional` creates a synthetic oneof for the field, after all other oneofs.
-  const alone = isProto3
+  const optionalFields = isProto3
     ? fields.filter(({ label }) => label === 'optional').map(({ name: field }) => `_${field}`)
     : [];
-  const declared = [...oneofs, ...alone];
+  const declared = [...oneofs, ...optionalFields];
   const maps = fields.filter(({ keyType }) => keyType !== undefined);
   const range = ([from, to]: readonly [number, number]) => ({ start: from, end: to + 1 });
   return {
@@ -204,7 +206,7 @@ function messageDescriptor(message: ProtoMessage, types: Types, isProto3: boolea
       return { ...entry, options: camelOptions(own) };
     }),
     nestedType: [
-      ...messages.map((one) => messageDescriptor(one, types, isProto3)),
+      ...messages.map((message) => messageDescriptor(message, types, isProto3)),
       ...maps.map((field) => ({
         name: entryName(field.name),
         field: [
@@ -215,9 +217,9 @@ function messageDescriptor(message: ProtoMessage, types: Types, isProto3: boolea
       })),
     ],
     enumType: enums.map(enumDescriptor),
-    oneofDecl: declared.map((one) => ({ name: one })),
-    reservedRange: reserved.flatMap((one) => (typeof one === 'string' ? [] : [range(one)])),
-    reservedName: reserved.filter((one) => typeof one === 'string'),
+    oneofDecl: declared.map((item) => ({ name: item })),
+    reservedRange: reserved.flatMap((item) => (typeof item === 'string' ? [] : [range(item)])),
+    reservedName: reserved.filter((item) => typeof item === 'string'),
     extensionRange: extensionRanges.map(range),
     options: camelOptions(options),
   };
@@ -225,7 +227,7 @@ function messageDescriptor(message: ProtoMessage, types: Types, isProto3: boolea
 
 /** The name that compilers give to a map's entry message. */
 const entryName = (field: string): string =>
-  `${field.replace(/(^|_)([a-z0-9]?)/g, (_, _line, letter: string) => letter.toUpperCase())}Entry`;
+  `${field.replace(/(^|_)([a-z0-9]?)/g, (_, _line, character: string) => character.toUpperCase())}Entry`;
 
 function fieldDescriptor(field: ProtoField, types: Types, oneofs: readonly string[]): FieldDescriptor {
   const { name, number, label, type, oneof, options } = field;
@@ -256,6 +258,6 @@ function enumDescriptor({ name, values, options }: ProtoEnum): EnumDescriptor {
 function camelOptions(options: Options): Options {
   const own = Object.entries(options).filter(([key]) => /^[a-z_]+$/.test(key));
   return Object.fromEntries(
-    own.map(([key, value]) => [key.replace(/_([a-z])/g, (_, letter: string) => letter.toUpperCase()), value]),
+    own.map(([key, value]) => [key.replace(/_([a-z])/g, (_, character: string) => character.toUpperCase()), value]),
   );
 }

@@ -89,7 +89,7 @@ export function readProtoText(text: string): ProtoFile {
   }
   const { root, package: name = '', imports = [], weakImports = [] } = parse(text, new Root(), { keepCase: true });
   const space = name === '' ? root : (root.lookup(name) as NamespaceBase | null);
-  const own = (space?.nestedArray ?? []).filter((one) => one.constructor.name !== 'Namespace');
+  const own = (space?.nestedArray ?? []).filter((object) => object.constructor.name !== 'Namespace');
   const edition = /^\s*edition\s*=\s*["'](\w+)["']/m.exec(text)?.[1];
   const named = /^\s*syntax\s*=\s*["'](proto[23])["']/m.exec(text)?.[1] ?? 'proto2';
   const syntax = edition ?? named;
@@ -101,7 +101,7 @@ export function readProtoText(text: string): ProtoFile {
     package: name,
     imports: [...imports, ...weakImports].map((path) => ({ path, isPublic: publicImports.has(path) })),
     ...typesOf(own, syntax === 'proto2'),
-    services: own.filter((one): one is Service => one.constructor.name === 'Service').map(serviceOf),
+    services: own.filter((object): object is Service => object.constructor.name === 'Service').map(serviceOf),
     options: space?.options ?? {},
     unprinted: unprintedOf(root).sort().join('\n'),
   };
@@ -115,7 +115,7 @@ function unprintedOf(object: ReflectionObject): string[] {
   // `options` has only the last value of a repeated custom option, such as the tags of a field.
   const parsedOptions = (object.parsedOptions ?? []) as readonly Options[];
   const isPrinted = !['Service', 'Method', 'OneOf'].includes(object.constructor.name);
-  const options = parsedOptions.filter((one) => !isPrinted || Object.keys(one)[0]?.startsWith('('));
+  const options = parsedOptions.filter((parsedOption) => !isPrinted || Object.keys(parsedOption)[0]?.startsWith('('));
   const facts = [...options, ...Object.entries(valuesOptions), ...reserved, ...(extend ? [[extend, id, type]] : [])];
   return [
     ...(facts.length === 0 ? [] : [`${object.fullName} ${JSON.stringify(facts)}`]),
@@ -124,10 +124,10 @@ function unprintedOf(object: ReflectionObject): string[] {
 }
 
 function typesOf(nested: readonly ReflectionObject[], isProto2: boolean): Pick<ProtoFile, 'messages' | 'enums'> {
-  const messages = nested.filter((one): one is Type => one.constructor.name === 'Type');
+  const messages = nested.filter((object): object is Type => object.constructor.name === 'Type');
   return {
     messages: messages.map((message) => messageOf(message, isProto2)),
-    enums: nested.filter((one): one is Enum => one.constructor.name === 'Enum').map(enumOf),
+    enums: nested.filter((object): object is Enum => object.constructor.name === 'Enum').map(enumOf),
   };
 }
 
@@ -137,7 +137,7 @@ function messageOf(type: Type, isProto2: boolean): ProtoMessage {
     name: type.name,
     fields: type.fieldsArray.map((field) => fieldOf(field, isProto2)),
     ...typesOf(type.nestedArray, isProto2),
-    oneofs: type.oneofsArray.map((one) => one.name).filter((one) => !one.startsWith('_')),
+    oneofs: type.oneofsArray.map((oneOf) => oneOf.name).filter((item) => !item.startsWith('_')),
     reserved: reservedOf(type.reserved),
     extensionRanges: ranges,
     options: type.options ?? {},
@@ -145,7 +145,7 @@ function messageOf(type: Type, isProto2: boolean): ProtoMessage {
 }
 
 function reservedOf(reserved: readonly (number[] | string)[] | undefined): ProtoMessage['reserved'] {
-  return (reserved ?? []).map((one) => (typeof one === 'string' ? one : ([one[0] ?? 0, one[1] ?? 0] as const)));
+  return (reserved ?? []).map((item) => (typeof item === 'string' ? item : ([item[0] ?? 0, item[1] ?? 0] as const)));
 }
 
 function fieldOf(field: Field, isProto2: boolean): ProtoField {
@@ -198,10 +198,10 @@ export const isMessage = (type: ProtoMessage | ProtoEnum | undefined): type is P
 export function typesIn({ package: name, messages, enums }: ProtoFile): Types {
   const found = new Map<string, ProtoMessage | ProtoEnum>();
   const visit = (prefix: string, of: Pick<ProtoFile, 'messages' | 'enums'>): void => {
-    for (const one of of.enums) found.set(`${prefix}.${one.name}`, one);
-    for (const one of of.messages) {
-      found.set(`${prefix}.${one.name}`, one);
-      visit(`${prefix}.${one.name}`, one);
+    for (const protoEnum of of.enums) found.set(`${prefix}.${protoEnum.name}`, protoEnum);
+    for (const message of of.messages) {
+      found.set(`${prefix}.${message.name}`, message);
+      visit(`${prefix}.${message.name}`, message);
     }
   };
   visit(name === '' ? '' : `.${name}`, { messages, enums });
@@ -230,18 +230,18 @@ export function withFullNames(file: ProtoFile, known: Types, isComplete: boolean
     if (name.startsWith('.')) {
       if (known.has(name) || !isComplete) return name;
     } else {
-      for (let at = scope; ; at = at.slice(0, at.lastIndexOf('.'))) {
-        if (known.has(`${at}.${name}`)) return `${at}.${name}`;
-        if (at === '') break;
+      for (let index = scope; ; index = index.slice(0, index.lastIndexOf('.'))) {
+        if (known.has(`${index}.${name}`)) return `${index}.${name}`;
+        if (index === '') break;
       }
       if (!isComplete) return name;
     }
     throw new Error(`undefined type ${name} in ${scope.slice(1)}`);
   };
-  const message = (one: ProtoMessage, outer: string): ProtoMessage => {
-    const scope = `${outer}.${one.name}`;
-    const fields = one.fields.map((field) => ({ ...field, type: find(field.type, scope) }));
-    return { ...one, fields, messages: one.messages.map((inner) => message(inner, scope)) };
+  const message = (protoMessage: ProtoMessage, outer: string): ProtoMessage => {
+    const scope = `${outer}.${protoMessage.name}`;
+    const fields = protoMessage.fields.map((field) => ({ ...field, type: find(field.type, scope) }));
+    return { ...protoMessage, fields, messages: protoMessage.messages.map((inner) => message(inner, scope)) };
   };
   const scope = file.package === '' ? '' : `.${file.package}`;
   const services = file.services.map((service) => ({
@@ -252,5 +252,5 @@ export function withFullNames(file: ProtoFile, known: Types, isComplete: boolean
       response: find(method.response, `${scope}.${service.name}`),
     })),
   }));
-  return { ...file, messages: file.messages.map((one) => message(one, scope)), services };
+  return { ...file, messages: file.messages.map((protoMessage) => message(protoMessage, scope)), services };
 }

@@ -56,8 +56,8 @@ class Rules {
   check(): void {
     const { package: name, messages, enums, services, options } = this.file;
     checkOptions(options, 'file', 'the file');
-    for (const one of messages) this.#message(one, name);
-    for (const one of enums) this.#enum(one, name);
+    for (const message of messages) this.#message(message, name);
+    for (const protoEnum of enums) this.#enum(protoEnum, name);
     for (const service of services) {
       this.#define(service.name, name, 'service');
       for (const method of service.methods) this.#define(method.name, within(name, service.name), 'method');
@@ -77,14 +77,14 @@ class Rules {
     const full = within(scope, name);
     this.#define(name, scope, 'message');
     checkOptions(message.options, 'message', `message ${full}`);
-    for (const one of fields) this.#define(one.name, full, 'field');
-    for (const one of oneofs) {
-      this.#define(one, full, 'oneof');
-      if (!fields.some((field) => field.oneof === one))
-        throw new Error(`oneof ${full}.${one} must have at least one field`);
+    for (const field of fields) this.#define(field.name, full, 'field');
+    for (const oneof of oneofs) {
+      this.#define(oneof, full, 'oneof');
+      if (!fields.some((field) => field.oneof === oneof))
+        throw new Error(`oneof ${full}.${oneof} must have at least one field`);
     }
-    for (const one of messages) this.#message(one, full);
-    for (const one of enums) this.#enum(one, full);
+    for (const message of messages) this.#message(message, full);
+    for (const protoEnum of enums) this.#enum(protoEnum, full);
     this.#ranges(full, reserved, extensionRanges);
     const numbers = new Map<number, string>();
     for (const field of fields) {
@@ -110,9 +110,10 @@ class Rules {
         `${place} has the number ${number}: field numbers ${FIRST_OWN} to ${LAST_OWN} are reserved for the protocol buffer library`,
       );
     }
-    for (const one of reserved) {
-      if (one === name) throw new Error(`${place}: the name is reserved`);
-      if (typeof one !== 'string' && isIn(number, one)) throw new Error(`${place} uses the reserved number ${number}`);
+    for (const item of reserved) {
+      if (item === name) throw new Error(`${place}: the name is reserved`);
+      if (typeof item !== 'string' && isIn(number, item))
+        throw new Error(`${place} uses the reserved number ${number}`);
     }
     // The parser adds an extension to the message that it extends, under its full name.
     const isExtension = name.startsWith('.');
@@ -152,7 +153,7 @@ class Rules {
           ? typeof value === 'boolean'
           : type === 'string' || type === 'bytes'
             ? typeof value === 'string'
-            : isWhole(type)
+            : isInteger(type)
               ? typeof value === 'number' && Number.isInteger(value) && (value >= 0 || !/^(?:uint|fixed)/.test(type))
               : true;
     if (!isRight)
@@ -182,9 +183,9 @@ class Rules {
       }
       numbers.set(number, value);
       if (number !== (number | 0)) throw new Error(`${full}.${value}: ${number} is outside the int32 range`);
-      for (const one of reserved) {
-        if (one === value) throw new Error(`${full}.${value}: the name is reserved`);
-        if (typeof one !== 'string' && isIn(number, one))
+      for (const item of reserved) {
+        if (item === value) throw new Error(`${full}.${value}: the name is reserved`);
+        if (typeof item !== 'string' && isIn(number, item))
           throw new Error(`${full}.${value} uses the reserved number ${number}`);
       }
     }
@@ -197,7 +198,7 @@ class Rules {
     if (this.#isProto3 && extensions.length > 0) {
       throw new Error(`message ${message}: extension ranges are not allowed in proto3`);
     }
-    const numbers = reserved.filter((one) => typeof one !== 'string');
+    const numbers = reserved.filter((item) => typeof item !== 'string');
     const ranges = [...numbers, ...extensions].toSorted(([one], [other]) => one - other);
     for (const [index, [from, to]] of ranges.entries()) {
       if (from < 1 || to < from)
@@ -207,7 +208,7 @@ class Rules {
         throw new Error(`message ${message}: the ranges ${from} to ${to} and ${next[0]} to ${next[1]} overlap`);
       }
     }
-    const names = reserved.filter((one) => typeof one === 'string');
+    const names = reserved.filter((item) => typeof item === 'string');
     const twice = names.find((name, index) => names.indexOf(name) !== index);
     if (twice !== undefined) throw new Error(`message ${message}: the name ${JSON.stringify(twice)} is reserved twice`);
   }
@@ -218,7 +219,7 @@ class Rules {
     for (const { name, options } of fields) {
       const own = options['json_name'];
       const json =
-        typeof own === 'string' ? own : name.replaceAll(/_+(.?)/g, (_, letter: string) => letter.toUpperCase());
+        typeof own === 'string' ? own : name.replaceAll(/_+(.?)/g, (_, character: string) => character.toUpperCase());
       const other = known.get(json);
       if (other !== undefined && (this.#isProto3 || typeof own === 'string')) {
         throw new Error(`fields ${other} and ${name} of ${message} have the same JSON name, ${json}`);
@@ -228,6 +229,6 @@ class Rules {
   }
 }
 
-const isWhole = (type: string): boolean => /^(?:[su]?int|s?fixed)(?:32|64)$/.test(type);
+const isInteger = (type: string): boolean => /^(?:[su]?int|s?fixed)(?:32|64)$/.test(type);
 const within = (scope: string, name: string): string => (scope === '' ? name : `${scope}.${name}`);
 const isIn = (number: number, [from, to]: readonly [number, number]): boolean => number >= from && number <= to;

@@ -11,8 +11,8 @@ export function printProto(file: ProtoFile): string {
     name === '' ? [] : [`package ${name};`],
     imports.map(({ path, isPublic }) => `import ${isPublic ? 'public ' : ''}"${path}";`),
     optionLines(options, ''),
-    ...enums.map((one) => enumLines(one, '')),
-    ...messages.map((one) => messageLines(one, '')),
+    ...enums.map((protoEnum) => enumLines(protoEnum, '')),
+    ...messages.map((message) => messageLines(message, '')),
     ...services.map((service) => [
       `service ${service.name} {`,
       ...service.methods.map((method) => {
@@ -30,20 +30,20 @@ export function printProto(file: ProtoFile): string {
 
 function messageLines(message: ProtoMessage, indent: string): readonly string[] {
   const inner = `${indent}  `;
-  const alone = message.fields.filter(({ oneof }) => oneof === undefined);
+  const plainFields = message.fields.filter(({ oneof }) => oneof === undefined);
   const oneofs = new Set(message.fields.flatMap(({ oneof }) => (oneof === undefined ? [] : [oneof])));
   return [
     `${indent}message ${message.name} {`,
     ...optionLines(message.options, inner),
     ...reservedLines(message, inner),
-    ...alone.map((field) => fieldLine(field, inner)),
+    ...plainFields.map((field) => fieldLine(field, inner)),
     ...[...oneofs].flatMap((name) => [
       `${inner}oneof ${name} {`,
       ...message.fields.flatMap((field) => (field.oneof === name ? [fieldLine(field, `${inner}  `)] : [])),
       `${inner}}`,
     ]),
-    ...message.enums.flatMap((one) => enumLines(one, inner)),
-    ...message.messages.flatMap((one) => messageLines(one, inner)),
+    ...message.enums.flatMap((protoEnum) => enumLines(protoEnum, inner)),
+    ...message.messages.flatMap((message) => messageLines(message, inner)),
     `${indent}}`,
   ];
 }
@@ -52,8 +52,8 @@ function reservedLines({ reserved, extensionRanges }: ProtoMessage, indent: stri
   const range = ([from, to]: readonly [number, number]) =>
     from === to ? `${from}` : `${from} to ${to >= LAST_NUMBER ? 'max' : to}`;
   return [
-    ...reserved.map((one) => `${indent}reserved ${typeof one === 'string' ? JSON.stringify(one) : range(one)};`),
-    ...extensionRanges.map((one) => `${indent}extensions ${range(one)};`),
+    ...reserved.map((item) => `${indent}reserved ${typeof item === 'string' ? JSON.stringify(item) : range(item)};`),
+    ...extensionRanges.map((extensionRange) => `${indent}extensions ${range(extensionRange)};`),
   ];
 }
 

@@ -7,7 +7,7 @@ import { timeOfField } from '@barnabas/common/text';
 import { common, parse, Root, Type } from 'protobufjs';
 import type { Enum, Field, MapField, NamespaceBase } from 'protobufjs';
 import { readIndexes, writeIndexes } from '../codec/framing.js';
-import { bytesOf, isFields, shortened, wholeOf, within, wrong } from '../codec/value-codec.js';
+import { bytesOf, isFields, shortened, toInteger, within, wrong } from '../codec/value-codec.js';
 import type { Fields, FieldType, ValueCodec } from '../codec/value-codec.js';
 import type { SchemaSource } from '../schema.js';
 import { KNOWN_FILES } from './proto-file.js';
@@ -15,11 +15,14 @@ import { KNOWN_FILES } from './proto-file.js';
 /** `message` may include the package, and defaults to the first message. Throws an Error if it does not exist. */
 export function protoCodec({ text, references }: SchemaSource, message?: string): ValueCodec {
   const root = new Root();
-  const files = new Map([...Object.entries(KNOWN_FILES), ...references.map((one) => [one.name, one.text] as const)]);
+  const files = new Map([
+    ...Object.entries(KNOWN_FILES),
+    ...references.map((reference) => [reference.name, reference.text] as const),
+  ]);
   load(root, text, files, new Set());
   root.resolveAll();
-  const { root: alone, package: name = '' } = parse(text, new Root());
-  const own = messagesIn(name === '' ? alone : (alone.lookup(name) as NamespaceBase));
+  const { root: standaloneRoot, package: name = '' } = parse(text, new Root());
+  const own = messagesIn(name === '' ? standaloneRoot : (standaloneRoot.lookup(name) as NamespaceBase));
   const typeAt = (indexes: readonly number[]): Type => {
     let [found, inner]: [Type | undefined, readonly Type[]] = [undefined, own];
     for (const index of indexes) {
@@ -69,7 +72,8 @@ function load(root: Root, text: string, files: ReadonlyMap<string, string>, load
   }
 }
 
-const messagesIn = (space: NamespaceBase): readonly Type[] => space.nestedArray.filter((one) => one instanceof Type);
+const messagesIn = (space: NamespaceBase): readonly Type[] =>
+  space.nestedArray.filter((object) => object instanceof Type);
 
 function indexesOf(own: readonly Type[], message: string, name: string): readonly number[] {
   const path = (name !== '' && message.startsWith(`${name}.`) ? message.slice(name.length + 1) : message).split('.');
@@ -88,7 +92,7 @@ const UNSIGNED = /^(u|fixed)/;
 function toMessage(type: Type, value: unknown, path: string): Record<string, unknown> {
   if (!isFields(value)) throw wrong(path, `an object (${type.name})`, value);
   const entries = Object.entries(value).flatMap(([name, given]) => {
-    const field = type.fields[name] ?? type.fieldsArray.find((one) => camelCase(one.name) === name);
+    const field = type.fields[name] ?? type.fieldsArray.find((field) => camelCase(field.name) === name);
     if (field === undefined) throw new Error(`Unknown field ${within(path, name)} in ${type.name}`);
     if (given === null || given === undefined) return [];
     return [[field.name, toField(field, given, within(path, name))] as const];
@@ -96,21 +100,22 @@ function toMessage(type: Type, value: unknown, path: string): Record<string, unk
   return Object.fromEntries(entries);
 }
 
-const camelCase = (name: string): string => name.replace(/_([a-z0-9])/g, (_, letter: string) => letter.toUpperCase());
+const camelCase = (name: string): string =>
+  name.replace(/_([a-z0-9])/g, (_, character: string) => character.toUpperCase());
 
 function toField(field: Field, value: unknown, path: string): unknown {
   if (field.map) {
     if (!isFields(value)) throw wrong(path, 'an object', value);
     const entries = Object.entries(value).map(([key, item]) => {
-      const isWhole = /int|fixed/.test((field as unknown as MapField).keyType);
-      if (isWhole && !/^-?\d+$/.test(key)) throw wrong(within(path, key), 'keyed by an integer', key);
+      const isInteger = /int|fixed/.test((field as unknown as MapField).keyType);
+      if (isInteger && !/^-?\d+$/.test(key)) throw wrong(within(path, key), 'keyed by an integer', key);
       return [key, toValue(field, item, within(path, key))];
     });
     return Object.fromEntries(entries);
   }
   if (!field.repeated) return toValue(field, value, path);
   if (!Array.isArray(value)) throw wrong(path, 'an array', value);
-  return value.map((item, at) => toValue(field, item, `${path}[${at}]`));
+  return value.map((item, index) => toValue(field, item, `${path}[${index}]`));
 }
 
 function toValue({ type, resolvedType }: Field, value: unknown, path: string): unknown {
@@ -122,7 +127,7 @@ function toValue({ type, resolvedType }: Field, value: unknown, path: string): u
   if (resolvedType !== null) {
     const { values } = resolvedType;
     if (typeof value === 'string' && values[value] !== undefined) return values[value];
-    if (wholeOf(value, 32) !== undefined) return value;
+    if (toInteger(value, 32) !== undefined) return value;
     throw wrong(path, `one of ${Object.keys(values).join(', ')}`, value);
   }
   switch (type) {
@@ -143,7 +148,7 @@ function toValue({ type, resolvedType }: Field, value: unknown, path: string): u
     }
     default: {
       const bits = type.endsWith('64') ? 64 : 32;
-      const whole = wholeOf(value, bits, UNSIGNED.test(type));
+      const whole = toInteger(value, bits, UNSIGNED.test(type));
       if (whole === undefined) throw wrong(path, `an integer (${type})`, value);
       return bits === 64 ? String(whole) : Number(whole);
     }
@@ -164,8 +169,8 @@ function fromMessage(type: Type, message: Fields): unknown {
   }
   const entries = type.fieldsArray.flatMap((field) => {
     const isSet = Object.hasOwn(message, field.name) && message[field.name] !== null;
-    const canTell = field.partOf !== null || (field.resolvedType instanceof Type && !field.repeated && !field.map);
-    if (!isSet && canTell) return [];
+    const hasPresence = field.partOf !== null || (field.resolvedType instanceof Type && !field.repeated && !field.map);
+    if (!isSet && hasPresence) return [];
     const value = message[field.name];
     if (field.map) {
       const items = Object.entries((value ?? {}) as Fields).map(([key, item]) => [key, fromValue(field, item)]);

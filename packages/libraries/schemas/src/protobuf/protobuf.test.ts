@@ -52,8 +52,8 @@ test.each([
   ['text that is not a descriptor', 'hello', '.proto source or a base64-encoded FileDescriptorProto'],
   ['an unknown type', 'syntax = "proto3"; message M { N n = 1; }', 'undefined type N in M'],
   ['an import without a reference', 'syntax = "proto3"; import "x.proto";', 'import x.proto is not among'],
-])('rejects %s as a Protobuf schema', (_what, text, why) => {
-  expect(() => parse(text)).toThrow(why);
+])('rejects %s as a Protobuf schema', (_name, text, reason) => {
+  expect(() => parse(text)).toThrow(reason);
 });
 
 const message = (fields: string, rest = ''): string => `syntax = "proto3"; message M { ${fields} } ${rest}`;
@@ -113,7 +113,7 @@ test.each<[what: string, reader: string, writer: string, problem: string | undef
     message('oneof o { int32 a = 1; int32 b = 2; }'),
     'M.b of',
   ],
-])('checks Protobuf compatibility for %s', (_what, reader, writer, problem) => {
+])('checks Protobuf compatibility for %s', (_name, reader, writer, problem) => {
   const problems = protobuf.problems(parse(reader), parse(writer), names);
   if (problem === undefined) expect(problems).toEqual([]);
   else expect(problems).toEqual([expect.stringContaining(problem)]);

@@ -97,15 +97,15 @@ export function checkRuleSet(ruleSet: unknown): void {
     if (!Array.isArray(rules)) throw registryError('invalidRuleSet', `${list} of the rule set must be an array.`);
     for (const rule of rules) {
       const { name, type, mode } = objectOf(rule);
-      const invalid = (why: string) =>
-        registryError('invalidRuleSet', `Rule ${stringifyJson(name ?? null)} in ${list} is invalid: ${why}.`);
+      const invalid = (reason: string) =>
+        registryError('invalidRuleSet', `Rule ${stringifyJson(name ?? null)} in ${list} is invalid: ${reason}.`);
       if (typeof name !== 'string' || !RULE_NAME.test(name)) {
         throw invalid('its name must have 1 to 256 letters, digits, "_" or "-", and start with a letter or "_"');
       }
       if (names.has(name)) throw invalid('another rule has the same name');
       names.add(name);
       if (typeof type !== 'string') throw invalid('it has no type');
-      if (!modes.some((one) => one === mode)) throw invalid(`its mode must be one of ${modes.join(', ')}`);
+      if (!modes.some((item) => item === mode)) throw invalid(`its mode must be one of ${modes.join(', ')}`);
     }
   }
 }

@@ -23,20 +23,20 @@ export function remove(
   if (highest === undefined) throw noSubject(subject);
   const chosen =
     version === undefined ? chosenOf(state, subject, isPermanent) : [one(state, subject, version, isPermanent)];
-  for (const stored of chosen) refuseReferred(state, stored, version === undefined, isPermanent);
-  const answer = chosen.map((stored) => stored.version);
+  for (const stored of chosen) assertNotReferenced(state, stored, version === undefined, isPermanent);
+  const deletedVersions = chosen.map((stored) => stored.version);
   if (!isPermanent) {
     // Compaction keeps only the last deletion record of a subject, so it also covers versions that were deleted earlier.
     const records =
       version === undefined
         ? [deletionRecord(subject, highest.version)]
         : chosen.map((stored) => schemaRecord({ ...stored, deleted: true }));
-    return { records, answer };
+    return { records, answer: deletedVersions };
   }
   const settings = chosen.length === all.length ? settingTombstones(state, subject) : [];
   return {
     records: [highestIdRecord(state.highestId), ...chosen.toReversed().map(schemaTombstone), ...settings],
-    answer,
+    answer: deletedVersions,
   };
 }
 
@@ -70,7 +70,7 @@ function one(state: RegistryState, subject: string, version: number, isPermanent
 }
 
 /** References between a subject's own versions are allowed if all of them are deleted. */
-function refuseReferred(state: RegistryState, stored: StoredSchema, areAll: boolean, isPermanent: boolean): void {
+function assertNotReferenced(state: RegistryState, stored: StoredSchema, areAll: boolean, isPermanent: boolean): void {
   const user = state
     .referencesTo(stored)
     .find(({ subject, deleted }) => !(areAll && subject === stored.subject) && (isPermanent || !deleted));

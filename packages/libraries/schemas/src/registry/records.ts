@@ -74,7 +74,7 @@ export function readRecord(key: Buffer, value: Buffer | null): StoredRecord | un
 
 function storedOf(subject: string, version: number, fields: Fields): StoredSchema | undefined {
   const { id, schema: text, schemaType = 'AVRO', references, metadata, ruleSet, deleted } = fields;
-  const type = SCHEMA_TYPES.find((one) => one === schemaType);
+  const type = SCHEMA_TYPES.find((item) => item === schemaType);
   if (!isCount(id) || typeof text !== 'string' || type === undefined) return undefined;
   return {
     subject,

@@ -44,9 +44,9 @@ export function register(state: RegistryState, given: Registration): StateDecisi
   const version = given.version === 0 ? undefined : given.version;
   checkSubject(subject);
   if (version !== undefined && version !== LATEST && !(version >= 1)) throw invalidVersion(version);
-  const asked = withReferenceVersions(state, { ...given, version });
+  const requested = withReferenceVersions(state, { ...given, version });
   // Serializers register their schema at every start, so a known schema gets its id in every mode.
-  const known = knownVersion(state, asked);
+  const known = knownVersion(state, requested);
   if (known !== undefined) return { records: [], answer: known };
   const mode = state.mode(subject);
   if (id === undefined ? mode !== 'READWRITE' : mode !== 'IMPORT' && mode !== 'FORWARD') {
@@ -54,46 +54,46 @@ export function register(state: RegistryState, given: Registration): StateDecisi
       id === undefined ? 'Registering a new schema requires mode READWRITE' : 'An explicit id requires mode IMPORT';
     throw registryError('notPermitted', `Subject ${subject} is in mode ${mode}. ${wanted}.`);
   }
-  checkRuleSet(asked.ruleSet);
-  const answer = id === undefined ? nextVersion(state, asked) : importedVersion(state, asked, id);
-  if (answer.id > MAX_NUMBER || answer.version > MAX_NUMBER) {
+  checkRuleSet(requested.ruleSet);
+  const response = id === undefined ? nextVersion(state, requested) : importedVersion(state, requested, id);
+  if (response.id > MAX_NUMBER || response.version > MAX_NUMBER) {
     throw registryError('notPermitted', `Ids and versions cannot exceed ${MAX_NUMBER}.`);
   }
   // A soft-deleted version with the same id is replaced, unless another schema refers to it.
   const replaced = state
     .versions(subject, true)
-    .filter((stored) => stored.deleted && stored.id === answer.id && stored.version < answer.version)
+    .filter((stored) => stored.deleted && stored.id === response.id && stored.version < response.version)
     .filter((stored) => state.referencesTo(stored).length === 0);
-  return { records: [schemaRecord(answer), ...replaced.map(schemaTombstone)], answer };
+  return { records: [schemaRecord(response), ...replaced.map(schemaTombstone)], answer: response };
 }
 
-function knownVersion(state: RegistryState, asked: Registration): StoredSchema | undefined {
-  const { subject, id, version } = asked;
+function knownVersion(state: RegistryState, requested: Registration): StoredSchema | undefined {
+  const { subject, id, version } = requested;
   const candidates = (version === LATEST ? state.versions(subject).slice(-1) : state.versions(subject)).filter(
     (stored) =>
       (id ?? stored.id) === stored.id && (version === LATEST || (version ?? stored.version) === stored.version),
   );
   if (candidates.length === 0) return undefined;
-  const content = withText(state, asked);
+  const content = withText(state, requested);
   const contracts = [inheritedBy(state, subject, content)];
   // With defaults or overrides, a schema must get the version that has them. An empty text asks for a new contract.
-  if (id !== undefined || (content === asked && !hasContractDefaults(state.config(subject))))
+  if (id !== undefined || (content === requested && !hasContractDefaults(state.config(subject))))
     contracts.unshift(content);
   return findVersion(state, candidates, content, id === undefined ? contracts : [content]);
 }
 
-function nextVersion(state: RegistryState, asked: Registration): StoredSchema {
-  const { subject } = asked;
+function nextVersion(state: RegistryState, requested: Registration): StoredSchema {
+  const { subject } = requested;
   const version = nextNumber(state, subject);
-  if (asked.version !== undefined && asked.version !== LATEST && asked.version !== version) {
+  if (requested.version !== undefined && requested.version !== LATEST && requested.version !== version) {
     throw registryError(
       'invalidSchema',
-      `Cannot register version ${asked.version} of subject ${subject}: the next version is ${version}. Omit the version.`,
+      `Cannot register version ${requested.version} of subject ${subject}: the next version is ${version}. Omit the version.`,
     );
   }
-  const given = withText(state, asked);
+  const given = withText(state, requested);
   const contract = inheritedContract(given, state.versions(subject).at(-1), state.config(subject));
-  const isNumbered = asked.version !== undefined || versionProperty(contract) !== undefined;
+  const isNumbered = requested.version !== undefined || versionProperty(contract) !== undefined;
   const content = { ...given, ...(isNumbered ? withVersionProperty(contract, version) : contract) };
   const parsed = parsedAsNew(state, subject, content);
   const problems = problemsOf(state, subject, content, parsed, state.versions(subject));
@@ -107,15 +107,16 @@ function nextVersion(state: RegistryState, asked: Registration): StoredSchema {
 }
 
 /** Imports are stored as they are: without inheritance, compatibility checks or the rules for new schemas. */
-function importedVersion(state: RegistryState, asked: Registration, id: number): StoredSchema {
-  const { subject } = asked;
+function importedVersion(state: RegistryState, requested: Registration, id: number): StoredSchema {
+  const { subject } = requested;
   if (!(id >= 1)) throw registryError('notPermitted', `Schema id ${id} is invalid. Use a positive integer.`);
-  const parsed = parsedOf(state, asked, false);
+  const parsed = parsedOf(state, requested, false);
   const [same] = state.withId(id);
-  if (same !== undefined && !state.isSame(same, asked, parsed)) {
+  if (same !== undefined && !state.isSame(same, requested, parsed)) {
     throw registryError('notPermitted', `Cannot import schema id ${id}: it belongs to another schema.`);
   }
-  const version = asked.version === undefined || asked.version === LATEST ? nextNumber(state, subject) : asked.version;
+  const version =
+    requested.version === undefined || requested.version === LATEST ? nextNumber(state, subject) : requested.version;
   const existing = state.version(subject, version);
   if (existing !== undefined && existing.id !== id) {
     throw registryError(
@@ -123,7 +124,7 @@ function importedVersion(state: RegistryState, asked: Registration, id: number):
       `Cannot import version ${version} of subject ${subject}: it has schema id ${existing.id}. Delete it permanently first.`,
     );
   }
-  return storedOf(state, asked, parsed, { subject, version, id });
+  return storedOf(state, requested, parsed, { subject, version, id });
 }
 
 const nextNumber = (state: RegistryState, subject: string): number =>
@@ -156,7 +157,7 @@ export function check(
   if (version !== undefined && version !== LATEST && !(version >= 1)) throw invalidVersion(version);
   const current = state.versions(subject);
   const compared =
-    version === LATEST ? current.slice(-1) : current.filter((one) => (version ?? one.version) === one.version);
+    version === LATEST ? current.slice(-1) : current.filter((schema) => (version ?? schema.version) === schema.version);
   if (version !== undefined && version !== LATEST && compared.length === 0) throw noVersion(subject, version);
   const content = { ...withReferenceVersions(state, given), ...inheritedBy(state, subject, given) };
   return problemsOf(state, subject, content, parsedAsNew(state, subject, content), compared);
@@ -219,11 +220,11 @@ function hasSchema(state: RegistryState, stored: StoredSchema, content: SchemaCo
 
 /** A request need not repeat the version property. */
 function hasContract(stored: StoredSchema, contract: Contract): boolean {
-  const asked = versionProperty(contract);
-  if (asked === undefined && versionProperty(stored) === undefined) {
+  const requested = versionProperty(contract);
+  if (requested === undefined && versionProperty(stored) === undefined) {
     return contractIdentity(stored) === contractIdentity(contract);
   }
-  if (asked !== undefined && asked !== (versionProperty(stored) ?? String(stored.version))) return false;
+  if (requested !== undefined && requested !== (versionProperty(stored) ?? String(stored.version))) return false;
   const [one, other] = [withVersionProperty(stored, undefined), withVersionProperty(contract, undefined)];
   return contractIdentity(one) === contractIdentity(other);
 }
@@ -236,13 +237,16 @@ function inheritedBy(state: RegistryState, subject: string, given: Contract): Co
 }
 
 /** A registration without a text changes only the contract of the latest version. */
-function withText(state: RegistryState, asked: Registration): Registration {
-  if (asked.text.trim() !== '') return asked;
-  const latest = state.versions(asked.subject).at(-1);
+function withText(state: RegistryState, requested: Registration): Registration {
+  if (requested.text.trim() !== '') return requested;
+  const latest = state.versions(requested.subject).at(-1);
   if (latest === undefined) {
-    throw registryError('invalidSchema', `The schema is empty, and subject ${asked.subject} has no earlier version.`);
+    throw registryError(
+      'invalidSchema',
+      `The schema is empty, and subject ${requested.subject} has no earlier version.`,
+    );
   }
-  return { ...asked, type: latest.type, text: latest.text, references: latest.references };
+  return { ...requested, type: latest.type, text: latest.text, references: latest.references };
 }
 
 /** Replaces references to the latest version with its number. */
@@ -258,7 +262,9 @@ function withReferenceVersions<C extends SchemaContent>(state: RegistryState, co
 
 function parsedAsNew(state: RegistryState, subject: string, content: SchemaContent): ParsedSchema {
   const isValidated = state.config(subject)['validateNewSchemas'] !== false;
-  const deleted = content.references.find((one) => state.version(one.subject, one.version)?.deleted === true);
+  const deleted = content.references.find(
+    (reference) => state.version(reference.subject, reference.version)?.deleted === true,
+  );
   if (isValidated && deleted !== undefined) {
     throw registryError(
       'invalidSchema',

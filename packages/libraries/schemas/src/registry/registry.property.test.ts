@@ -68,7 +68,7 @@ class Model {
   run(operation: Operation): string {
     const { subject } = operation;
     const own = this.versions
-      .filter((one) => one.subject === subject)
+      .filter((version) => version.subject === subject)
       .sort((one, other) => one.version - other.version);
     const mode = this.modes.get(subject) ?? 'READWRITE';
     if (operation.do === 'register') return this.#register(operation, own, mode);
@@ -79,8 +79,11 @@ class Model {
 
   #register({ subject, schema, id, version }: Operation & { do: 'register' }, own: Version[], mode: string): string {
     const known = own.findLast(
-      (one) =>
-        !one.deleted && one.schema === schema && (id ?? one.id) === one.id && (version ?? one.version) === one.version,
+      (item) =>
+        !item.deleted &&
+        item.schema === schema &&
+        (id ?? item.id) === item.id &&
+        (version ?? item.version) === item.version,
     );
     if (known !== undefined) return shown(known);
     if (mode !== (id === undefined ? 'READWRITE' : 'IMPORT')) return REJECTED;
@@ -89,28 +92,30 @@ class Model {
     const conflicts = (one: Version): boolean =>
       one.id === id ? one.schema !== schema : one.subject === subject && one.version === version;
     if (id !== undefined && this.versions.some(conflicts)) return REJECTED;
-    const ids = this.versions.filter((one) => one.schema === schema).map((one) => one.id);
-    const made = {
+    const ids = this.versions.filter((version) => version.schema === schema).map((version) => version.id);
+    const created = {
       subject,
       schema,
       version: version ?? next,
       id: id ?? Math.min(this.#highestId + 1, ...ids),
       deleted: false,
     };
-    this.#highestId = Math.max(this.#highestId, made.id);
-    const replaced = own.filter((one) => one.deleted && one.id === made.id && one.version <= made.version);
-    this.versions = [...this.versions.filter((one) => !replaced.includes(one)), made];
-    return shown(made);
+    this.#highestId = Math.max(this.#highestId, created.id);
+    const replaced = own.filter(
+      (version) => version.deleted && version.id === created.id && version.version <= created.version,
+    );
+    this.versions = [...this.versions.filter((version) => !replaced.includes(version)), created];
+    return shown(created);
   }
 
   #delete({ subject, version, isPermanent }: Operation & { do: 'delete' }, own: Version[]): string {
-    const named = own.filter((one) => (version ?? one.version) === one.version);
+    const named = own.filter((item) => (version ?? item.version) === item.version);
     const chosen = named.filter(({ deleted }) => deleted === isPermanent);
     if (chosen.length === 0 || (isPermanent && chosen.length < named.length)) return REJECTED;
-    for (const one of chosen) one.deleted = true;
-    if (isPermanent) this.versions = this.versions.filter((one) => !chosen.includes(one));
+    for (const version of chosen) version.deleted = true;
+    if (isPermanent) this.versions = this.versions.filter((version) => !chosen.includes(version));
     if (isPermanent && chosen.length === own.length) this.modes.delete(subject);
-    return chosen.map((one) => one.version).join();
+    return chosen.map((version) => version.version).join();
   }
 }
 
@@ -176,7 +181,7 @@ function nextOperation(random: SeededRandom, model: Model): Operation {
     return { ...base, id: 1 + random.below(8), ...pick([{}, { version }, { version }]) };
   }
   // An explicit next version gets a metadata property that the model lacks. registry.test.ts covers that case.
-  const isTaken = model.versions.some((one) => one.subject === subject && one.version >= version);
+  const isTaken = model.versions.some((item) => item.subject === subject && item.version >= version);
   return choice === 10 && isTaken ? { ...base, version } : base;
 }
 
@@ -185,7 +190,7 @@ function contentsOf(state: RegistryState): string[] {
   const nameOf = (id: number) =>
     Object.keys(SCHEMAS).find((name) => state.withId(id).every(({ text }) => SCHEMAS[name]?.includes(text)));
   return SUBJECTS.flatMap((subject) => state.versions(subject, true))
-    .map((one) => `${shown(one)} ${nameOf(one.id)}`)
+    .map((schema) => `${shown(schema)} ${nameOf(schema.id)}`)
     .sort();
 }
 
@@ -197,7 +202,7 @@ test('the registry matches a reference model, also after compaction', () => {
       const operation = nextOperation(random, model);
       const at = { seed, step, operation };
       const result = model.run(operation);
-      const contents = model.versions.map((one) => `${shown(one)} ${one.schema}`).sort();
+      const contents = model.versions.map((version) => `${shown(version)} ${version.schema}`).sort();
       const actual = { result: registry.run(operation), contents: contentsOf(registry.state) };
       const node = registry.restarted();
       expect({ at, ...actual, restarted: { contents: contentsOf(node), highestId: node.highestId } }).toEqual({

@@ -187,8 +187,8 @@ test('requires an explicit version to be the next version, except in IMPORT mode
   for (const version of [1, 3]) expect(codeOf(() => register(state, schema('"long"', { version })))).toBe(42201);
   const metadata = { properties: { 'confluent:version': '2' } };
   expect(registered(state, schema('"long"', { version: 2 }))).toMatchObject({ version: 2, metadata });
-  for (const again of [{ version: 2 }, { version: -1 }, {}]) {
-    expect(register(state, schema('"long"', again))).toMatchObject({ records: [], answer: { version: 2 } });
+  for (const variant of [{ version: 2 }, { version: -1 }, {}]) {
+    expect(register(state, schema('"long"', variant))).toMatchObject({ records: [], answer: { version: 2 } });
   }
   apply(state, configure(state, 's', { compatibility: 'NONE' }));
   expect(registered(state, schema('"int"', { version: -1 }))).toMatchObject({ version: 3 });
@@ -282,7 +282,7 @@ test('matches an Avro schema with inlined references to the registered one, and 
   const state = new RegistryState();
   const choice = { type: 'enum', name: 'E', namespace: 'n', symbols: ['A'] };
   const using = (...types: unknown[]) =>
-    JSON.stringify({ type: 'record', name: 'R', fields: types.map((type, at) => ({ name: `f${at}`, type })) });
+    JSON.stringify({ type: 'record', name: 'R', fields: types.map((type, index) => ({ name: `f${index}`, type })) });
   registered(state, schema(JSON.stringify(choice), { subject: 'e' }));
   const references = [{ name: 'n.E', subject: 'e', version: 1 }];
   registered(state, schema(using(['null', 'n.E'], 'n.E'), { references }));
@@ -319,11 +319,11 @@ describe('several registry nodes', () => {
   });
 
   test('concurrent registrations never share an id or break compatibility', async () => {
-    const subjects = Array.from({ length: 10 }, (_, at) => `s${at}`);
+    const subjects = Array.from({ length: 10 }, (_, index) => `s${index}`);
     // The schemas are all different and mutually incompatible.
-    const registering = nodes.flatMap((node, at) =>
+    const registering = nodes.flatMap((node, index) =>
       subjects.map((subject) => {
-        const given = schema(recordOf(`${subject}from${at}`), { subject });
+        const given = schema(recordOf(`${subject}from${index}`), { subject });
         return node
           .change((state) => register(state, given))
           .then(

@@ -59,7 +59,9 @@ export function schemaService(registry: SchemaRegistry, onFault?: FaultListener)
       listSubjects: ({ prefix, includeDeleted }) =>
         registry.read((state) => {
           const subjects = state.subjects.filter((subject) => subject.startsWith(prefix));
-          return { versions: subjects.flatMap((one) => state.versions(one, includeDeleted).map(versionMessage)) };
+          return {
+            versions: subjects.flatMap((subject) => state.versions(subject, includeDeleted).map(versionMessage)),
+          };
         }),
       checkCompatibility: async ({ subject, schema, version }) => {
         const given = contentOf(schema);

@@ -88,7 +88,7 @@ function oneOf(kind: SettingKind, value: string): string | null {
 }
 
 function checkEmpty(state: RegistryState, subject: string | undefined): void {
-  const used = (subject === undefined ? state.subjects : [subject]).find((one) => state.versions(one).length > 0);
+  const used = (subject === undefined ? state.subjects : [subject]).find((item) => state.versions(item).length > 0);
   if (used === undefined) return;
   throw registryError(
     'notPermitted',

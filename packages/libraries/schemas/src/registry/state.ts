@@ -100,7 +100,7 @@ export class RegistryState {
       byId.set(stored.id, (byId.get(stored.id) ?? new Set()).add(stored));
       if (!isInContext(stored)) this.#unidentified.add(stored);
       for (const reference of stored.references) {
-        const place = placeOf(reference);
+        const place = versionKey(reference);
         this.#references.set(place, (this.#references.get(place) ?? new Set()).add(stored));
       }
     }
@@ -125,7 +125,7 @@ export class RegistryState {
 
   #forget(stored: StoredSchema): void {
     this.#unidentified.delete(stored);
-    for (const reference of stored.references) this.#references.get(placeOf(reference))?.delete(stored);
+    for (const reference of stored.references) this.#references.get(versionKey(reference))?.delete(stored);
     const byId = this.#idsOf(stored);
     const same = byId.get(stored.id);
     same?.delete(stored);
@@ -163,7 +163,7 @@ export class RegistryState {
 
   /** The versions that refer to this one. */
   referencesTo(stored: Pick<StoredSchema, 'subject' | 'version'>): readonly StoredSchema[] {
-    return [...(this.#references.get(placeOf(stored)) ?? [])];
+    return [...(this.#references.get(versionKey(stored)) ?? [])];
   }
 
   /** The subject's own setting, or the global default if `subject` is undefined. */
@@ -186,14 +186,14 @@ export class RegistryState {
   compatibility(subject: string | undefined): CompatibilityLevel {
     const level = (of: string | undefined) => this.setting('config', of)?.['compatibilityLevel'];
     const given = level(subject) ?? level(undefined);
-    return COMPATIBILITY_LEVELS.find((one) => one === given) ?? 'BACKWARD';
+    return COMPATIBILITY_LEVELS.find((item) => item === given) ?? 'BACKWARD';
   }
 
   mode(subject: string | undefined): Mode {
     const mode = (of: string | undefined) => this.setting('mode', of)?.['mode'];
     // READONLY_OVERRIDE on the whole registry takes precedence over each subject's mode.
     const given = mode(undefined) === 'READONLY_OVERRIDE' ? mode(undefined) : (mode(subject) ?? mode(undefined));
-    return MODES.find((one) => one === given) ?? 'READWRITE';
+    return MODES.find((item) => item === given) ?? 'READWRITE';
   }
 
   // --- schema contents ---
@@ -265,7 +265,7 @@ export class RegistryState {
   }
 }
 
-const placeOf = ({ subject, version }: Pick<StoredSchema, 'subject' | 'version'>): string => `${version} ${subject}`;
+const versionKey = ({ subject, version }: Pick<StoredSchema, 'subject' | 'version'>): string => `${version} ${subject}`;
 
 /** Schemas that reference different versions are distinct, because the referenced texts may differ. */
 function identityOf(content: SchemaContent, { canonical }: ParsedSchema): string {

@@ -37,7 +37,7 @@ export interface StreamState {
 }
 
 /** Number of time spans per retention period, which sets the granularity of windowed state. */
-const SPANS_OF_A_RETENTION = 16;
+const SPANS_PER_RETENTION = 16;
 
 /** Topology optimizations that reduce the number of topics. See `StreamsBuilderOptions`. */
 export type Optimization =
@@ -166,7 +166,7 @@ export class Build {
   partitionByKey(from: StreamState, name: string, keepsNullKeys = false): StreamState {
     const isMerged = this.isOn('merge.repartition.topics') || this.isOn('merge.repartition.topics.across.steps');
     const known = this.#repartitioned.find(
-      (one) => one.from.node === from.node && one.from.key === from.key && one.from.value === from.value,
+      (item) => item.from.node === from.node && item.from.key === from.key && item.from.value === from.value,
     );
     if (isMerged && known !== undefined) {
       if (keepsNullKeys) this.keepNullKeys(known.to.node);
@@ -187,7 +187,7 @@ export class Build {
     }));
     mergeRepartitions(this.topology, all, (node, key, value, topics) => {
       const [topic = ''] = topics;
-      const keepsNullKeys = topics.some((one) => this.#nullKeysWanted.has(`${one}-source`));
+      const keepsNullKeys = topics.some((topic) => this.#nullKeysWanted.has(`${topic}-source`));
       const from = { node, key, value, isRekeyed: true, topics: [] };
       this.topology.replaceTopics(topics, topic);
       return this.repartition(from, topic.slice(0, -'-repartition'.length), { keepsNullKeys }).node;
@@ -242,7 +242,7 @@ export class Build {
 export const isVersioned = (of: { readonly historyRetentionMs?: number | undefined } | undefined): boolean =>
   of?.historyRetentionMs !== undefined;
 
-export const spanOf = (ms: number): number => Math.max(1, Math.ceil(ms / SPANS_OF_A_RETENTION));
+export const spanOf = (ms: number): number => Math.max(1, Math.ceil(ms / SPANS_PER_RETENTION));
 
 function storeSerdes(of: AnyMaterialized | undefined, known: SerdePair<never, never>): [AnySerde, AnySerde] {
   const key = (of?.key ?? known.key ?? internalSerde) as AnySerde;

@@ -45,7 +45,7 @@ const OPTIMIZATIONS: readonly Optimization[] = [
 function optimizationsOf({ topologyOptimization: given = 'none' }: StreamsBuilderOptions): readonly Optimization[] {
   if (given === 'none') return [];
   if (given === 'all') return ALL;
-  const strange = Array.isArray(given) ? given.find((one) => !OPTIMIZATIONS.includes(one)) : given;
+  const strange = Array.isArray(given) ? given.find((item) => !OPTIMIZATIONS.includes(item)) : given;
   if (strange === undefined) return given;
   throw new StreamsError(
     'TOPOLOGY',

@@ -20,11 +20,11 @@ export function partitioningSerde(topology: Topology, topic: string): AnySerde {
   for (let known = 0; known < together.size; ) {
     known = together.size;
     for (const group of topology.copartitionedTopics) {
-      if (group.some((one) => together.has(one))) for (const one of group) together.add(one);
+      if (group.some((item) => together.has(item))) for (const item of group) together.add(item);
     }
   }
-  const outside = [...together].find((one) => !internal.has(one));
-  const keys = [...together].map((one) => topology.sourceOf(one)?.options.key);
+  const outside = [...together].find((item) => !internal.has(item));
+  const keys = [...together].map((item) => topology.sourceOf(item)?.options.key);
   const given = keys.find((key) => key !== undefined && key !== internalSerde && key !== formerSerde);
   return (outside === undefined ? given : topology.sourceOf(outside)?.options.key) ?? formerSerde;
 }

@@ -3,7 +3,7 @@
  * processors/foreign-key-join.ts).
  */
 import {
-  answerSubscription,
+  respondToSubscription,
   joinResponse,
   notifySubscribers,
   requestSerde,
@@ -28,7 +28,7 @@ interface ForeignKeyJoin {
 
 const bytes = Serdes.bytes as AnySerde;
 /** Tables without serdes use the encoding of earlier releases. */
-const ofTable = (serde: AnySerde | undefined): AnySerde =>
+const tableSerde = (serde: AnySerde | undefined): AnySerde =>
   serde === undefined || serde === internalSerde ? formerSerde : serde;
 
 export function joinByForeignKey(
@@ -39,8 +39,8 @@ export function joinByForeignKey(
 ): KTable<unknown, unknown> {
   const { build } = left;
   const { topology } = build;
-  const [key, value] = [ofTable(left.state.key), ofTable(left.state.value)];
-  const [foreignKey, rightValue] = [ofTable(right.state.key), ofTable(right.state.value)];
+  const [key, value] = [tableSerde(left.state.key), tableSerde(left.state.value)];
+  const [foreignKey, rightValue] = [tableSerde(right.state.key), tableSerde(right.state.value)];
   left.traits.enableOldValues(true);
   right.traits.enableOldValues(true);
   const [leftView, rightView] = [left.materialized(), right.materialized()];
@@ -69,7 +69,7 @@ export function joinByForeignKey(
   const receive = build.next('KTABLE-FK-JOIN-SUBSCRIPTION-PROCESSOR-');
   const notify = build.next('KTABLE-FK-JOIN-SUBSCRIPTION-PROCESSOR-');
   const side = { store, foreignKey, value: rightValue };
-  topology.addProcessor(receive, () => answerSubscription(rightView, side), `${requests}-source`);
+  topology.addProcessor(receive, () => respondToSubscription(rightView, side), `${requests}-source`);
   topology.addProcessor(notify, () => notifySubscribers(side), right.state.node);
   topology.addStateStore(
     { name: store, logged: true, make: (buffer) => new SubscriptionStore(store, buffer) },
@@ -80,8 +80,8 @@ export function joinByForeignKey(
   const answer = label('subscription-response', 'KTABLE-FK-JOIN-SUBSCRIPTION-RESPONSE-');
   const responses = `${answer}-topic`;
   const back = (_topic: string, _key: unknown, response: unknown) => (response as Response).partition;
-  const answering = { key: bytes, value: responseSerde, partitioner: back };
-  topology.addSink(`${responses}-sink`, responses, answering, receive, notify);
+  const responseSerdes = { key: bytes, value: responseSerde, partitioner: back };
+  topology.addSink(`${responses}-sink`, responses, responseSerdes, receive, notify);
   topology.addInternalTopic({ name: responses, partitions: undefined });
   topology.addSource(`${responses}-source`, [responses], {
     key,

@@ -48,12 +48,14 @@ function addAggregation<K, V>(
   },
 ): KTable<K, V> {
   const { topology } = build;
-  const isOne = groups.length === 1;
-  const generated = build.next(isOne ? 'KSTREAM-AGGREGATE-STATE-STORE-' : 'COGROUPKSTREAM-AGGREGATE-STATE-STORE-');
+  const isSingleGroup = groups.length === 1;
+  const generated = build.next(
+    isSingleGroup ? 'KSTREAM-AGGREGATE-STATE-STORE-' : 'COGROUPKSTREAM-AGGREGATE-STATE-STORE-',
+  );
   const store = of.materialized.name ?? generated;
   const traits = storedTraits();
   const added = groups.map(({ state: from, name, aggregation }, index) => {
-    const node = build.next(isOne ? 'KSTREAM-AGGREGATE-' : 'COGROUPKSTREAM-AGGREGATE-');
+    const node = build.next(isSingleGroup ? 'KSTREAM-AGGREGATE-' : 'COGROUPKSTREAM-AGGREGATE-');
     const repartition = name ?? (index === 0 ? store : node);
     const state = from.isRekeyed ? build.partitionByKey(from, repartition) : from;
     topology.addProcessor(node, () => of.supply(store, aggregation, traits, index), state.node);
@@ -63,9 +65,9 @@ function addAggregation<K, V>(
   const topics = [...new Set(added.flatMap((state) => state.topics))];
   const keySerde = (of.materialized.key as AnySerde | undefined) ?? added.find(({ key }) => key !== undefined)?.key;
   topology.addStateStore(of.store(store, { ...first, key: keySerde }), ...added.map(({ node }) => node));
-  if (of.isFinal !== true) for (const one of added) build.cacheUpdates(one.node, of.materialized, keySerde);
+  if (of.isFinal !== true) for (const item of added) build.cacheUpdates(item.node, of.materialized, keySerde);
   let { node } = first;
-  if (!isOne) {
+  if (!isSingleGroup) {
     topology.copartition(topics);
     node = build.next('COGROUPKSTREAM-MERGE-');
     topology.addProcessor(node, passThrough, ...added.map((state) => state.node));

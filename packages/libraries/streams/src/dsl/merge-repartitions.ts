@@ -39,12 +39,14 @@ export function mergeRepartitions(
   add: (node: string, key: AnySerde | undefined, value: AnySerde | undefined, topics: readonly string[]) => string,
 ): void {
   const groups: Repartition[][] = [];
-  for (const one of all) {
-    if (one.change === undefined || firstStep(topology, one) === undefined) continue;
+  for (const repartition of all) {
+    if (repartition.change === undefined || firstStep(topology, repartition) === undefined) continue;
     // The serialized key determines the partition, so the key serdes must match.
-    const group = groups.find(([first]) => first?.change?.node === one.change?.node && first?.key === one.key);
-    if (group === undefined) groups.push([one]);
-    else group.push(one);
+    const group = groups.find(
+      ([first]) => first?.change?.node === repartition.change?.node && first?.key === repartition.key,
+    );
+    if (group === undefined) groups.push([repartition]);
+    else group.push(repartition);
   }
   for (const group of groups) {
     const [first] = group;
@@ -54,9 +56,9 @@ export function mergeRepartitions(
     // Do not move the topic ahead of steps that change the values if there is no serde for the original values.
     if (known === undefined && group.some(({ change }) => change?.keepsValues !== true)) continue;
     const steps = new Set<string>();
-    for (const one of group) {
-      const readers = topology.removeRepartition(one.topic, one.from);
-      const step = firstStep(topology, one);
+    for (const repartition of group) {
+      const readers = topology.removeRepartition(repartition.topic, repartition.from);
+      const step = firstStep(topology, repartition);
       for (const moved of step === '' || step === undefined ? readers : [step]) steps.add(moved);
     }
     const source = add(

@@ -2,7 +2,7 @@
 import { StreamsError } from '../errors.js';
 import * as steps from '../processors/stream-steps.js';
 import type { KeyValue, MaybePromise } from '../processors/stream-steps.js';
-import { joinStreams, joinTable, joinWithItself, rememberForJoin } from '../processors/stream-joins.js';
+import { joinStreams, joinTable, selfJoin, rememberForJoin } from '../processors/stream-joins.js';
 import type { JoinTime } from '../processors/stream-joins.js';
 import type { Delay } from '../processors/delayed-records.js';
 import type { TableView } from '../processors/table-view.js';
@@ -335,7 +335,7 @@ export class KStream<K, V> {
     const join = (_key: unknown, a: unknown, b: unknown) => joiner(a, b, _key);
     const state = { node: names.merge, key, value: undefined, isRekeyed: false };
     if (kind === 'inner' && left.node === right.node && build.isOn('single.store.self.join')) {
-      topology.addProcessor(names.left, () => joinWithItself(leftStore.name, windows, join), left.node);
+      topology.addProcessor(names.left, () => selfJoin(leftStore.name, windows, join), left.node);
       topology.addProcessor(names.merge, steps.passThrough, names.left);
       topology.addStateStore(leftStore, names.left);
       return new KStream(build, { ...state, topics: left.topics });
@@ -348,9 +348,9 @@ export class KStream<K, V> {
     // The left side is initialized first. A recreated task must not keep timestamps that are missing from its state.
     const time = (taskId: string, side: 'left' | 'right'): JoinTime => {
       const known = side === 'left' ? undefined : times.get(taskId);
-      const made = known ?? { streamTime: -1 };
-      times.set(taskId, made);
-      return made;
+      const created = known ?? { streamTime: -1 };
+      times.set(taskId, created);
+      return created;
     };
     const common = { joiner: join, unjoined: waits, key, leftValue, rightValue, time };
     const forLeft = {

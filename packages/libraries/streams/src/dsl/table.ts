@@ -90,8 +90,15 @@ export class KTable<K, V> {
     const node = build.named(options.name, 'KTABLE-TRANSFORMVALUES-');
     const transform = supply as unknown as TransformerSupplier;
     const traits = derivedTraits(this.traits, materialized?.name !== undefined);
-    const made = () => steps.transformTable(transform, materialized?.name, traits);
-    const next = this.#derived(node, made, traits, transformedView(view, transform, stores), materialized, undefined);
+    const createProcessor = () => steps.transformTable(transform, materialized?.name, traits);
+    const next = this.#derived(
+      node,
+      createProcessor,
+      traits,
+      transformedView(view, transform, stores),
+      materialized,
+      undefined,
+    );
     build.topology.connectProcessorAndStateStores(node, ...stores);
     return next as never;
   }
@@ -208,7 +215,7 @@ export class KTable<K, V> {
     prefix: string,
     compute: (key: unknown, value: unknown) => unknown,
     materialized: Materialized<K, V2> | undefined,
-    dropsNeedless: boolean,
+    dropsRedundant: boolean,
     value: AnySerde | undefined,
   ): KTable<K, V2> {
     const node = this.build.next(prefix);
@@ -216,8 +223,8 @@ export class KTable<K, V> {
     const traits = derivedTraits(this.traits, store !== undefined);
     // A filter with old values drops tombstones for keys that were not in its result. A versioned table keeps them,
     // because they may end the validity of an earlier value.
-    const drops = dropsNeedless && this.view.isVersioned !== true;
-    if (dropsNeedless) traits.sendsOldValues = this.traits.enableOldValues(false);
+    const drops = dropsRedundant && this.view.isVersioned !== true;
+    if (dropsRedundant) traits.sendsOldValues = this.traits.enableOldValues(false);
     const supply = () => steps.tableMap(compute, store, traits, drops);
     return this.#derived(node, supply, traits, computedView(this.view, compute), materialized, value);
   }
@@ -412,10 +419,10 @@ function changeSerde(inner: AnySerde): Serde<unknown> {
     },
     deserialize(bytes) {
       const end = 5 + bytes.readUInt32BE(1);
-      const there = bytes[0] ?? 0;
+      const flags = bytes[0] ?? 0;
       return {
-        oldValue: (there & 1) === 0 ? null : inner.deserialize(bytes.subarray(5, end)),
-        newValue: (there & 2) === 0 ? null : inner.deserialize(bytes.subarray(end)),
+        oldValue: (flags & 1) === 0 ? null : inner.deserialize(bytes.subarray(5, end)),
+        newValue: (flags & 2) === 0 ? null : inner.deserialize(bytes.subarray(end)),
       };
     },
   };

@@ -64,7 +64,7 @@ export class ClosedWindows {
   }
 
   /** Forgets a window that was merged into another. */
-  gone(key: unknown, window: Window): void {
+  removed(key: unknown, window: Window): void {
     this.#open.delete(nameOf(key, window));
   }
 
@@ -159,7 +159,7 @@ export const aggregateSessions = (
       if (emit === 'on-window-close') closed.close(time.seen - graceMs - gap, record);
       const send = (session: Windowed<unknown>, newValue: unknown, oldValue: unknown) => {
         if (emit === 'on-window-close') {
-          if (newValue === null) closed.gone(key, session.window);
+          if (newValue === null) closed.removed(key, session.window);
           else closed.touched(key, session.window);
           return;
         }

@@ -2,7 +2,7 @@
  * Foreign-key join of two tables (KIP-213). Rows of the left table subscribe to keys of the right table:
  *
  *   left task                                    right task
- *   1. subscribe    -- registration topic -->    2. answerSubscription  stores it and looks up the right row
+ *   1. subscribe    -- registration topic -->    2. respondToSubscription  stores it and looks up the right row
  *   4. joinResponse <-- response topic --        3. notifySubscribers   when the right row changes
  *
  * A response carries the hash of the left value that subscribed. If the left row has changed since then, a newer
@@ -100,7 +100,7 @@ export interface RightSide {
   readonly value: Serde<unknown>;
 }
 
-export const answerSubscription = (right: TableView, { store, foreignKey, value }: RightSide): AnyProcessor =>
+export const respondToSubscription = (right: TableView, { store, foreignKey, value }: RightSide): AnyProcessor =>
   processor<unknown, Request>((context) => {
     const subscriptions = context.getStateStore<SubscriptionStore>(store);
     const get = right.getter(context);
@@ -198,7 +198,7 @@ export const responseSerde: Serde<unknown> = {
   },
 };
 
-function checked(bytes: Buffer, least: number): Buffer {
-  if (bytes.length >= least) return bytes;
-  throw new StreamsError('DESERIALIZATION', `A foreign-key join message must have at least ${least} bytes`);
+function checked(bytes: Buffer, minLength: number): Buffer {
+  if (bytes.length >= minLength) return bytes;
+  throw new StreamsError('DESERIALIZATION', `A foreign-key join message must have at least ${minLength} bytes`);
 }

@@ -86,9 +86,9 @@ export const joinStreams = (join: StreamJoin): AnyProcessor =>
         unjoined.remove(waiting.time, waiting.name);
         const key = join.key.deserialize(waiting.name.subarray(1));
         const count = waiting.value.readUInt32BE();
-        for (let at = 4, left = count; left > 0; left--) {
-          const end = at + 4 + waiting.value.readUInt32BE(at);
-          const bytes = waiting.value.subarray(at + 4, end);
+        for (let index = 4, left = count; left > 0; left--) {
+          const end = index + 4 + waiting.value.readUInt32BE(index);
+          const bytes = waiting.value.subarray(index + 4, end);
           const value =
             of === 'left'
               ? joiner(key, join.leftValue.deserialize(bytes), null)
@@ -99,7 +99,7 @@ export const joinStreams = (join: StreamJoin): AnyProcessor =>
               .withValue(value ?? null)
               .withTimestamp(waiting.time),
           );
-          at = end;
+          index = end;
         }
       }
     };
@@ -140,7 +140,7 @@ export const joinStreams = (join: StreamJoin): AnyProcessor =>
   });
 
 /** An inner self-join with a single store. Produces the same results, in the same order, as two stores would. */
-export const joinWithItself = (
+export const selfJoin = (
   store: string,
   windows: JoinWindows,
   joiner: (key: unknown, left: unknown, right: unknown) => unknown,

@@ -41,8 +41,8 @@ const call = <T>(of: Of<T>, { key, value }: Any): MaybePromise<T> => of(key as n
 export const filter = (predicate: Of<boolean>, keeps: boolean): AnyProcessor =>
   step(
     (record) => call(predicate, record),
-    (forward, record, holds) => {
-      if (holds === keeps) forward(record);
+    (forward, record, matches) => {
+      if (matches === keeps) forward(record);
     },
   );
 
@@ -104,11 +104,11 @@ export function branch(
   otherwise: () => string | undefined,
 ): AnyProcessor {
   const choose = (record: Any, from: number): MaybePromise<string | undefined> => {
-    for (let at = from; at < branches.length; at++) {
-      const { predicate, child } = branches[at] as (typeof branches)[number];
-      const holds = call(predicate, record);
-      if (holds instanceof Promise) return holds.then((is) => (is ? child : choose(record, at + 1)));
-      if (holds) return child;
+    for (let index = from; index < branches.length; index++) {
+      const { predicate, child } = branches[index] as (typeof branches)[number];
+      const matches = call(predicate, record);
+      if (matches instanceof Promise) return matches.then((is) => (is ? child : choose(record, index + 1)));
+      if (matches) return child;
     }
     return otherwise();
   };

@@ -41,7 +41,7 @@ test('lookups see the last emitted value of a suppressed table, and the next upd
 });
 
 /** The compiler accepts only the boolean that matches the type. */
-const says = <V>(_stream: KStream<string, V>, mayBeNull: null extends V ? true : false): boolean => mayBeNull;
+const checkNullable = <V>(_stream: KStream<string, V>, mayBeNull: null extends V ? true : false): boolean => mayBeNull;
 
 test('the value type of a table’s stream is nullable only if rows can be deleted', () => {
   const builder = new StreamsBuilder();
@@ -50,5 +50,9 @@ test('the value type of a table’s stream is nullable only if rows can be delet
   const held = filtered.suppress(Suppressed.untilTimeLimit(10)).toStream();
   const joined = counts.leftJoin(rows, (count, row) => `${count} ${row}`).toStream();
   const counted = counts.mapValues((count) => count + 1).toStream();
-  expect([says(held, true), says(joined, true), says(counted, false)]).toEqual([true, true, false]);
+  expect([checkNullable(held, true), checkNullable(joined, true), checkNullable(counted, false)]).toEqual([
+    true,
+    true,
+    false,
+  ]);
 });

@@ -124,13 +124,13 @@ function encode({ timestamp, newValue, priorValue }: Held): Buffer {
 }
 
 function decode(bytes: Buffer): Held {
-  const there = bytes[8] ?? 0;
-  const hasPrior = (there & HAS_PRIOR) !== 0;
+  const flags = bytes[8] ?? 0;
+  const hasPrior = (flags & HAS_PRIOR) !== 0;
   const priorAt = HEAD_BYTES + (hasPrior ? 4 : 0);
   const newAt = priorAt + (hasPrior ? bytes.readUInt32BE(HEAD_BYTES) : 0);
   return {
     timestamp: bytes.readDoubleBE(),
-    newValue: (there & HAS_NEW) === 0 ? null : bytes.subarray(newAt),
+    newValue: (flags & HAS_NEW) === 0 ? null : bytes.subarray(newAt),
     priorValue: hasPrior ? bytes.subarray(priorAt, newAt) : null,
   };
 }

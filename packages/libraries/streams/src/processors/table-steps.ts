@@ -2,7 +2,7 @@
 import type { Change, StreamRecord, ValueAndTimestamp } from '../record.js';
 import type { StateStore, TableStore } from '../state/stores.js';
 import type { AnyProcessor, Processor, ProcessorContext } from '../topology/processor.js';
-import { begunTransformer } from './table-view.js';
+import { initializedTransformer } from './table-view.js';
 import type { TableGetter, TableTraits, TableView, TransformerSupplier } from './table-view.js';
 
 type Context = ProcessorContext<unknown, unknown>;
@@ -14,13 +14,13 @@ export function processor<KIn, VIn>(
   begin: (context: Context) => (record: StreamRecord<KIn, VIn>) => void,
 ): AnyProcessor {
   let handle: ((record: StreamRecord<KIn, VIn>) => void) | undefined;
-  const made: Processor<KIn, VIn, unknown, unknown> = {
+  const created: Processor<KIn, VIn, unknown, unknown> = {
     init: (context) => {
       handle = begin(context);
     },
     process: (record) => handle?.(record),
   };
-  return made as unknown as AnyProcessor;
+  return created as unknown as AnyProcessor;
 }
 
 const isNothing = (value: unknown): value is null | undefined => value === null || value === undefined;
@@ -32,8 +32,8 @@ export function putAndForward(context: Context, values: Values | undefined, upda
   const { newValue, oldValue, isLate } = update.value;
   const placement = values?.put(update.key, newValue, update.timestamp);
   if (placement === 'expired') return;
-  const isBehind = values === undefined ? isLate === true : placement === 'earlier';
-  context.forward(isBehind ? update.withValue({ newValue, oldValue, isLate: true }) : update);
+  const isOutOfOrder = values === undefined ? isLate === true : placement === 'earlier';
+  context.forward(isOutOfOrder ? update.withValue({ newValue, oldValue, isLate: true }) : update);
 }
 
 /**
@@ -57,7 +57,7 @@ export const tableMap = (
   compute: (key: unknown, value: unknown) => unknown,
   store: string | undefined,
   traits: TableTraits,
-  dropsNeedless: boolean,
+  dropsRedundant: boolean,
 ): AnyProcessor =>
   processor<unknown, Change<unknown>>((context) => {
     const values = store === undefined ? undefined : context.getStateStore<Values>(store);
@@ -68,7 +68,7 @@ export const tableMap = (
       let oldValue: unknown = null;
       if (traits.sendsOldValues) oldValue = values === undefined ? of(key, change.oldValue) : values.get(key);
       // Without an old value, downstream processors have nothing to retract.
-      if (dropsNeedless && traits.sendsOldValues && newValue === null && oldValue === null) return;
+      if (dropsRedundant && traits.sendsOldValues && newValue === null && oldValue === null) return;
       putAndForward(context, values, record.withValue({ ...change, newValue, oldValue }));
     };
   });
@@ -81,7 +81,7 @@ export const transformTable = (
 ): AnyProcessor =>
   processor<unknown, Change<unknown>>((context) => {
     const values = store === undefined ? undefined : context.getStateStore<Values>(store);
-    const transform = begunTransformer(supply, context);
+    const transform = initializedTransformer(supply, context);
     return (record) => {
       const { key, value: change } = record;
       const newValue = transform(key, change.newValue);

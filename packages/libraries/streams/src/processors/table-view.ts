@@ -40,7 +40,7 @@ export interface ValueTransformerWithKey<K, V, V2> {
 
 export type TransformerSupplier = () => ValueTransformerWithKey<unknown, unknown, unknown>;
 
-export function begunTransformer(
+export function initializedTransformer(
   supply: TransformerSupplier,
   context: ProcessorContext<unknown, unknown>,
 ): (key: unknown, value: unknown) => unknown {
@@ -97,7 +97,7 @@ export function transformedView(parent: TableView, supply: TransformerSupplier, 
     stores: () => [...parent.stores(), ...stores],
     getter: (context) => {
       const get = parent.getter(context);
-      const transform = begunTransformer(supply, context);
+      const transform = initializedTransformer(supply, context);
       return (key, asOf) => {
         const found = get(key, asOf);
         const value = transform(key, found?.value);

@@ -26,7 +26,7 @@ export interface Position {
   readonly topicId: string;
 }
 
-const BEGINNING: Position = { nextOffset: 0, completeAt: 0, topicId: '' };
+const INITIAL_POSITION: Position = { nextOffset: 0, completeAt: 0, topicId: '' };
 
 export class DiskState implements StateReader {
   private constructor(
@@ -36,7 +36,7 @@ export class DiskState implements StateReader {
 
   static async open(store: KeyValueStore): Promise<DiskState> {
     const stored = await store.get(POSITION);
-    return new DiskState(store, stored === undefined ? BEGINNING : decode(stored));
+    return new DiskState(store, stored === undefined ? INITIAL_POSITION : decode(stored));
   }
 
   get position(): Position {
@@ -74,7 +74,7 @@ export class DiskState implements StateReader {
   /** Clears the store when the changelog cannot bring it up to date. */
   async reset(): Promise<void> {
     await this.store.clear({});
-    this.current = BEGINNING;
+    this.current = INITIAL_POSITION;
   }
 
   close(): Promise<void> {
@@ -91,6 +91,6 @@ function encode({ nextOffset, completeAt, topicId }: Position): Buffer {
 
 function decode(bytes: Buffer): Position {
   const nextOffset = bytes.readDoubleBE();
-  if (bytes.length < 16) return { ...BEGINNING, nextOffset };
+  if (bytes.length < 16) return { ...INITIAL_POSITION, nextOffset };
   return { nextOffset, completeAt: bytes.readDoubleBE(8), topicId: bytes.toString('utf8', 16) };
 }

@@ -5,7 +5,7 @@ import { StreamsError } from '../errors.js';
 import type { StateStore } from '../state/stores.js';
 import type { Topology } from '../topology/graph.js';
 import type { SubTopology } from '../topology/nodes.js';
-import { judge } from '../topology/dead-letters.js';
+import { handleFailure } from '../topology/dead-letters.js';
 import { StreamTask } from '../topology/task.js';
 import type { FailureHandler } from '../topology/task.js';
 import { DiskState } from './disk-state.js';
@@ -26,7 +26,7 @@ interface Parts {
 }
 
 /** Entries are committed after this many records, and on reaching the end of a topic. */
-const RECORDS_A_COMMIT = 10_000;
+const RECORDS_PER_COMMIT = 10_000;
 const POLL_MS = 20;
 
 class GlobalTable {
@@ -46,20 +46,20 @@ class GlobalTable {
     const ends = await this.consumer.endOffsets(all);
     const isCurrent = () =>
       all.every((partition, index) => positionOf(this.consumer, partition) >= (ends[index]?.offset ?? 0));
-    let looking: NodeJS.Timeout | undefined;
+    let checkTimer: NodeJS.Timeout | undefined;
     const current = new Promise<void>((resolve, reject) => {
-      const tell = () => {
+      const resolveIfCurrent = () => {
         if (isCurrent()) resolve();
       };
-      this.#reading = this.#read(tell).catch((error: unknown) => {
+      this.#reading = this.#read(resolveIfCurrent).catch((error: unknown) => {
         reject(error instanceof Error ? error : new Error(String(error)));
         this.onEnd(error);
       });
       // The last offsets may be transaction markers, which produce no batch.
-      looking = setInterval(tell, POLL_MS);
-      tell();
+      checkTimer = setInterval(resolveIfCurrent, POLL_MS);
+      resolveIfCurrent();
     });
-    await current.finally(() => clearInterval(looking));
+    await current.finally(() => clearInterval(checkTimer));
   }
 
   async close(): Promise<void> {
@@ -76,7 +76,7 @@ class GlobalTable {
         this.task.process({ topic: batch.topic, partition: batch.partition, offset, key, value, timestamp, headers });
         since += 1;
       }
-      if (since >= RECORDS_A_COMMIT) {
+      if (since >= RECORDS_PER_COMMIT) {
         await this.#commit();
         since = 0;
       }
@@ -144,7 +144,7 @@ export class GlobalStores {
       output: () => undefined,
       partitionsOf: () => 1,
       now: () => Date.now(),
-      onFailure: (failed) => judge(failed, onFailure, undefined).decision,
+      onFailure: (failed) => handleFailure(failed, onFailure, undefined).decision,
     });
     task.init();
     const isolationLevel = processingGuarantee === 'exactly_once_v2' ? 'read_committed' : 'read_uncommitted';

@@ -4,8 +4,8 @@
  */
 import type { Notices } from './notices.js';
 
-export class GoneInputs {
-  readonly #told = new Set<string>();
+export class DeletedInputs {
+  readonly #reported = new Set<string>();
 
   constructor(
     private readonly applicationId: string,
@@ -15,13 +15,13 @@ export class GoneInputs {
   ) {}
 
   /** Checks this instance's input `topics`. If the cluster does not respond, the next call retries. */
-  async look(topics: readonly string[]): Promise<void> {
+  async check(topics: readonly string[]): Promise<void> {
     const all = await this.list().catch(() => undefined);
     if (all === undefined) return;
     for (const topic of topics) {
-      if (all.includes(topic)) this.#told.delete(topic);
-      else if (!this.#told.has(topic)) {
-        this.#told.add(topic);
+      if (all.includes(topic)) this.#reported.delete(topic);
+      else if (!this.#reported.has(topic)) {
+        this.#reported.add(topic);
         this.notices.error(
           `Input topic ${topic} of application ${this.applicationId} no longer exists`,
           'recreate the topic and restart the application',

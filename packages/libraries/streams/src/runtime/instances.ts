@@ -17,7 +17,7 @@ const serverIn = (clientId: string): string | undefined => {
 
 const nameOf = ({ instanceId, memberId }: GroupDescription['members'][number]): string => instanceId || memberId;
 
-interface Place {
+interface KeyLocation {
   readonly topic: string;
   readonly partition: number;
 }
@@ -36,8 +36,8 @@ export const partitionName = (topic: string, partition: number): string => `${to
 const REFRESH_MS = 1_000;
 
 export class Instances {
-  #asked: Promise<GroupDescription | undefined> | undefined;
-  #askedAt = 0;
+  #description: Promise<GroupDescription | undefined> | undefined;
+  #describedAt = 0;
 
   constructor(
     private readonly groupId: string,
@@ -50,12 +50,14 @@ export class Instances {
    * address.
    */
   async serverOf(topic: string, partition: number): Promise<string | undefined> {
-    const isIt = (one: Place): boolean => one.topic === topic && one.partition === partition;
-    return (await this.all()).find(({ partitions }) => partitions.some(isIt))?.server;
+    const isSamePartition = (place: KeyLocation): boolean => place.topic === topic && place.partition === partition;
+    return (await this.all()).find(({ partitions }) => partitions.some(isSamePartition))?.server;
   }
 
   /** All instances and their assigned partitions. */
-  async all(): Promise<readonly { readonly server: string | undefined; readonly partitions: readonly Place[] }[]> {
+  async all(): Promise<
+    readonly { readonly server: string | undefined; readonly partitions: readonly KeyLocation[] }[]
+  > {
     return ((await this.group())?.members ?? []).map(({ clientId, assignment: partitions }) => {
       return { server: serverIn(clientId), partitions };
     });
@@ -69,7 +71,9 @@ export class Instances {
     const others = members.filter(
       (member) =>
         expectedPartitions(names, nameOf(member), partitions, copies).has(partition) &&
-        !member.assignment.some((one) => one.topic === topic && one.partition === partition),
+        !member.assignment.some(
+          (groupTopicPartition) => groupTopicPartition.topic === topic && groupTopicPartition.partition === partition,
+        ),
     );
     return others.flatMap(({ clientId }) => serverIn(clientId) ?? []);
   }
@@ -87,11 +91,11 @@ export class Instances {
 
   /** Returns the group description, which is at most one second old. */
   group(): Promise<GroupDescription | undefined> {
-    if (this.#asked === undefined || this.now() - this.#askedAt >= REFRESH_MS) {
-      this.#askedAt = this.now();
-      this.#asked = this.admin.describeGroups([this.groupId]).then(([group]) => group);
-      this.#asked.catch(() => (this.#asked = undefined));
+    if (this.#description === undefined || this.now() - this.#describedAt >= REFRESH_MS) {
+      this.#describedAt = this.now();
+      this.#description = this.admin.describeGroups([this.groupId]).then(([group]) => group);
+      this.#description.catch(() => (this.#description = undefined));
     }
-    return this.#asked;
+    return this.#description;
   }
 }

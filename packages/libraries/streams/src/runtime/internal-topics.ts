@@ -6,7 +6,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import { StreamsError } from '../errors.js';
 import type { Topology } from '../topology/graph.js';
 import type { SubTopology } from '../topology/nodes.js';
-import type { ChangelogFacts } from './restore.js';
+import type { ChangelogInfo } from './restore.js';
 
 const DAY_MS = 86_400_000;
 const DELETE_RETENTION = 'delete.retention.ms';
@@ -14,7 +14,7 @@ const DELETE_RETENTION = 'delete.retention.ms';
 export const changelogName = (applicationId: string, store: string): string => `${applicationId}-${store}-changelog`;
 
 /** Fetches the changelog metadata that a task needs before restoration. */
-export async function changelogFacts(admin: Admin, { topic, partition }: TopicPartition): Promise<ChangelogFacts> {
+export async function describeChangelog(admin: Admin, { topic, partition }: TopicPartition): Promise<ChangelogInfo> {
   const resource = { type: 'topic', name: topic } as const;
   const [[end], [described], configs] = await Promise.all([
     admin.listOffsets([{ topic, partition, spec: 'latest' }]),
@@ -181,8 +181,8 @@ function countInternal(topology: Topology, subTopologies: readonly SubTopology[]
       counts.set(name, Math.max(counts.get(name) ?? 1, ...feeds.map((sub) => taskCount(sub, counts))));
     }
     for (const group of copartitionedTopics) {
-      const most = Math.max(...group.map((topic) => counts.get(topic) ?? 0));
-      for (const topic of group) if (open.includes(topic)) counts.set(topic, most);
+      const maxPartitions = Math.max(...group.map((topic) => counts.get(topic) ?? 0));
+      for (const topic of group) if (open.includes(topic)) counts.set(topic, maxPartitions);
     }
   }
 }
@@ -207,11 +207,11 @@ async function createMissing(admin: Admin, topics: readonly NewTopic[]): Promise
     } catch (error) {
       // Another instance may have created the topic first.
       if (!(error instanceof BarnabasError) || error.errorName !== 'TOPIC_ALREADY_EXISTS') throw error;
-      const [there] = await admin.describeTopics([topic.name]);
-      if (there?.partitions.length === topic.partitions) continue;
+      const [existing] = await admin.describeTopics([topic.name]);
+      if (existing?.partitions.length === topic.partitions) continue;
       throw new StreamsError(
         'TOPOLOGY',
-        `Internal topic ${topic.name} has a partition count of ${there?.partitions.length ?? 0}, but the topology requires ${topic.partitions ?? 1}. Reset the application, or use a different application id.`,
+        `Internal topic ${topic.name} has a partition count of ${existing?.partitions.length ?? 0}, but the topology requires ${topic.partitions ?? 1}. Reset the application, or use a different application id.`,
       );
     }
   }

@@ -70,7 +70,7 @@ test('an instance serves queries from its standby stores on request', async () =
       return found.every(({ standbyServers }) => standbyServers?.length === 1);
     };
     await until(isSettled);
-    const answers = [];
+    const responses = [];
     for (const word of WORDS) {
       const { partition, isLocal, standbyServers } = await one.queryMetadataForKey('counts', word);
       expect(standbyServers).toEqual([isLocal ? 'two:80' : 'one:80']);
@@ -82,9 +82,9 @@ test('an instance serves queries from its standby stores on request', async () =
       expect((await get(`${address}/counts/${word}`)).status).toBe(isLocal ? 200 : 307);
       const { status, body } = await get(`${address}/counts/${word}?stale=true`);
       expect([status, body]).toMatchObject([200, isLocal ? { value: 1 } : { value: 1, isStale: true }]);
-      answers.push(isLocal);
+      responses.push(isLocal);
     }
-    expect(new Set(answers).size).toBe(2);
+    expect(new Set(responses).size).toBe(2);
     expect(await one.staleStoreOf('nothing', 0)).toBeUndefined();
   } finally {
     server.close();

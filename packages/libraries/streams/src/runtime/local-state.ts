@@ -10,7 +10,7 @@ import type { SubTopology } from '../topology/nodes.js';
 import { partitionName } from './instances.js';
 import type { GroupView, Instances } from './instances.js';
 import { DiskState } from './disk-state.js';
-import { changelogFacts, changelogName, sourceTopics, taskCount } from './internal-topics.js';
+import { describeChangelog, changelogName, sourceTopics, taskCount } from './internal-topics.js';
 import type { PartitionCounts, TopicNames } from './internal-topics.js';
 import { MovedState } from './moved-state.js';
 import type { CopyPosition, RestoreProgress, StreamsOptions } from './options.js';
@@ -21,7 +21,7 @@ import { expectedPartitions, Standbys } from './standbys.js';
 import type { CopiedTask } from './standbys.js';
 import type { TaskSet } from './task-set.js';
 import { Warmups } from './warmups.js';
-import type { ComingTask, WarmupSettings } from './warmups.js';
+import type { IncomingTask, WarmupSettings } from './warmups.js';
 
 /** Interval at which on-disk state is reconciled with the current and expected tasks. */
 const UPKEEP_MS = 2_000;
@@ -56,7 +56,7 @@ export interface OwnMember {
 }
 
 /** A task that is due to move to this instance. */
-type Coming = ComingTask & CopiedTask;
+type Incoming = IncomingTask & CopiedTask;
 
 export class LocalState {
   /** The parent of the task directories. */
@@ -78,7 +78,7 @@ export class LocalState {
     this.#stateful = topology.subTopologies().filter(({ isGlobal, stores }) => !isGlobal && stores.length > 0);
     this.changelogs = {
       reader: () => client.consumer({ autoOffsetReset: 'earliest', isolationLevel: 'read_committed' }),
-      facts: (partition) => changelogFacts(client.admin(), partition),
+      describe: (partition) => describeChangelog(client.admin(), partition),
       now: () => Date.now(),
     };
     const isolationLevel =
@@ -87,7 +87,7 @@ export class LocalState {
       applicationId: options.applicationId,
       defaultTimestampExtractor: options.defaultTimestampExtractor,
       reader: () => client.consumer({ autoOffsetReset: 'earliest', isolationLevel }),
-      facts: this.changelogs.facts,
+      describe: this.changelogs.describe,
       committed: parts.committed,
       now: this.changelogs.now,
     });
@@ -127,7 +127,7 @@ export class LocalState {
       this.#warmups.isReady({ lag: await this.#lagOnDisk(task).catch(() => Number.POSITIVE_INFINITY) });
     const are = await Promise.all(tasks.map(isReady));
     const ready = new Set(tasks.filter((_, index) => are[index]).map(({ taskId }) => taskId));
-    this.#warmups.said(ready, [], Date.now());
+    this.#warmups.markReported(ready, [], Date.now());
     return this.#inputsOfAll(ready, counts);
   }
 
@@ -137,16 +137,16 @@ export class LocalState {
    */
   async #lagOnDisk({ taskId, subTopology, partition }: CopiedTask): Promise<number> {
     const { stores } = this.#parts.options;
-    const there = new Set(await stores.list(`${this.directory}/${taskId}`));
+    const existing = new Set(await stores.list(`${this.directory}/${taskId}`));
     let lag = 0;
     for (const { name, source } of subTopology.stores) {
       const topic = source?.topic ?? this.changelogOf(name);
       if (topic === undefined) continue;
-      if (!there.has(name)) return Number.POSITIVE_INFINITY;
+      if (!existing.has(name)) return Number.POSITIVE_INFINITY;
       const state = await DiskState.open(await stores.open(storeLocation(this.directory, taskId, name)));
       const { nextOffset, topicId } = state.position;
       await state.close();
-      const facts = await (source === undefined ? this.changelogs : this.sources.topics).facts({ topic, partition });
+      const facts = await (source === undefined ? this.changelogs : this.sources.topics).describe({ topic, partition });
       if (nextOffset === 0 || topicId !== facts.topicId) return Number.POSITIVE_INFINITY;
       lag += Math.max(0, facts.endOffset - nextOffset);
     }
@@ -182,8 +182,8 @@ export class LocalState {
     );
     const moved = new MovedState(states, stores, stateCleanupDelayMs, Date.now());
     // Failed work is retried in the next interval.
-    const look = () => void this.#look(tasks, counts, me, moved).catch(() => undefined);
-    this.#upkeep = setInterval(look, UPKEEP_MS);
+    const check = () => void this.#check(tasks, counts, me, moved).catch(() => undefined);
+    this.#upkeep = setInterval(check, UPKEEP_MS);
   }
 
   /** Stops periodic maintenance. Call `close` once the tasks are closed. */
@@ -196,17 +196,18 @@ export class LocalState {
     return this.#standbys.close();
   }
 
-  async #look(tasks: TaskSet, counts: PartitionCounts, me: OwnMember, moved: MovedState): Promise<void> {
+  async #check(tasks: TaskSet, counts: PartitionCounts, me: OwnMember, moved: MovedState): Promise<void> {
     const { numStandbyReplicas } = this.#parts.options;
     const isDue = me.epoch() > 0 && this.#warmups.isDue(me.epoch(), Date.now());
     const view = isDue || numStandbyReplicas > 0 ? await this.#parts.instances.seenBy(me.name()) : undefined;
     this.#members = view?.members ?? this.#members;
     const runningNow = () => tasks.all.filter(({ isReady }) => isReady).map(({ id }) => id);
-    const coming = view === undefined || !isDue ? [] : await this.#coming(view, me.name(), counts, runningNow());
-    await tasks.inTurn(async () => {
+    const incoming =
+      view === undefined || !isDue ? [] : await this.#incomingTasks(view, me.name(), counts, runningNow());
+    await tasks.runExclusive(async () => {
       if (this.#upkeep === undefined) return;
       const owned = new Set(tasks.all.map(({ id }) => id));
-      const warming = isDue && view !== undefined ? this.#warmups.seen(view.epoch, coming, Date.now()) : new Set();
+      const warming = isDue && view !== undefined ? this.#warmups.seen(view.epoch, incoming, Date.now()) : new Set();
       const expected = this.#stateful.flatMap((sub) => {
         const all = tasksOf(sub, counts);
         const standbys =
@@ -219,17 +220,17 @@ export class LocalState {
       await moved.clean(new Set([...owned, ...this.#standbys.taskIds]), Date.now());
     });
     if (view?.members.includes(me.name()) === true && view.target.size === 0) me.onIdle();
-    const able = this.#warmups.toSay(runningNow(), coming, this.#members, Date.now());
+    const able = this.#warmups.tasksToReport(runningNow(), incoming, this.#members, Date.now());
     if (able.size > 0 && this.#upkeep !== undefined) me.takeOver(this.#inputsOfAll(able, counts));
   }
 
   /** Tasks that this instance would own if the assignment depended only on group membership. */
-  async #coming(
+  async #incomingTasks(
     { members, target }: GroupView,
     me: string,
     counts: PartitionCounts,
     running: readonly string[],
-  ): Promise<readonly Coming[]> {
+  ): Promise<readonly Incoming[]> {
     const { topology, names } = this.#parts;
     const found: CopiedTask[] = [];
     for (const sub of topology.subTopologies()) {
@@ -241,10 +242,10 @@ export class LocalState {
         ]),
       );
       for (const task of tasksOf(sub, counts)) {
-        const isComing = this.#inputsOf(sub, task.partition, counts).some(
+        const isIncoming = this.#inputsOf(sub, task.partition, counts).some(
           ({ topic, partition }) => shares.get(topic)?.has(partition) && !target.has(partitionName(topic, partition)),
         );
-        if (isComing) found.push(task);
+        if (isIncoming) found.push(task);
       }
     }
     // The group moves tasks with the same partition number together, so replicate one number completely before the
@@ -272,9 +273,9 @@ export class LocalState {
     );
     if (logs.length === 0) return new Map();
     const admin = this.#parts.client.admin();
-    const ask = (spec: 'earliest' | 'latest') =>
+    const listOffsets = (spec: 'earliest' | 'latest') =>
       admin.listOffsets(logs.map(({ topic, partition }) => ({ topic, partition, spec })));
-    const [starts, ends] = await Promise.all([ask('earliest'), ask('latest')]);
+    const [starts, ends] = await Promise.all([listOffsets('earliest'), listOffsets('latest')]);
     const sizes = new Map<string, number>();
     for (const [index, { taskId }] of logs.entries()) {
       const size = Math.max(0, (ends[index]?.offset ?? 0) - (starts[index]?.offset ?? 0));

@@ -4,16 +4,16 @@ import { committedOffsets } from './member-life.js';
 const CLICKS = { topic: 'clicks', partition: 0 };
 
 /** Returns the responses in order. The member may have rejoined between a request and its response. */
-function consumerWith(answers: readonly (number | BarnabasError | 'rejoins')[]) {
-  const left = [...answers];
+function consumerWith(responses: readonly (number | BarnabasError | 'rejoins')[]) {
+  const left = [...responses];
   let incarnation = 1;
   return {
     groupMetadata: () => ({ groupId: 'app', memberId: 'm', memberEpoch: 1, groupInstanceId: '', incarnation }),
     committed: async () => {
-      const answer = left.shift();
-      if (answer instanceof BarnabasError) throw answer;
-      if (answer === 'rejoins') incarnation += 1;
-      return [{ ...CLICKS, offset: typeof answer === 'number' ? answer : -7, leaderEpoch: -1, metadata: '' }];
+      const response = left.shift();
+      if (response instanceof BarnabasError) throw response;
+      if (response === 'rejoins') incarnation += 1;
+      return [{ ...CLICKS, offset: typeof response === 'number' ? response : -7, leaderEpoch: -1, metadata: '' }];
     },
   };
 }

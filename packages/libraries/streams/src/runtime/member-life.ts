@@ -9,15 +9,15 @@ import type { Consumer, ConsumerGroupMetadata, OffsetAndMetadata, TopicPartition
 import { BarnabasError } from '@barnabas/protocol';
 
 /** Delay before retrying a rejected request, so that the in-flight heartbeat can update the member's state. */
-const ASK_AGAIN_MS = 100;
+const RETRY_DELAY_MS = 100;
 
 /** Identifies the member's current incarnation. Undefined while the instance is not a member. */
-export function lifeOf({ memberId, incarnation = 0 }: ConsumerGroupMetadata): string | undefined {
+export function membershipOf({ memberId, incarnation = 0 }: ConsumerGroupMetadata): string | undefined {
   return memberId === '' ? undefined : `${memberId} ${incarnation}`;
 }
 
 /** Whether the group rejected the member, which then learns either its new epoch or that it was evicted. */
-export function isOfMember(error: unknown): error is BarnabasError {
+export function isMembershipError(error: unknown): error is BarnabasError {
   return error instanceof BarnabasError && error.action === 'rejoin';
 }
 
@@ -27,16 +27,16 @@ export async function committedOffsets(
   partitions: readonly TopicPartition[],
 ): Promise<readonly (OffsetAndMetadata | undefined)[]> {
   for (;;) {
-    const life = lifeOf(consumer.groupMetadata());
+    const membership = membershipOf(consumer.groupMetadata());
     try {
       const committed = await consumer.committed(partitions);
       // Discard a response to the previous incarnation, because another instance may have committed since.
-      if (lifeOf(consumer.groupMetadata()) === life) return committed;
+      if (membershipOf(consumer.groupMetadata()) === membership) return committed;
     } catch (error) {
       // A transaction that is completing holds offsets for these partitions.
       const isUnstable = error instanceof BarnabasError && error.errorName === 'UNSTABLE_OFFSET_COMMIT';
-      if (!isOfMember(error) && !isUnstable) throw error;
-      await setTimeout(ASK_AGAIN_MS);
+      if (!isMembershipError(error) && !isUnstable) throw error;
+      await setTimeout(RETRY_DELAY_MS);
     }
   }
 }

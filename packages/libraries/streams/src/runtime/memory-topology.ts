@@ -9,7 +9,7 @@
 import { StreamsError } from '../errors.js';
 import type { StateReader } from '../state/state-buffer.js';
 import type { StateStore } from '../state/stores.js';
-import { judge } from '../topology/dead-letters.js';
+import { handleFailure } from '../topology/dead-letters.js';
 import type { Topology } from '../topology/graph.js';
 import type { TimestampExtractor } from '../topology/nodes.js';
 import { PartitionGroup } from '../topology/partition-group.js';
@@ -123,10 +123,10 @@ export class MemoryTopology {
         cache,
         defaultTimestampExtractor: options.defaultTimestampExtractor,
         onFailure: (failed) => {
-          const { decision, deadLetters } = judge(failed, onFailure, deadLetterTopic, (topic) =>
+          const { decision, deadLetters } = handleFailure(failed, onFailure, deadLetterTopic, (topic) =>
             topology.sourceOf(topic),
           );
-          for (const letter of deadLetters) output(letter);
+          for (const deadLetter of deadLetters) output(deadLetter);
           return decision;
         },
       });
@@ -199,9 +199,9 @@ export class MemoryTopology {
   }
 
   #stateOf(store: string): MemoryState {
-    const made = this.#state.get(store) ?? new MemoryState();
-    this.#state.set(store, made);
-    return made;
+    const created = this.#state.get(store) ?? new MemoryState();
+    this.#state.set(store, created);
+    return created;
   }
 
   #drain(): void {
@@ -217,7 +217,7 @@ export class MemoryTopology {
   #process({ topic, key, value, timestamp, headers }: OutputRecord): void {
     const offset = this.#offsets.get(topic) ?? 0;
     this.#offsets.set(topic, offset + 1);
-    const task = this.#tasks.find((each) => each.reads(topic));
+    const task = this.#tasks.find((task) => task.reads(topic));
     if (task === undefined) throw new StreamsError('ILLEGAL_STATE', `The topology does not read topic ${topic}`);
     task.process({ topic, partition: 0, offset, key: bufferOf(key), value: bufferOf(value), timestamp, headers });
     task.punctuate('stream-time');

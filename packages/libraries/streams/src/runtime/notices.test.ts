@@ -2,31 +2,31 @@
 import type { GroupDescription } from '@barnabas/client';
 import { silentLogger } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
-import { GoneInputs } from './gone-inputs.js';
-import { noticesOf, tellOfFailure } from './notices.js';
+import { DeletedInputs } from './gone-inputs.js';
+import { noticesOf, reportFailure } from './notices.js';
 import { OtherPrograms } from './other-programs.js';
-import { reachCluster } from './reach-cluster.js';
+import { waitForCluster } from './reach-cluster.js';
 
-const said: string[] = [];
-const notices = { warn: (text: string) => void said.push(text), error: (text: string) => void said.push(text) };
+const logged: string[] = [];
+const notices = { warn: (text: string) => void logged.push(text), error: (text: string) => void logged.push(text) };
 
 beforeEach(() => {
-  said.length = 0;
+  logged.length = 0;
 });
 
 test('logs a failure and sets a non-zero exit status', () => {
   const before = process.exitCode;
-  tellOfFailure(notices, 'shouts', new Error('a step threw'));
+  reportFailure(notices, 'shouts', new Error('a step threw'));
   const code = process.exitCode;
   process.exitCode = before;
-  expect([code, said]).toEqual([1, ['shouts has stopped: a step threw']]);
+  expect([code, logged]).toEqual([1, ['shouts has stopped: a step threw']]);
 });
 
 test('sends notices to the application’s logger if it has one', () => {
-  const logger = { ...silentLogger, warn: (text: string) => void said.push(text) };
+  const logger = { ...silentLogger, warn: (text: string) => void logged.push(text) };
   const environment = { logger } as never;
   noticesOf({ client: { environment } }).warn('one', 'two');
-  expect(said).toEqual(['one']);
+  expect(logged).toEqual(['one']);
 });
 
 test('warns once of another program with the same application id and different topics', async () => {
@@ -38,30 +38,30 @@ test('warns once of another program with the same application id and different t
   let members = [member('apples', 'shop-counts-repartition')];
   const group = async () => ({ members }) as unknown as GroupDescription;
   const others = new OtherPrograms('shop', group, notices);
-  await others.look(['shop-counts-repartition', 'apples']);
-  expect(said).toEqual([]);
+  await others.check(['shop-counts-repartition', 'apples']);
+  expect(logged).toEqual([]);
   members = [...members, member('pears', 'shop-counts-repartition')];
-  await others.look(['apples', 'shop-counts-repartition']);
-  await others.look(['apples', 'shop-counts-repartition']);
-  expect(said).toEqual([
+  await others.check(['apples', 'shop-counts-repartition']);
+  await others.check(['apples', 'shop-counts-repartition']);
+  expect(logged).toEqual([
     'Another program uses the application id shop: shop at here reads pears, shop-counts-repartition, but this instance reads apples, shop-counts-repartition',
   ]);
 });
 
 test('warns once of a deleted topic until it exists again', async () => {
   let topics: readonly string[] = ['apples'];
-  const gone = new GoneInputs('shop', () => Promise.resolve(topics), notices);
+  const deletedInputs = new DeletedInputs('shop', () => Promise.resolve(topics), notices);
   for (const now of [['apples'], [], [], ['apples'], []]) {
     topics = now;
-    await gone.look(['apples']);
+    await deletedInputs.check(['apples']);
   }
   const text = 'Input topic apples of application shop no longer exists';
-  expect(said).toEqual([text, text]);
+  expect(logged).toEqual([text, text]);
 });
 
 test('warns of an unresponsive cluster with its address', async () => {
   const describeCluster = () => Promise.reject(new BarnabasError('NETWORK_EXCEPTION', 'refused'));
-  const reaching = reachCluster({ describeCluster }, { bootstrap: ['a:1', 'b:2'] });
+  const reaching = waitForCluster({ describeCluster }, { bootstrap: ['a:1', 'b:2'] });
   await expect(reaching).rejects.toMatchObject({
     errorName: 'NETWORK_EXCEPTION',
     message: 'Cannot connect to the cluster at a:1,b:2: refused. Start the cluster, or correct client.bootstrap.',
@@ -70,7 +70,7 @@ test('warns of an unresponsive cluster with its address', async () => {
 
 test('reports rejected credentials as an authentication failure', async () => {
   const describeCluster = () => Promise.reject(new BarnabasError('SASL_AUTHENTICATION_FAILED', 'wrong password'));
-  await expect(reachCluster({ describeCluster }, { bootstrap: 'a:1' })).rejects.toThrow(
+  await expect(waitForCluster({ describeCluster }, { bootstrap: 'a:1' })).rejects.toThrow(
     'a:1: wrong password. Set sasl.username and sasl.password in client.security',
   );
 });

@@ -26,10 +26,10 @@ export const consoleNotices: Notices = {
 };
 
 /** Reports a failure that the application does not handle, and sets a non-zero exit code. */
-export function tellOfFailure(notices: Notices, application: string, error: unknown): void {
-  const why = error instanceof Error ? error.message : String(error);
+export function reportFailure(notices: Notices, application: string, error: unknown): void {
+  const reason = error instanceof Error ? error.message : String(error);
   notices.error(
-    `${application} has stopped: ${why}`,
+    `${application} has stopped: ${reason}`,
     'fix the cause and restart the application; its `failed` promise rejects with the error',
   );
   process.exitCode ||= 1;

@@ -9,7 +9,7 @@ import type { Notices } from './notices.js';
 
 export class OtherPrograms {
   /** Mismatches already reported, keyed by their topics. */
-  readonly #told = new Set<string>();
+  readonly #reported = new Set<string>();
 
   constructor(
     private readonly applicationId: string,
@@ -18,14 +18,14 @@ export class OtherPrograms {
   ) {}
 
   /** Compares members with this instance's input `topics`. If the group cannot be described, the next call retries. */
-  async look(topics: readonly string[]): Promise<void> {
+  async check(topics: readonly string[]): Promise<void> {
     const group = await this.describe().catch(() => undefined);
     const own = [...topics].sort();
     for (const { clientId, clientHost, subscription } of group?.members ?? []) {
       const others = [...subscription.topics].sort();
       const id = others.join(' ');
-      if (others.length === 0 || id === own.join(' ') || this.#told.has(id)) continue;
-      this.#told.add(id);
+      if (others.length === 0 || id === own.join(' ') || this.#reported.has(id)) continue;
+      this.#reported.add(id);
       this.notices.warn(
         `Another program uses the application id ${this.applicationId}: ${clientId} at ${clientHost} reads ${others.join(', ')}, but this instance reads ${own.join(', ')}`,
         'give each program a unique application id, or their results will be mixed; ignore this warning during an upgrade of a single program',

@@ -9,21 +9,21 @@ import { BarnabasError } from '@barnabas/protocol';
 export type Offsets = readonly (TopicPartition & { readonly offset: number })[];
 
 /** Errors that reject one record permanently. */
-const OF_A_RECORD = ['MESSAGE_TOO_LARGE', 'RECORD_LIST_TOO_LARGE', 'INVALID_RECORD', 'INVALID_TIMESTAMP'];
+const RECORD_ERRORS = ['MESSAGE_TOO_LARGE', 'RECORD_LIST_TOO_LARGE', 'INVALID_RECORD', 'INVALID_TIMESTAMP'];
 /** Errors that reject every record for a topic. */
-const OF_A_TOPIC = ['INVALID_TOPIC_EXCEPTION', 'TOPIC_AUTHORIZATION_FAILED'];
+const TOPIC_ERRORS = ['INVALID_TOPIC_EXCEPTION', 'TOPIC_AUTHORIZATION_FAILED'];
 
 /**
  * The cluster rejected records in a transaction. On retry, they go straight to the failure handler without being sent.
  */
-export class RecordsRefused extends Error {}
+export class RecordsRejectedError extends Error {}
 
 export class Outputs {
   /** The error for each record that was rejected in an aborted transaction, by record identity. */
-  readonly #refused = new Map<string, Error>();
-  #hasRefused = false;
+  readonly #rejected = new Map<string, Error>();
+  #hasRejected = false;
   #producer: Producer;
-  #underWay = 0;
+  #inFlight = 0;
   #failure: Error | undefined;
   #waiting: (() => void)[] = [];
   #isOpen = false;
@@ -40,19 +40,19 @@ export class Outputs {
     if (this.isTransactional) await this.#producer.initTransactions();
   }
 
-  /** `onRefused` is called if the cluster rejects the record. Returning true skips it. */
+  /** `onRejected` is called if the cluster rejects the record. Returning true skips it. */
   send(
     record: ProducerRecord,
     onSent?: (metadata: RecordMetadata) => void,
-    onRefused?: (error: Error) => boolean,
+    onRejected?: (error: Error) => boolean,
   ): void {
-    const known = this.#refused.size === 0 ? undefined : this.#refused.get(identityOf(record));
-    if (known !== undefined && onRefused !== undefined) {
-      onRefused(known);
+    const known = this.#rejected.size === 0 ? undefined : this.#rejected.get(identityOf(record));
+    if (known !== undefined && onRejected !== undefined) {
+      onRejected(known);
       return;
     }
     if (this.isTransactional && !this.#isOpen) this.#open();
-    this.#underWay += 1;
+    this.#inFlight += 1;
     this.#producer.send(record).then(
       (metadata) => {
         onSent?.(metadata);
@@ -60,11 +60,11 @@ export class Outputs {
       },
       (thrown: unknown) => {
         const error = thrown instanceof Error ? thrown : new Error(String(thrown));
-        if (onRefused === undefined || !this.#isOfTheRecord(error)) this.#failure ??= error;
+        if (onRejected === undefined || !this.#isRecordError(error)) this.#failure ??= error;
         else if (this.isTransactional) {
-          this.#refused.set(identityOf(record), error);
-          this.#hasRefused = true;
-        } else if (!onRefused(error)) this.#failure ??= error;
+          this.#rejected.set(identityOf(record), error);
+          this.#hasRejected = true;
+        } else if (!onRejected(error)) this.#failure ??= error;
         this.#settle();
       },
     );
@@ -90,8 +90,8 @@ export class Outputs {
     // 2. The group assigns the partition to B, which restores up to the current end of the changelog.
     // 3. The records arrive and the transaction commits. B resumes after records that its state is missing.
     await this.#producer.flush();
-    if (this.#underWay > 0) await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    if (this.#hasRefused) throw new RecordsRefused('The cluster rejected records in the transaction');
+    if (this.#inFlight > 0) await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    if (this.#hasRejected) throw new RecordsRejectedError('The cluster rejected records in the transaction');
     if (this.#failure !== undefined) throw this.#failure;
     if (!this.isTransactional || (!this.#isOpen && offsets.length === 0)) return;
     const member = committer();
@@ -99,16 +99,16 @@ export class Outputs {
     if (offsets.length > 0) await this.#producer.sendOffsetsToTransaction(offsets, member);
     await this.#producer.commitTransaction();
     this.#isOpen = false;
-    this.#refused.clear();
+    this.#rejected.clear();
   }
 
   /** Aborts everything sent since the last commit. */
   async abort(): Promise<void> {
     if (this.#isOpen) await this.#producer.abortTransaction().catch(() => undefined);
-    if (this.#underWay > 0) await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    if (this.#inFlight > 0) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     this.#isOpen = false;
     this.#failure = undefined;
-    this.#hasRefused = false;
+    this.#hasRejected = false;
     try {
       await this.#producer.initTransactions();
     } catch (error) {
@@ -124,9 +124,9 @@ export class Outputs {
    * Whether the error concerns this record. Other records of a failed transaction carry the first failure as their
    * cause.
    */
-  #isOfTheRecord(error: Error): boolean {
+  #isRecordError(error: Error): boolean {
     if (!(error instanceof BarnabasError) || error.cause instanceof BarnabasError) return false;
-    return OF_A_RECORD.includes(error.errorName) || (!this.isTransactional && OF_A_TOPIC.includes(error.errorName));
+    return RECORD_ERRORS.includes(error.errorName) || (!this.isTransactional && TOPIC_ERRORS.includes(error.errorName));
   }
 
   #open(): void {
@@ -135,8 +135,8 @@ export class Outputs {
   }
 
   #settle(): void {
-    this.#underWay -= 1;
-    if (this.#underWay > 0) return;
+    this.#inFlight -= 1;
+    if (this.#inFlight > 0) return;
     const waiting = this.#waiting;
     this.#waiting = [];
     for (const resolve of waiting) resolve();

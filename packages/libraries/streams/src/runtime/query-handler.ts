@@ -32,7 +32,7 @@ export interface QueryHandlerOptions {
   readonly parseKey?: (text: string, store: string) => unknown;
 }
 
-interface Answer {
+interface QueryResponse {
   readonly status: number;
   readonly body: object;
   readonly headers?: Readonly<Record<string, string>>;
@@ -56,8 +56,8 @@ export function queryHandler(
   { parseKey = (text) => text }: QueryHandlerOptions = {},
 ): (request: IncomingMessage, response: ServerResponse) => void {
   return (request, response) => {
-    answer(streams, request, parseKey)
-      .catch((error: unknown): Answer => {
+    handleQuery(streams, request, parseKey)
+      .catch((error: unknown): QueryResponse => {
         const message = error instanceof Error ? error.message : String(error);
         return { status: error instanceof StreamsError ? 400 : 500, body: { error: message } };
       })
@@ -69,11 +69,11 @@ export function queryHandler(
   };
 }
 
-async function answer(
+async function handleQuery(
   streams: QueriedStreams,
   request: IncomingMessage,
   parseKey: (text: string, store: string) => unknown,
-): Promise<Answer> {
+): Promise<QueryResponse> {
   if (request.method !== 'GET') return { status: 405, body: { error: 'Queries must use the GET method' } };
   const { pathname, searchParams } = new URL(request.url ?? '/', 'http://localhost');
   const [, name = '', text, ...rest] = pathname.split('/').map(decoded);
@@ -102,7 +102,7 @@ async function answer(
   return read(store, name, key, searchParams);
 }
 
-function read(store: StateStore, name: string, key: unknown, searchParams: URLSearchParams): Answer {
+function read(store: StateStore, name: string, key: unknown, searchParams: URLSearchParams): QueryResponse {
   const from = timeOf(searchParams, 'from', 0);
   const to = timeOf(searchParams, 'to', Number.MAX_SAFE_INTEGER);
   if (store instanceof WindowStore) return { status: 200, body: { key, windows: store.fetch(key, from, to) } };

@@ -7,13 +7,13 @@ import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { StreamsOptions } from './options.js';
 
 /** The cluster itself may still be starting. */
-const PATIENCE_MS = 30_000;
+const CONNECT_TIMEOUT_MS = 30_000;
 
-export async function reachCluster(
+export async function waitForCluster(
   admin: Pick<Admin, 'describeCluster'>,
-  { bootstrap = '127.0.0.1:7600', defaultApiTimeoutMs = PATIENCE_MS }: StreamsOptions['client'],
+  { bootstrap = '127.0.0.1:7600', defaultApiTimeoutMs = CONNECT_TIMEOUT_MS }: StreamsOptions['client'],
 ): Promise<void> {
-  const timeoutMs = Math.min(PATIENCE_MS, defaultApiTimeoutMs);
+  const timeoutMs = Math.min(CONNECT_TIMEOUT_MS, defaultApiTimeoutMs);
   const address = typeof bootstrap === 'string' ? bootstrap : bootstrap.join(',');
   try {
     await admin.describeCluster({ timeoutMs });

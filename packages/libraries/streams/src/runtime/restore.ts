@@ -5,7 +5,7 @@ import { StreamsError } from '../errors.js';
 import type { DiskState, Position } from './disk-state.js';
 
 /** Changelog metadata needed to restore a store. */
-export interface ChangelogFacts {
+export interface ChangelogInfo {
   readonly topicId: string;
   /**
    * Includes open transactions, because the previous owner may have committed them and died before the markers were
@@ -19,7 +19,7 @@ export interface ChangelogFacts {
 export interface Changelogs {
   /** Creates a read-committed consumer without a group, for one changelog. */
   readonly reader: () => Consumer;
-  readonly facts: (partition: TopicPartition) => Promise<ChangelogFacts>;
+  readonly describe: (partition: TopicPartition) => Promise<ChangelogInfo>;
   /** Milliseconds since the Unix epoch. */
   readonly now: () => number;
 }
@@ -54,14 +54,15 @@ export async function restore(changelogs: Changelogs, restoration: Restoration):
   try {
     const [first] = await orAborted(reader.beginningOffsets([from]), signal);
     const logStart = first?.offset ?? 0;
-    let askedAt = changelogs.now();
-    const { topicId, ...facts } = await orAborted(changelogs.facts(from), signal);
+    let requestedAt = changelogs.now();
+    const { topicId, ...facts } = await orAborted(changelogs.describe(from), signal);
     let { endOffset, deleteRetentionMs } = facts;
-    if (!canContinue(state.position, { topicId, endOffset, deleteRetentionMs }, logStart, askedAt)) await state.reset();
+    if (!canContinue(state.position, { topicId, endOffset, deleteRetentionMs }, logStart, requestedAt))
+      await state.reset();
     const startOffset = Math.max(state.position.nextOffset, logStart);
     // Keep the old completion time until the end is reached, because tombstones that the store needs may be compacted
     // meanwhile.
-    let completeAt = state.position.nextOffset === 0 ? askedAt : state.position.completeAt;
+    let completeAt = state.position.nextOffset === 0 ? requestedAt : state.position.completeAt;
     const progress = (offset: number) => onProgress({ startOffset, offset, endOffset });
     progress(startOffset);
     /** All records below this offset are in the store. */
@@ -72,15 +73,15 @@ export async function restore(changelogs: Changelogs, restoration: Restoration):
     while (!signal.aborted) {
       restoration.onPosition?.(done);
       if (done >= endOffset && !isComplete) {
-        completeAt = askedAt;
+        completeAt = requestedAt;
         await state.write([], { nextOffset: done, completeAt, topicId });
         isComplete = true;
         progress(endOffset);
       }
       if (isComplete && !isStandby) return;
-      if (isComplete && changelogs.now() - askedAt >= REFRESH_MS) {
-        askedAt = changelogs.now();
-        ({ endOffset, deleteRetentionMs } = await orAborted(changelogs.facts(from), signal));
+      if (isComplete && changelogs.now() - requestedAt >= REFRESH_MS) {
+        requestedAt = changelogs.now();
+        ({ endOffset, deleteRetentionMs } = await orAborted(changelogs.describe(from), signal));
         isComplete = false;
       }
       if (next === undefined) {
@@ -127,7 +128,7 @@ export function positionOf(reader: Consumer, partition: TopicPartition): number 
  * Whether the changelog has every change after a store's position. It does not if it was recreated, has deleted records
  * that the store lacks, or may have compacted away tombstones for keys that the store still holds.
  */
-function canContinue(position: Position, changelog: ChangelogFacts, startOffset: number, now: number): boolean {
+function canContinue(position: Position, changelog: ChangelogInfo, startOffset: number, now: number): boolean {
   const { nextOffset, completeAt, topicId } = position;
   if (nextOffset === 0) return true;
   const isWithin = nextOffset >= startOffset && nextOffset <= changelog.endOffset;

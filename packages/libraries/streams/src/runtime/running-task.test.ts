@@ -91,8 +91,8 @@ test('a commit includes the records that processors have buffered, even after as
     });
   }
   const isExhausted = () => true;
-  let asked = 0;
-  expect(task.process(10, isExhausted, () => ++asked > 1)).toBe(1);
+  let requested = 0;
+  expect(task.process(10, isExhausted, () => ++requested > 1)).toBe(1);
   expect(task.process(10, isExhausted)).toBe(1);
   expect(sent).toEqual([]);
   expect(await task.prepareCommit()).toEqual(new Map([['in', 2]]));
@@ -108,7 +108,7 @@ test('flushes a store that restores from its source topic only after the offsets
     batches: () => undefined,
     close: async () => undefined,
   };
-  const facts = async () => ({ topicId: 'id', endOffset: 0, deleteRetentionMs: 1_000 });
+  const describeChangelog = async () => ({ topicId: 'id', endOffset: 0, deleteRetentionMs: 1_000 });
   const stores = new MemoryStoreFactory();
   const task = new RunningTask({
     subTopology: builder.build().subTopologies()[0],
@@ -119,7 +119,7 @@ test('flushes a store that restores from its source topic only after the offsets
     release: async () => undefined,
     changelogOf: () => undefined,
     onRestore: () => undefined,
-    sources: { topics: { reader: () => reader, facts, now: () => 0 } },
+    sources: { topics: { reader: () => reader, describe: describeChangelog, now: () => 0 } },
     task: { now: () => 0 },
   } as unknown as RunningTaskParts);
   await task.start();

@@ -112,13 +112,13 @@ export class RunningTask {
       if (found === undefined) throw new StreamsError('ILLEGAL_STATE', `Task ${this.id} has no store named ${name}`);
       return found;
     };
-    const made = new StreamTask({ ...task, subTopology, partition, state });
-    for (const store of made.stores.values()) {
+    const created = new StreamTask({ ...task, subTopology, partition, state });
+    for (const store of created.stores.values()) {
       if (store.restore === undefined) continue;
       for await (const [key, value] of state(store.name).read()) store.restore(key, value);
     }
-    made.init();
-    this.#task = made;
+    created.init();
+    this.#task = created;
   }
 
   async #open(spec: StoreSpec): Promise<void> {
@@ -216,7 +216,7 @@ export class RunningTask {
       if (expiredBelow !== undefined) await state.expire(expiredBelow);
     }
     // Until the last store is written, a failed commit leaves all changes to the next commit.
-    if (!isFromSource && this.#prepared.some((one) => one.isFromSource)) return;
+    if (!isFromSource && this.#prepared.some((changes) => changes.isFromSource)) return;
     this.#prepared = [];
     this.#task?.committed();
   }

@@ -65,8 +65,8 @@ async function read(topic: string, count: number): Promise<readonly string[]> {
 }
 
 async function untilHas(streams: Streams, store: string, key: string, value: unknown): Promise<void> {
-  const isSo = () => streams.keyValueStore(store).some((part) => part.get(key) === value);
-  await until(isSo);
+  const condition = () => streams.keyValueStore(store).some((part) => part.get(key) === value);
+  await until(condition);
 }
 
 const ownTopics = async () =>

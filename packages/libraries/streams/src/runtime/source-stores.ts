@@ -10,14 +10,14 @@ import type { Consumer, TopicPartition } from '@barnabas/client';
 import type { StoreSpec, SubTopology, TimestampExtractor } from '../topology/nodes.js';
 import { StreamTask } from '../topology/task.js';
 import type { DiskState } from './disk-state.js';
-import type { ChangelogFacts, Changelogs, Replay } from './restore.js';
+import type { ChangelogInfo, Changelogs, Replay } from './restore.js';
 
 export interface SourceStoresParts {
   readonly applicationId: string;
   readonly defaultTimestampExtractor: TimestampExtractor | undefined;
   /** A consumer without a group, which sees the records that the application sees. */
   readonly reader: () => Consumer;
-  readonly facts: (partition: TopicPartition) => Promise<ChangelogFacts>;
+  readonly describe: (partition: TopicPartition) => Promise<ChangelogInfo>;
   /** The offset that the application's group has committed; undefined if there is none. */
   readonly committed: (partition: TopicPartition) => Promise<number | undefined>;
   readonly now: () => number;
@@ -28,12 +28,12 @@ export class SourceStores {
   readonly topics: Changelogs;
 
   constructor(private readonly parts: SourceStoresParts) {
-    const { reader, facts, committed, now } = parts;
+    const { reader, describe, committed, now } = parts;
     this.topics = {
       reader,
       now,
-      facts: async (partition) => {
-        const [of, endOffset = 0] = await Promise.all([facts(partition), committed(partition)]);
+      describe: async (partition) => {
+        const [of, endOffset = 0] = await Promise.all([describe(partition), committed(partition)]);
         return { ...of, endOffset };
       },
     };

@@ -120,7 +120,7 @@ export class Standbys {
     const reached = [...(this.#copies.get(taskId)?.reached ?? [])];
     return Promise.all(
       reached.map(async ([store, { from, topics, offset }]) => {
-        const endOffset = Math.max(offset, (await topics.facts(from)).endOffset);
+        const endOffset = Math.max(offset, (await topics.describe(from)).endOffset);
         return { store, partition: from.partition, offset, endOffset };
       }),
     );
@@ -183,7 +183,7 @@ export class Standbys {
 }
 
 const SPAN_BYTES = 8;
-const BEHIND_SPANS = Buffer.alloc(SPAN_BYTES, 0xff);
+const AFTER_SPANS = Buffer.alloc(SPAN_BYTES, 0xff);
 
 /**
  * A view of a replica's changing state, valid for one query. Window stores need the latest timestamp, which is in the
@@ -196,7 +196,7 @@ async function viewOf(spec: StoreSpec, state: DiskState): Promise<StateStore> {
   for await (const [key, value] of state.read(undefined, undefined, true)) {
     const span = key.subarray(0, SPAN_BYTES);
     if (last !== undefined && !span.equals(last)) break;
-    if (!span.equals(BEHIND_SPANS)) last = span;
+    if (!span.equals(AFTER_SPANS)) last = span;
     view.restore(key, value);
   }
   return view;

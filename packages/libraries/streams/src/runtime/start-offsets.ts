@@ -21,10 +21,10 @@ export async function seekToStart(
   /** Undefined means the application's setting, which the consumer applies itself. */
   resetOf: (topic: string) => OffsetReset | undefined,
 ): Promise<void> {
-  const asked = partitions.filter(({ topic }) => resetOf(topic) !== undefined);
-  if (asked.length === 0) return;
-  const committed = await committedOffsets(consumer, asked);
-  const open = asked.filter((_, index) => committed[index] === undefined);
+  const requested = partitions.filter(({ topic }) => resetOf(topic) !== undefined);
+  if (requested.length === 0) return;
+  const committed = await committedOffsets(consumer, requested);
+  const open = requested.filter((_, index) => committed[index] === undefined);
   const seek = async (reset: OffsetReset) => {
     const wanted = heldBy(
       consumer,

@@ -8,7 +8,7 @@ import { Streams } from './streams.js';
 async function main({ module, thread, isPaused }: ThreadData): Promise<void> {
   const port = parentPort;
   if (port === null) return;
-  const say = (message: FromThread) => port.postMessage(message);
+  const postMessage = (message: FromThread) => port.postMessage(message);
   try {
     const loaded = (await import(module)) as Partial<StreamsModule> & { readonly default?: Partial<StreamsModule> };
     const { topology, options } = { ...loaded.default, ...loaded };
@@ -26,11 +26,11 @@ async function main({ module, thread, isPaused }: ThreadData): Promise<void> {
       if (message.kind === 'close') void streams.close(message).finally(() => process.exit(0));
       else streams[message.kind]();
     });
-    streams.onStateChange((state) => say({ kind: 'state', state }));
-    streams.failed.catch((error: unknown) => say({ kind: 'failed', message: String(error) }));
+    streams.onStateChange((state) => postMessage({ kind: 'state', state }));
+    streams.failed.catch((error: unknown) => postMessage({ kind: 'failed', message: String(error) }));
     await streams.start();
   } catch (error) {
-    say({ kind: 'failed', message: String(error) });
+    postMessage({ kind: 'failed', message: String(error) });
   }
 }
 

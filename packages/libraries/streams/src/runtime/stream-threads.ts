@@ -10,7 +10,7 @@ import { deferred } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
 import { StreamsError } from '../errors.js';
 import type { Topology } from '../topology/graph.js';
-import { consoleNotices, tellOfFailure } from './notices.js';
+import { consoleNotices, reportFailure } from './notices.js';
 import type { CloseOptions, StreamsOptions, StreamsState } from './options.js';
 
 /** The exports that the application's module must provide. */
@@ -139,13 +139,13 @@ export class StreamThreads {
   /** Like `Streams.pause`, for all threads, including those added later. */
   pause(): void {
     this.#isPaused = true;
-    this.#tell({ kind: 'pause' });
+    this.#broadcast({ kind: 'pause' });
   }
 
   /** Resumes processing on all threads after `pause`. */
   resume(): void {
     this.#isPaused = false;
-    this.#tell({ kind: 'resume' });
+    this.#broadcast({ kind: 'resume' });
   }
 
   /** Whether processing is paused. */
@@ -180,7 +180,7 @@ export class StreamThreads {
     return this.#closing;
   }
 
-  #tell(message: ToThread): void {
+  #broadcast(message: ToThread): void {
     for (const { worker } of this.#threads.values()) worker.postMessage(message);
   }
 
@@ -238,7 +238,7 @@ export class StreamThreads {
     if (this.#closing !== undefined) return;
     this.#failure.reject(new StreamsError('PROCESSING', message));
     this.#closing = this.#close(5_000, 'ERROR').then(() => {
-      if (!this.#isWatched) tellOfFailure(consoleNotices, 'The application', message);
+      if (!this.#isWatched) reportFailure(consoleNotices, 'The application', message);
     });
   }
 

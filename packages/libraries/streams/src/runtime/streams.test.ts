@@ -61,20 +61,20 @@ function wordCount(): Topology {
 /** Reads a topic until the latest values satisfy the condition. */
 async function newest(
   topic: string,
-  isSo: (values: ReadonlyMap<string, number>) => boolean,
+  condition: (values: ReadonlyMap<string, number>) => boolean,
 ): Promise<ReadonlyMap<string, number>> {
   const consumer = client.consumer();
   await consumer.assign([{ topic, partition: 0, position: 'earliest' }]);
   const values = new Map<string, number>();
   for await (const { key, value } of consumer) {
     if (key !== null && value !== null) values.set(key.toString(), Number(value.readBigInt64BE()));
-    if (isSo(values)) break;
+    if (condition(values)) break;
   }
   await consumer.close(100);
   return values;
 }
 
-async function say(...lines: string[]): Promise<void> {
+async function produceLines(...lines: string[]): Promise<void> {
   const producer = client.producer();
   await Promise.all(lines.map((value) => producer.send({ topic: 'lines', value })));
   await producer.close();
@@ -82,13 +82,13 @@ async function say(...lines: string[]): Promise<void> {
 
 test('counts words across a repartition topic, and resumes after a restart', async () => {
   const first = await start(wordCount());
-  await say('to be or not', 'to be');
+  await produceLines('to be or not', 'to be');
   // Wait for all six words, or the second instance would process the remainder.
   await newest('words', (values) => [...values.values()].reduce((sum, count) => sum + count, 0) === 6);
   await first.close(5_000);
   expect(first.state).toBe('NOT_RUNNING');
   const second = await start(wordCount());
-  await say('to go');
+  await produceLines('to go');
   expect(
     Object.fromEntries(await newest('words', (values) => values.get('go') === 1 && values.get('to') === 3)),
   ).toEqual({ to: 3, be: 2, or: 1, not: 1, go: 1 });
@@ -118,18 +118,18 @@ test('does not create output topics if that is disabled', async () => {
     await streams.close(500).catch(() => undefined);
     return (await client.admin().listTopics()).some(({ name }) => name === topic);
   };
-  await say('a');
+  await produceLines('a');
   expect([await sees('made', true), await sees('gone', false)]).toEqual([true, false]);
 });
 
 test('restores state from the changelog after a disk is lost', async () => {
   const first = await start(wordCount());
-  await say('a a a b');
+  await produceLines('a a a b');
   await newest('words', (values) => values.get('a') === 3 && values.get('b') === 1);
   await first.close(5_000);
   const restored: number[] = [];
   await start(wordCount(), 'other', { onRestore: ({ offset, endOffset }) => restored.push(endOffset - offset) });
-  await say('a');
+  await produceLines('a');
   expect((await newest('words', (values) => values.get('a') === 4)).get('b')).toBe(1);
   expect(Math.max(...restored)).toBeGreaterThan(0);
   expect(restored.at(-1)).toBe(0);
@@ -141,7 +141,7 @@ test('rebuilds local state that is too old to catch up from the changelog', asyn
   const startOf = async () => {
     const starts: number[] = [];
     const streams = await start(wordCount(), 'a', { onRestore: ({ startOffset }) => starts.push(startOffset) });
-    await say('b');
+    await produceLines('b');
     runs += 1;
     await newest('words', (values) => values.get('b') === runs);
     await streams.close(5_000);
@@ -161,7 +161,7 @@ test('restores every batch of a changelog', async () => {
   const words = Array.from({ length: 12 }, (_, index) => `w${index}`);
   // Each word is committed separately, so it has its own batch.
   for (const word of words) {
-    await say(word);
+    await produceLines(word);
     await newest('words', (values) => values.has(word));
   }
   await first.close(5_000);
@@ -184,13 +184,13 @@ test('a processing error stops the application, or sends the record to the dead-
     return builder.build();
   };
   const strict = await start(topology());
-  await say('poison');
+  await produceLines('poison');
   await expect(strict.failed).rejects.toThrow(StreamsError);
   expect(strict.metrics().recordsFailedTotal).toBe(1);
   await strict.close();
   expect(strict.state).toBe('ERROR');
   await start(topology(), 'a', { onFailure: () => 'continue', deadLetterTopic: 'bad' });
-  await say('fine');
+  await produceLines('fine');
   const consumer = client.consumer();
   await consumer.assign([{ topic: 'bad', partition: 0, position: 'earliest' }]);
   for await (const { value, headers } of consumer) {
@@ -241,9 +241,9 @@ test('a paused application processes nothing until it is resumed', async () => {
   paused.pause();
   expect(paused.isPaused).toBe(true);
   await start(into('other'), 'b', { applicationId: 'other' });
-  await say('a');
+  await produceLines('a');
   await until(() => seen.length > 0);
-  for (let turn = 0; turn < 20; turn++) await new Promise(setImmediate);
+  for (let iteration = 0; iteration < 20; iteration++) await new Promise(setImmediate);
   expect(seen).toEqual(['other a']);
   paused.resume();
   await until(() => seen.length > 1);
@@ -276,17 +276,17 @@ test('the instance that owns a key serves queries for it, and other instances na
       return { server, url: `http://${applicationServer}` };
     }),
   );
-  await say('a b c d e f');
+  await produceLines('a b c d e f');
   await newest('words', (values) => values.size === 6);
   const urls = servers.map(({ url }) => url);
   for (const key of 'abcdef') {
     // While the partition moves to the second instance, neither may have it.
-    let answers = [];
-    do answers = await Promise.all(urls.map((url) => get(`${url}/counts/${key}`)));
-    while (!answers.some(({ status }) => status === 200) || !answers.some(({ status }) => status === 307));
-    const owner = answers.findIndex(({ status }) => status === 200);
-    expect(answers[owner]).toMatchObject({ body: { key, value: 1 } });
-    expect(answers[1 - owner]).toMatchObject({ status: 307, location: `${urls[owner]}/counts/${key}` });
+    let responses = [];
+    do responses = await Promise.all(urls.map((url) => get(`${url}/counts/${key}`)));
+    while (!responses.some(({ status }) => status === 200) || !responses.some(({ status }) => status === 307));
+    const owner = responses.findIndex(({ status }) => status === 200);
+    expect(responses[owner]).toMatchObject({ body: { key, value: 1 } });
+    expect(responses[1 - owner]).toMatchObject({ status: 307, location: `${urls[owner]}/counts/${key}` });
   }
   const [first] = instances;
   const all = async () => (await first?.metadataForAllStreamsClients()) ?? [];
@@ -306,14 +306,14 @@ test('the instance that owns a key serves queries for it, and other instances na
 test('a static member keeps its tasks across a restart', async () => {
   const options = { groupInstanceId: 'one', commitIntervalMs: 30_000 };
   const first = await start(wordCount(), 'a', options);
-  await say('a b');
+  await produceLines('a b');
   await newest('words', (values) => values.size === 2);
   await first.close(5_000);
   const [group] = await client.admin().describeGroups(['app']);
   expect(group?.members).toMatchObject([{ instanceId: 'one', assignment: { length: 4 } }]);
   const starts: number[] = [];
   await start(wordCount(), 'a', { ...options, onRestore: ({ offset, endOffset }) => starts.push(endOffset - offset) });
-  await say('a');
+  await produceLines('a');
   expect(await newest('words', (values) => values.get('a') === 2)).toEqual(
     new Map([
       ['a', 2],
@@ -325,11 +325,11 @@ test('a static member keeps its tasks across a restart', async () => {
 
 test('a static member that leaves permanently hands its tasks to other instances', async () => {
   const first = await start(wordCount(), 'a', { groupInstanceId: 'one' });
-  await say('a');
+  await produceLines('a');
   await newest('words', (values) => values.get('a') === 1);
   await start(wordCount(), 'b', { groupInstanceId: 'two' });
   await first.close({ timeoutMs: 5_000, leaveGroup: true });
-  await say('a', 'a', 'a');
+  await produceLines('a', 'a', 'a');
   await newest('words', (values) => values.get('a') === 4);
   const [group] = await client.admin().describeGroups(['app']);
   expect(group?.members.map(({ instanceId }) => instanceId)).toEqual(['two']);
@@ -337,7 +337,7 @@ test('a static member that leaves permanently hands its tasks to other instances
 
 test('a task resumes from its standby replica after its instance leaves', async () => {
   const first = await start(wordCount(), 'a');
-  await say('a a b c d e');
+  await produceLines('a a b c d e');
   await newest('words', (values) => values.get('a') === 2 && values.size === 5);
   const copied = new Set<string>();
   let missing = 0;
@@ -349,21 +349,21 @@ test('a task resumes from its standby replica after its instance leaves', async 
   await until(() => copied.size + second.keyValueStore('counts').length >= 2);
   const before = missing;
   await first.close(5_000);
-  await say('a b');
+  await produceLines('a b');
   await newest('words', (values) => values.get('a') === 3 && values.get('b') === 2);
   expect([copied.size > 0, missing]).toEqual([true, before]);
 });
 
 test('rejoins as a new member after the group removes it', async () => {
   const streams = await start(wordCount());
-  await say('a');
+  await produceLines('a');
   await newest('words', (values) => values.get('a') === 1);
   // The next commit is the first request to detect the removal.
   for (const id of [...cluster.groups.group('app').members.keys()]) cluster.groups.group('app').remove(id);
-  await say('a');
+  await produceLines('a');
   await newest('words', (values) => values.get('a') === 2);
   await until(() => cluster.groups.group('app').members.size === 1 || streams.state === 'ERROR');
-  await say('b');
+  await produceLines('b');
   await Promise.race([streams.failed, newest('words', (values) => values.get('b') === 1)]);
   expect(streams.state).not.toBe('ERROR');
 });
@@ -378,20 +378,20 @@ test.each([
   const streams = await start(builder.build(), 'a', { processingGuarantee: 'exactly_once_v2' });
   await until(() => streams.state === 'RUNNING');
   const group = cluster.groups.group('app');
-  let asked = 0;
+  let requested = 0;
   cluster.intercept(times(1, onMethod('CommitOffsets', { kind: 'error', error: 'FENCED_MEMBER_EPOCH' })));
   cluster.intercept(({ method }) => {
-    if (method !== 'FetchOffsets' || asked++ > 0) return undefined;
+    if (method !== 'FetchOffsets' || requested++ > 0) return undefined;
     if (error !== undefined) return { kind: 'error', error };
     for (const id of [...group.members.keys()]) group.remove(id);
     return undefined;
   });
-  await say('a', 'b');
+  await produceLines('a', 'b');
   const committed = () =>
     [...group.commits.values()].reduce((sum, { topic, offset }) => sum + (topic === 'lines' ? offset : 0), 0);
   await until(() => committed() === 2 || streams.state === 'ERROR');
   await until(() => streams.state !== 'REBALANCING');
-  expect([streams.state, asked > 1]).toEqual(['RUNNING', true]);
+  expect([streams.state, requested > 1]).toEqual(['RUNNING', true]);
   expect(new Set(cluster.records('words').map(({ value }) => String(value)))).toEqual(new Set(['a', 'b']));
 });
 
@@ -413,7 +413,7 @@ test('reads repartition topics from the start, and lets a source override auto.o
     .count()
     .toStream()
     .to('words', long);
-  await say('a', 'a', 'b');
+  await produceLines('a', 'a', 'b');
   await start(builder.build(), 'a', { autoOffsetReset: 'latest' });
   await newest('words', (values) => values.get('a') === 2 && values.get('b') === 1);
 });
@@ -452,7 +452,7 @@ test.each(['at_least_once', 'exactly_once_v2'] as const)(
     cluster = new FakeCluster({ topics: { lines: 1, words: 1, bad: 1 }, maxMessageBytes: 2_000 });
     await client.close(1_000);
     client = new BarnabasClient({ bootstrap: cluster.bootstrap, connector: cluster.connector });
-    await say('a', 'long', 'b', 'longer', 'c');
+    await produceLines('a', 'long', 'b', 'longer', 'c');
     const builder = new StreamsBuilder();
     builder
       .stream('lines')
@@ -502,7 +502,7 @@ test('rejects generated names when explicit names are required', () => {
 });
 
 test('an instance whose state was deleted restores it from the changelogs', async () => {
-  await say('a a b');
+  await produceLines('a a b');
   const first = await start(wordCount());
   await newest('words', (values) => values.get('a') === 2 && values.get('b') === 1);
   await expect(first.cleanUp()).rejects.toThrow('Close it first');
@@ -511,7 +511,7 @@ test('an instance whose state was deleted restores it from the changelogs', asyn
   expect(tasks()).not.toEqual([]);
   await first.cleanUp();
   expect(tasks()).toEqual([]);
-  await say('a');
+  await produceLines('a');
   await start(wordCount());
   await newest('words', (values) => values.get('a') === 3);
 });

@@ -14,14 +14,14 @@ import type { StoreFactory } from '@barnabas/store';
 import { StreamsError } from '../errors.js';
 import type { KeyValueStore, SessionStore, StateStore, WindowStore } from '../state/stores.js';
 import type { VersionedKeyValueStore } from '../state/versioned-store.js';
-import { judge } from '../topology/dead-letters.js';
-import { mustHaveExplicitNames } from '../topology/explicit-names.js';
+import { handleFailure } from '../topology/dead-letters.js';
+import { assertExplicitNames } from '../topology/explicit-names.js';
 import type { Topology } from '../topology/graph.js';
 import type { SubTopology } from '../topology/nodes.js';
 import type { FailedRecord, OutputRecord } from '../topology/task.js';
 import { CacheMemory } from '../topology/update-cache.js';
 import { GlobalStores } from './global-stores.js';
-import { GoneInputs } from './gone-inputs.js';
+import { DeletedInputs } from './gone-inputs.js';
 import { IdleInputs } from './idle-inputs.js';
 import { deleteState, instanceId } from './instance-id.js';
 import { Instances, clientIdOf } from './instances.js';
@@ -35,14 +35,14 @@ import type {
   StreamsOptions,
   StreamsState,
 } from './options.js';
-import { committedOffsets, isOfMember } from './member-life.js';
-import { noticesOf, tellOfFailure } from './notices.js';
+import { committedOffsets, isMembershipError } from './member-life.js';
+import { noticesOf, reportFailure } from './notices.js';
 import type { Notices } from './notices.js';
 import { OtherPrograms } from './other-programs.js';
-import { Outputs, RecordsRefused } from './outputs.js';
+import { Outputs, RecordsRejectedError } from './outputs.js';
 import type { Offsets } from './outputs.js';
 import { Queries } from './queries.js';
-import { reachCluster } from './reach-cluster.js';
+import { waitForCluster } from './reach-cluster.js';
 import { RunningTask } from './running-task.js';
 import { seekToStart } from './start-offsets.js';
 import { Counts } from './streams-metrics.js';
@@ -66,9 +66,9 @@ const TRANSACTION_TIMEOUT_MS = 10_000;
 /** Interval between checks of the wall clock. */
 const TICK_MS = 50;
 /** Maximum consecutive transaction failures before the application stops. */
-const REVIVALS = 5;
+const MAX_RECOVERIES = 5;
 /** The limit if the failures are due to rejected records. Each attempt identifies at least one more such record. */
-const REVIVALS_OF_REFUSED = 200;
+const MAX_RECOVERIES_AFTER_REJECTION = 200;
 
 /**
  * One instance of a stream processing application. Instances with the same `applicationId` share the partitions.
@@ -99,7 +99,7 @@ export class Streams {
   readonly #failure: Deferred<never> = deferred<never>();
   readonly #notices: Notices;
   readonly #others: OtherPrograms;
-  readonly #gone: GoneInputs;
+  readonly #deletedInputs: DeletedInputs;
   /** Whether the application has read `failed`, and so handles the failure itself. */
   #isWatched = false;
   readonly #listeners = new Set<(state: StreamsState) => void>();
@@ -112,7 +112,7 @@ export class Streams {
   #consumer: Consumer | undefined;
   #reading: Promise<void> = Promise.resolve();
   #ticking: NodeJS.Timeout | undefined;
-  #looking: NodeJS.Timeout | undefined;
+  #checkTimer: NodeJS.Timeout | undefined;
   #isScheduled = false;
   #isPaused = false;
   #isCommitAsked = false;
@@ -127,7 +127,7 @@ export class Streams {
         `Invalid application id ${JSON.stringify(options.applicationId)}: only letters, digits, '.', '_' and '-' are allowed`,
       );
     }
-    if (options.ensureExplicitInternalResourceNaming === true) mustHaveExplicitNames(topology);
+    if (options.ensureExplicitInternalResourceNaming === true) assertExplicitNames(topology);
     this.#topology = topology;
     this.#options = { ...DEFAULTS, stores: levelStoreFactory, ...options };
     this.#isExactlyOnce = options.processingGuarantee === 'exactly_once_v2';
@@ -170,7 +170,7 @@ export class Streams {
     this.#notices = noticesOf(options);
     this.#others = new OtherPrograms(options.applicationId, () => instances.group(), this.#notices);
     const listTopics = async () => (await this.#client.admin().listTopics()).map(({ name }) => name);
-    this.#gone = new GoneInputs(options.applicationId, listTopics, this.#notices);
+    this.#deletedInputs = new DeletedInputs(options.applicationId, listTopics, this.#notices);
     this.#metrics = new Counts(options.client.environment?.metrics ?? noMetrics);
     this.#failure.promise.catch(() => undefined);
   }
@@ -212,7 +212,7 @@ export class Streams {
     try {
       const { applicationId, replicationFactor, topicConfigs } = this.#options;
       const admin = this.#client.admin();
-      await reachCluster(admin, this.#options.client);
+      await waitForCluster(admin, this.#options.client);
       this.#counts = new Map(
         await prepareTopics(this.#topology, { applicationId, replicationFactor, topicConfigs, admin }),
       );
@@ -361,29 +361,29 @@ export class Streams {
     this.#tasks = tasks;
     const listener: RebalanceListener = {
       onAssigned: (partitions) =>
-        tasks.inTurn(async () => {
+        tasks.runExclusive(async () => {
           await seekToStart(consumer, partitions, (topic) => {
             const reset = this.#topology.sourceOf(this.#names.inTopology(topic))?.options.offsetReset;
             return reset === autoOffsetReset ? undefined : reset;
           });
           tasks.assigned(partitions);
-          void this.#lookForOthers();
+          void this.#checkOtherPrograms();
         }),
       onRevoked: (partitions) =>
-        tasks.inTurn(async () => {
+        tasks.runExclusive(async () => {
           await this.#commit(tasks);
           await tasks.released(partitions);
-          this.#lookForInputs();
+          this.#checkInputs();
         }),
-      onLost: (partitions) => tasks.inTurn(() => this.#orRevive(tasks, () => tasks.lost(partitions))),
+      onLost: (partitions) => tasks.runExclusive(() => this.#runWithRecovery(tasks, () => tasks.lost(partitions))),
     };
-    await this.#lookForOthers();
+    await this.#checkOtherPrograms();
     consumer.takeOver(await this.#localState.readyAtStart(this.#counts));
     const subscribe = () => consumer.subscribe(this.#inputTopics(), listener);
     subscribe();
     if (this.#topology.hasPatterns) {
-      const look = () => void this.#lookForTopics(subscribe).catch((error: unknown) => this.#fail(error));
-      this.#looking = setInterval(look, metadataMaxAgeMs);
+      const check = () => void this.#discoverTopics(subscribe).catch((error: unknown) => this.#fail(error));
+      this.#checkTimer = setInterval(check, metadataMaxAgeMs);
     }
     this.#lastCommitMs = Date.now();
     this.#localState.keep(tasks, this.#counts, {
@@ -402,16 +402,16 @@ export class Streams {
   }
 
   /** Skipped for pattern subscriptions, whose topics may be deleted. */
-  #lookForInputs(): void {
-    if (!this.#topology.hasPatterns && this.#closing === undefined) void this.#gone.look(this.#inputTopics());
+  #checkInputs(): void {
+    if (!this.#topology.hasPatterns && this.#closing === undefined) void this.#deletedInputs.check(this.#inputTopics());
   }
 
   /** Skipped for pattern subscriptions, because instances discover matching topics at different times. */
-  async #lookForOthers(): Promise<void> {
-    if (!this.#topology.hasPatterns) await this.#others.look(this.#inputTopics());
+  async #checkOtherPrograms(): Promise<void> {
+    if (!this.#topology.hasPatterns) await this.#others.check(this.#inputTopics());
   }
 
-  async #lookForTopics(subscribe: () => void): Promise<void> {
+  async #discoverTopics(subscribe: () => void): Promise<void> {
     const admin = this.#client.admin();
     // If the cluster does not respond, retry in the next interval.
     if (!(await discover(this.#topology, this.#names, admin).catch(() => false)) || this.#closing !== undefined) return;
@@ -427,7 +427,7 @@ export class Streams {
     if (this.#isScheduled || this.#closing !== undefined || tasks === undefined) return;
     this.#isScheduled = true;
     tasks
-      .inTurn(async () => {
+      .runExclusive(async () => {
         // Yield to the event loop between rounds, for heartbeats and new batches.
         await new Promise(setImmediate);
         this.#isScheduled = false;
@@ -453,10 +453,10 @@ export class Streams {
   }
 
   #commit(tasks: TaskSet): Promise<void> {
-    return this.#orRevive(tasks, async () => {
-      const beganMs = performance.now();
+    return this.#runWithRecovery(tasks, async () => {
+      const startedMs = performance.now();
       await tasks.commit();
-      this.#metrics.committed(performance.now() - beganMs);
+      this.#metrics.committed(performance.now() - startedMs);
       this.#failedCommits = 0;
     });
   }
@@ -465,30 +465,30 @@ export class Streams {
    * Aborts a transaction that was rejected or timed out, and reprocesses its records. Recovery is retried, because it
    * can also fail while the cluster is unhealthy.
    */
-  async #orRevive(tasks: TaskSet, work: () => Promise<void>): Promise<void> {
-    for (let step = work; ; step = () => tasks.revive()) {
+  async #runWithRecovery(tasks: TaskSet, work: () => Promise<void>): Promise<void> {
+    for (let step = work; ; step = () => tasks.recover()) {
       try {
         await step();
         return;
       } catch (error) {
         // The group has reassigned the partitions, which the consumer is about to report. Their new owners resume from
         // the last commit.
-        if (!this.#isExactlyOnce && isOfMember(error)) return;
-        this.#mayRevive(error);
+        if (!this.#isExactlyOnce && isMembershipError(error)) return;
+        this.#checkRecoverable(error);
       }
     }
   }
 
   /** Rethrows the error if it is fatal to the application. */
-  #mayRevive(error: unknown): void {
+  #checkRecoverable(error: unknown): void {
     // A fenced producer is also recoverable. No other instance has its id, so the cluster must have aborted a
     // transaction that timed out, for example while the process was suspended.
-    const isRefused = error instanceof RecordsRefused;
-    const mayGoOn = this.#isExactlyOnce && (isRefused || error instanceof BarnabasError);
+    const isRejected = error instanceof RecordsRejectedError;
+    const isRecoverable = this.#isExactlyOnce && (isRejected || error instanceof BarnabasError);
     // Eviction from the group does not count as a transaction failure.
-    if (!isOfMember(error)) this.#failedCommits += 1;
-    const most = isRefused ? REVIVALS_OF_REFUSED : REVIVALS;
-    if (!mayGoOn || this.#failedCommits > most || this.#closing !== undefined) throw error;
+    if (!isMembershipError(error)) this.#failedCommits += 1;
+    const maxRecoveries = isRejected ? MAX_RECOVERIES_AFTER_REJECTION : MAX_RECOVERIES;
+    if (!isRecoverable || this.#failedCommits > maxRecoveries || this.#closing !== undefined) throw error;
   }
 
   /** Deletes consumed records from the repartition topics, which no other application reads. */
@@ -507,7 +507,8 @@ export class Streams {
     const task = {
       applicationId,
       globalStore: (name: string) => this.#globals?.store(name),
-      output: (record: OutputRecord, onRefused: (error: Error) => boolean) => this.#output(outputs, record, onRefused),
+      output: (record: OutputRecord, onRejected: (error: Error) => boolean) =>
+        this.#output(outputs, record, onRejected),
       partitionsOf: (topic: string) => this.#counts.get(topic) ?? 1,
       now: () => Date.now(),
       onFailure: (failed: FailedRecord) => this.#onFailure(outputs, failed),
@@ -534,16 +535,16 @@ export class Streams {
   #output(
     outputs: Outputs,
     { topic, partition, key, value, timestamp, headers }: OutputRecord,
-    onRefused: (error: Error) => boolean,
+    onRejected: (error: Error) => boolean,
   ): void {
     const record = { topic: this.#names.onCluster(topic), key, value, timestamp, headers };
-    outputs.send(partition === undefined ? record : { partition, ...record }, undefined, onRefused);
+    outputs.send(partition === undefined ? record : { partition, ...record }, undefined, onRejected);
   }
 
   #onFailure(outputs: Outputs, failed: FailedRecord): 'continue' | 'fail' {
     this.#metrics.failed(failed.phase);
     const { onFailure, deadLetterTopic } = this.#options;
-    const { decision, deadLetters } = judge(failed, onFailure, deadLetterTopic, (topic) =>
+    const { decision, deadLetters } = handleFailure(failed, onFailure, deadLetterTopic, (topic) =>
       this.#topology.sourceOf(topic),
     );
     for (const { partition: _byKey, ...letter } of deadLetters) outputs.send(letter);
@@ -571,14 +572,14 @@ export class Streams {
     try {
       await this.#closing;
     } finally {
-      if (!isThrown && !this.#isWatched) tellOfFailure(this.#notices, this.#options.applicationId, error);
+      if (!isThrown && !this.#isWatched) reportFailure(this.#notices, this.#options.applicationId, error);
     }
   }
 
   async #close(timeoutMs: number, isFailed: boolean, leavesGroup = false): Promise<void> {
     if (!isFailed) this.#become('PENDING_SHUTDOWN');
     clearInterval(this.#ticking);
-    clearInterval(this.#looking);
+    clearInterval(this.#checkTimer);
     this.#localState.stop();
     const leaving = this.#leave(timeoutMs, isFailed, leavesGroup);
     leaving.catch(() => undefined);
@@ -595,11 +596,11 @@ export class Streams {
   async #leave(timeoutMs: number, isFailed: boolean, leavesGroup: boolean): Promise<void> {
     const tasks = this.#tasks;
     // After a failure, commit nothing more. Uncommitted records are reprocessed.
-    if (isFailed) await tasks?.inTurn(() => tasks.close());
+    if (isFailed) await tasks?.runExclusive(() => tasks.close());
     // Leaving the group revokes every partition, which commits and closes the tasks.
     await this.#consumer?.close(timeoutMs);
     await this.#reading;
-    await tasks?.inTurn(() => tasks.close());
+    await tasks?.runExclusive(() => tasks.close());
     const { applicationId, groupInstanceId: instanceId } = this.#options;
     if (leavesGroup && instanceId !== undefined && this.#consumer !== undefined) {
       // If this request fails, the session times out instead.

@@ -10,10 +10,10 @@ class LosingConsumer {
   readonly calls: string[] = [];
   assignment = () => this.owned;
   groupMetadata = () => ({ groupId: 'app', memberId: 'm', memberEpoch: 1, incarnation: this.incarnation });
-  pause = (partitions: readonly object[]) => this.#told('pause', partitions);
-  resume = (partitions: readonly object[]) => this.#told('resume', partitions);
+  pause = (partitions: readonly object[]) => this.#recordCall('pause', partitions);
+  resume = (partitions: readonly object[]) => this.#recordCall('resume', partitions);
 
-  #told(what: string, partitions: readonly object[]): void {
+  #recordCall(what: string, partitions: readonly object[]): void {
     if (partitions.length > this.owned.length) throw new Error('is not assigned');
     this.calls.push(`${what} ${partitions.length}`);
   }
@@ -59,7 +59,7 @@ test('aborting a transaction closes all tasks, including those whose partitions 
   } as never);
   tasks.assigned([CLICKS]);
   consumer.owned = [];
-  await tasks.revive();
+  await tasks.recover();
   expect([closed, tasks.all]).toEqual([['closed', 'aborted'], []]);
 });
 
@@ -113,6 +113,6 @@ test('closing a task during restoration does not fail the application', async ()
     onFailure: (error: unknown) => failures.push(error),
   } as never);
   tasks.assigned([CLICKS]);
-  await tasks.revive();
+  await tasks.recover();
   expect([tasks.all.length, failures]).toEqual([1, []]);
 });

@@ -1,6 +1,6 @@
 /**
  * The tasks of an instance, their inputs, and their joint commits. All operations on tasks are serialized through
- * `inTurn`, so processing, commits and rebalances never overlap.
+ * `runExclusive`, so processing, commits and rebalances never overlap.
  */
 import type { Consumer, ConsumerGroupMetadata, TopicPartition } from '@barnabas/client';
 import { BarnabasError } from '@barnabas/protocol';
@@ -8,13 +8,13 @@ import type { SubTopology } from '../topology/nodes.js';
 import type { IdleInputs } from './idle-inputs.js';
 import { sourceTopics } from './internal-topics.js';
 import type { TopicNames } from './internal-topics.js';
-import { committedOffsets, lifeOf } from './member-life.js';
+import { committedOffsets, membershipOf } from './member-life.js';
 import type { Offsets, Outputs } from './outputs.js';
 import type { RunningTask } from './running-task.js';
 import { heldBy } from './start-offsets.js';
 
 /** Records that a task processes before yielding to the next task, and then to the event loop. */
-const RECORDS_A_TURN = 500;
+const RECORDS_PER_ITERATION = 500;
 
 export interface TaskSetParts {
   readonly subTopologies: readonly SubTopology[];
@@ -38,8 +38,8 @@ export class TaskSet {
   /** The first offset read from each partition since it was assigned. */
   readonly #firstRead = new Map<string, number>();
   /** The member incarnation that the tasks belong to. */
-  #life: string | undefined;
-  #turn: Promise<unknown> = Promise.resolve();
+  #membership: string | undefined;
+  #queueTail: Promise<unknown> = Promise.resolve();
 
   constructor(parts: TaskSetParts) {
     this.#parts = parts;
@@ -58,9 +58,9 @@ export class TaskSet {
     return this.#paused.size > 0;
   }
 
-  inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const done = this.#turn.then(work);
-    this.#turn = done.catch(() => undefined);
+  runExclusive<T>(work: () => Promise<T>): Promise<T> {
+    const done = this.#queueTail.then(work);
+    this.#queueTail = done.catch(() => undefined);
     return done;
   }
 
@@ -95,7 +95,7 @@ export class TaskSet {
     for (const task of this.all) {
       const isExhausted = (topic: string) =>
         idleInputs.has({ topic: names.onCluster(topic), partition: task.partition });
-      processed += task.process(RECORDS_A_TURN, isExhausted, isPaused);
+      processed += task.process(RECORDS_PER_ITERATION, isExhausted, isPaused);
       if (isPaused()) break;
       task.punctuateWallClock();
     }
@@ -127,7 +127,7 @@ export class TaskSet {
    */
   #committer(): ConsumerGroupMetadata {
     const member = this.#parts.consumer.groupMetadata();
-    if (this.#life !== undefined && this.#life === lifeOf(member)) return member;
+    if (this.#membership !== undefined && this.#membership === membershipOf(member)) return member;
     throw new BarnabasError(
       'UNKNOWN_MEMBER_ID',
       `This instance was removed from group ${member.groupId}. Its tasks resume from the last commit, on this or another instance.`,
@@ -136,7 +136,7 @@ export class TaskSet {
 
   assigned(partitions: readonly TopicPartition[]): void {
     const { consumer, subTopologies, makeTask } = this.#parts;
-    if (this.#tasks.size === 0) this.#life = lifeOf(consumer.groupMetadata());
+    if (this.#tasks.size === 0) this.#membership = membershipOf(consumer.groupMetadata());
     const starting = new Map<string, TopicPartition[]>();
     for (const partition of partitions) {
       const id = this.#idOf(partition);
@@ -172,11 +172,11 @@ export class TaskSet {
   /** Handles partitions that already have a new owner. Any open transaction is aborted as a whole. */
   async lost(partitions: readonly TopicPartition[]): Promise<void> {
     await this.#close(partitions);
-    if (this.#parts.outputs.isTransactional) await this.revive();
+    if (this.#parts.outputs.isTransactional) await this.recover();
   }
 
   /** Aborts a failed transaction and restarts all tasks from their committed offsets. */
-  async revive(): Promise<void> {
+  async recover(): Promise<void> {
     const { outputs, consumer } = this.#parts;
     const partitions = consumer.assignment();
     consumer.pause(partitions);
@@ -191,9 +191,9 @@ export class TaskSet {
     await outputs.abort();
     const committed = await committedOffsets(consumer, partitions);
     const held = new Set(this.#held(partitions));
-    for (const [index, one] of partitions.entries()) {
-      const offset = committed[index]?.offset ?? this.#firstRead.get(`${one.topic}-${one.partition}`);
-      if (offset !== undefined && held.has(one)) consumer.seek(one, offset);
+    for (const [index, partition] of partitions.entries()) {
+      const offset = committed[index]?.offset ?? this.#firstRead.get(`${partition.topic}-${partition.partition}`);
+      if (offset !== undefined && held.has(partition)) consumer.seek(partition, offset);
     }
     this.assigned([...held]);
   }

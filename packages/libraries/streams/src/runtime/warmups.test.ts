@@ -5,26 +5,29 @@ const tasks = (...lags: number[]) => lags.map((lag, index) => ({ taskId: `0_${in
 
 test('limits concurrent warmup replicas, and claims the tasks that have caught up', () => {
   const warmups = new Warmups(SETTINGS);
-  const coming = tasks(500, 10, 400, 300, 0);
+  const incoming = tasks(500, 10, 400, 300, 0);
   // Task 1 keeps replicating until it migrates here. Task 4 has no state.
-  expect([...warmups.seen(3, coming, 0)]).toEqual(['0_0', '0_2', '0_1']);
-  expect([...warmups.toSay(['1_0'], coming, ['a', 'b'], 0)]).toEqual(['1_0', '0_1', '0_4']);
+  expect([...warmups.seen(3, incoming, 0)]).toEqual(['0_0', '0_2', '0_1']);
+  expect([...warmups.tasksToReport(['1_0'], incoming, ['a', 'b'], 0)]).toEqual(['1_0', '0_1', '0_4']);
 });
 
 test('reports a caught-up task once, and again after a membership change or the probing interval', () => {
   const warmups = new Warmups(SETTINGS);
-  const say = (now: number, ...members: string[]) => warmups.toSay([], tasks(3), members, now).size;
-  expect([say(0, 'a', 'b'), say(2_000, 'a', 'b'), say(4_000, 'a', 'b', 'c'), say(6_000, 'a', 'b', 'c')]).toEqual([
-    1, 0, 1, 0,
-  ]);
-  expect(say(64_000, 'a', 'b', 'c')).toBe(1);
+  const report = (now: number, ...members: string[]) => warmups.tasksToReport([], tasks(3), members, now).size;
+  expect([
+    report(0, 'a', 'b'),
+    report(2_000, 'a', 'b'),
+    report(4_000, 'a', 'b', 'c'),
+    report(6_000, 'a', 'b', 'c'),
+  ]).toEqual([1, 0, 1, 0]);
+  expect(report(64_000, 'a', 'b', 'c')).toBe(1);
 });
 
 test('reports a running task once, unless it was already reported when the instance joined', () => {
   const warmups = new Warmups(SETTINGS);
-  warmups.said(['0_0', '0_1'], [], 0);
-  const say = (...running: string[]) => [...warmups.toSay(running, [], [], 0)];
-  expect([say('0_0'), say('0_0', '0_2'), say('0_2')]).toEqual([[], ['0_0', '0_2'], []]);
+  warmups.markReported(['0_0', '0_1'], [], 0);
+  const report = (...running: string[]) => [...warmups.tasksToReport(running, [], [], 0)];
+  expect([report('0_0'), report('0_0', '0_2'), report('0_2')]).toEqual([[], ['0_0', '0_2'], []]);
 });
 
 test('checks the group on a new epoch, while tasks are migrating, and after the probing interval', () => {

@@ -12,13 +12,13 @@ export interface WarmupSettings {
 }
 
 /** A task that is due to move to this instance from another. */
-export interface ComingTask {
+export interface IncomingTask {
   readonly taskId: string;
   /** Changelog records not yet replicated here. 0 for a stateless task. */
   readonly lag: number;
 }
 
-const LEAST: Readonly<Record<keyof WarmupSettings, number>> = {
+const MINIMUMS: Readonly<Record<keyof WarmupSettings, number>> = {
   maxWarmupReplicas: 1,
   acceptableRecoveryLag: 0,
   probingRebalanceIntervalMs: 60_000,
@@ -29,19 +29,19 @@ export class Warmups {
   #seenEpoch = -1;
   #seenAt = 0;
   #isWaiting = false;
-  #said: ReadonlySet<string> = new Set();
-  #saidTo = '';
-  #saidAt = 0;
+  #reported: ReadonlySet<string> = new Set();
+  #reportedMembers = '';
+  #reportedAt = 0;
 
   constructor(private readonly settings: WarmupSettings) {
-    for (const [name, least] of Object.entries(LEAST)) {
+    for (const [name, min] of Object.entries(MINIMUMS)) {
       const given = settings[name as keyof WarmupSettings];
-      if (Number.isSafeInteger(given) && given >= least) continue;
-      throw new StreamsError('TOPOLOGY', `${name} must be an integer of at least ${least}, not ${given}`);
+      if (Number.isSafeInteger(given) && given >= min) continue;
+      throw new StreamsError('TOPOLOGY', `${name} must be an integer of at least ${min}, not ${given}`);
     }
   }
 
-  isReady({ lag }: Pick<ComingTask, 'lag'>): boolean {
+  isReady({ lag }: Pick<IncomingTask, 'lag'>): boolean {
     return lag <= this.settings.acceptableRecoveryLag;
   }
 
@@ -52,21 +52,21 @@ export class Warmups {
   }
 
   /** Records the state observed in an epoch. Returns the tasks to replicate. */
-  seen(epoch: number, coming: readonly ComingTask[], now: number): ReadonlySet<string> {
+  seen(epoch: number, incoming: readonly IncomingTask[], now: number): ReadonlySet<string> {
     this.#seenEpoch = epoch;
     this.#seenAt = now;
-    this.#isWaiting = coming.length > 0;
-    const cold = coming.filter((task) => !this.isReady(task)).slice(0, this.settings.maxWarmupReplicas);
+    this.#isWaiting = incoming.length > 0;
+    const cold = incoming.filter((task) => !this.isReady(task)).slice(0, this.settings.maxWarmupReplicas);
     // A replica that has caught up keeps following until the task moves here.
-    const warm = coming.filter((task) => task.lag > 0 && this.isReady(task));
+    const warm = incoming.filter((task) => task.lag > 0 && this.isReady(task));
     return new Set([...cold, ...warm].map(({ taskId }) => taskId));
   }
 
   /** Records that the instance has reported these tasks to the group as ready. */
-  said(tasks: Iterable<string>, members: readonly string[], now: number): void {
-    this.#said = new Set(tasks);
-    this.#saidTo = members.join();
-    this.#saidAt = now;
+  markReported(tasks: Iterable<string>, members: readonly string[], now: number): void {
+    this.#reported = new Set(tasks);
+    this.#reportedMembers = members.join();
+    this.#reportedAt = now;
   }
 
   /**
@@ -74,18 +74,18 @@ export class Warmups {
    * date. Ready tasks are reported again after the probing interval and after membership changes, because the group may
    * have had a different assignment at the time of the last report.
    */
-  toSay(
+  tasksToReport(
     running: readonly string[],
-    coming: readonly ComingTask[],
+    incoming: readonly IncomingTask[],
     members: readonly string[],
     now: number,
   ): ReadonlySet<string> {
-    const ready = coming.filter((task) => this.isReady(task)).map(({ taskId }) => taskId);
+    const ready = incoming.filter((task) => this.isReady(task)).map(({ taskId }) => taskId);
     const all = new Set([...running, ...ready]);
-    const isLate = now - this.#saidAt >= this.settings.probingRebalanceIntervalMs;
-    const isAgain = ready.length > 0 && (isLate || members.join() !== this.#saidTo);
-    if (!isAgain && [...all].every((taskId) => this.#said.has(taskId))) return new Set();
-    this.said(all, members, now);
+    const isLate = now - this.#reportedAt >= this.settings.probingRebalanceIntervalMs;
+    const shouldRepeat = ready.length > 0 && (isLate || members.join() !== this.#reportedMembers);
+    if (!shouldRepeat && [...all].every((taskId) => this.#reported.has(taskId))) return new Set();
+    this.markReported(all, members, now);
     return all;
   }
 }

@@ -7,11 +7,11 @@ import type { ValueAndTimestamp } from '../record.js';
 import { formerBytes, internalSerde } from '../serdes.js';
 import type { Serde } from '../serdes.js';
 import type { StateBuffer, StateChange } from './state-buffer.js';
-import { behindPrefix, readTexts } from './text-keys.js';
+import { prefixUpperBound, readTexts } from './text-keys.js';
 import { TimeBlocks } from './time-blocks.js';
 import type { OperatorTime } from './time-blocks.js';
 
-const [QUOTED, BEHIND_QUOTED] = [Buffer.from('"'), Buffer.from('#')];
+const [QUOTED, AFTER_QUOTED] = [Buffer.from('"'), Buffer.from('#')];
 
 /** The interface that every kind of store provides to its task. */
 export interface StateStore {
@@ -70,16 +70,16 @@ export class KeyValueStore<K, V> implements StateStore {
 
   /** Sets the value only if the key has none. Returns the existing value, or null. */
   putIfAbsent(key: K, value: V, timestamp?: number): V | null {
-    const there = this.get(key);
-    if (there === null) this.put(key, value, timestamp);
-    return there;
+    const existing = this.get(key);
+    if (existing === null) this.put(key, value, timestamp);
+    return existing;
   }
 
   /** Deletes the key and returns its previous value. */
   delete(key: K): V | null {
-    const there = this.get(key);
+    const existing = this.get(key);
     this.put(key, null);
-    return there;
+    return existing;
   }
 
   /** Calls `put` for each entry. */
@@ -120,7 +120,7 @@ export class KeyValueStore<K, V> implements StateStore {
     if (!hasFormer) return;
     // String keys written by earlier releases are quoted, so they sort in a separate range.
     const end = formerLast && Buffer.concat([formerLast, Buffer.alloc(1)]);
-    for await (const [bytes, value] of this.buffer.read(formerFirst ?? QUOTED, end ?? BEHIND_QUOTED, isReverse)) {
+    for await (const [bytes, value] of this.buffer.read(formerFirst ?? QUOTED, end ?? AFTER_QUOTED, isReverse)) {
       const key = this.keySerde.deserialize(bytes);
       if (!bytes.equals(this.keySerde.serialize(key))) yield [key, this.#decode(value).value];
     }
@@ -149,7 +149,7 @@ export class KeyValueStore<K, V> implements StateStore {
   async *prefixScan(prefix: string | Uint8Array): AsyncGenerator<[K, V], void, undefined> {
     const first = Buffer.from(prefix);
     if ((this.keySerde as object) === internalSerde) {
-      yield* this.#decoded(readTexts(this.buffer, first, behindPrefix(first)));
+      yield* this.#decoded(readTexts(this.buffer, first, prefixUpperBound(first)));
       return;
     }
     for await (const [key, value] of this.buffer.read(first)) {

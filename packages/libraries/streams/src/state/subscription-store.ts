@@ -31,17 +31,17 @@ class Bucket implements Encodable {
 
   static decode(bytes: Buffer): Bucket {
     const entries = new Map<string, Subscription>();
-    for (let at = 0; at < bytes.length; ) {
-      const keyAt = at + ENTRY_HEAD_BYTES;
-      const hashAt = keyAt + bytes.readUInt32BE(at);
-      const end = hashAt + bytes.readUInt8(at + 4);
+    for (let index = 0; index < bytes.length; ) {
+      const keyAt = index + ENTRY_HEAD_BYTES;
+      const hashAt = keyAt + bytes.readUInt32BE(index);
+      const end = hashAt + bytes.readUInt8(index + 4);
       const primaryKey = bytes.subarray(keyAt, hashAt);
       entries.set(primaryKey.toString('latin1'), {
         primaryKey,
         hash: bytes.subarray(hashAt, end),
-        partition: bytes.readUInt32BE(at + 5),
+        partition: bytes.readUInt32BE(index + 5),
       });
-      at = end;
+      index = end;
     }
     return new Bucket(entries);
   }
@@ -167,7 +167,7 @@ const parentOf = (bucket: number): number => bucket - 2 ** Math.floor(Math.log2(
 function bucketOf(id: string, buckets: number): number {
   // FNV-1a.
   let hash = 0x811c9dc5;
-  for (let at = 0; at < id.length; at++) hash = Math.imul(hash ^ id.charCodeAt(at), 0x01000193);
+  for (let index = 0; index < id.length; index++) hash = Math.imul(hash ^ id.charCodeAt(index), 0x01000193);
   const range = 2 ** Math.ceil(Math.log2(buckets));
   const bucket = (hash >>> 0) % range;
   return bucket < buckets ? bucket : bucket - range / 2;

@@ -9,7 +9,7 @@ import type { StateBuffer } from './state-buffer.js';
 
 type Entry = readonly [key: Buffer, value: Buffer];
 
-const [QUOTE, BEHIND_QUOTE] = [Buffer.from('"'), Buffer.from('#')];
+const [QUOTE, AFTER_QUOTE] = [Buffer.from('"'), Buffer.from('#')];
 /** Characters that are escaped when quoted, or that sort before the closing quote of a shorter string. */
 const UNLIKE_TEXT = /["\\\u0000-\u0021\ud800-\udfff]/;
 
@@ -26,10 +26,10 @@ export async function* readTexts(
     (from === undefined || text.compare(from) >= 0) && (below === undefined || text.compare(below) < 0);
   const plain = [
     [from, below === undefined || below.compare(QUOTE) > 0 ? QUOTE : below],
-    [from === undefined || from.compare(BEHIND_QUOTE) < 0 ? BEHIND_QUOTE : from, below],
+    [from === undefined || from.compare(AFTER_QUOTE) < 0 ? AFTER_QUOTE : from, below],
   ] as const;
-  const first = from === undefined ? QUOTE : Buffer.concat([QUOTE, alikePart(from)]);
-  const last = below === undefined ? BEHIND_QUOTE : Buffer.concat([QUOTE, alikePart(below), Buffer.of(0xff)]);
+  const first = from === undefined ? QUOTE : Buffer.concat([QUOTE, unescapedPrefix(from)]);
+  const last = below === undefined ? AFTER_QUOTE : Buffer.concat([QUOTE, unescapedPrefix(below), Buffer.of(0xff)]);
   const readPlain = async function* (): AsyncGenerator<Entry, void, undefined> {
     for (const [start, end] of isReverse ? plain.toReversed() : plain) {
       if (start === undefined || end === undefined || start.compare(end) < 0) yield* buffer.read(start, end, isReverse);
@@ -42,12 +42,12 @@ export async function* readTexts(
 }
 
 /** Returns the smallest key greater than all keys with this prefix, or undefined if there is none. */
-export function behindPrefix(prefix: Buffer): Buffer | undefined {
+export function prefixUpperBound(prefix: Buffer): Buffer | undefined {
   const end = prefix.findLastIndex((byte) => byte < 0xff);
   if (end < 0) return undefined;
-  const behind = Buffer.from(prefix.subarray(0, end + 1));
-  behind.writeUInt8(behind.readUInt8(end) + 1, end);
-  return behind;
+  const bound = Buffer.from(prefix.subarray(0, end + 1));
+  bound.writeUInt8(bound.readUInt8(end) + 1, end);
+  return bound;
 }
 
 function textOf(key: Buffer): Buffer {
@@ -55,7 +55,7 @@ function textOf(key: Buffer): Buffer {
   return typeof text === 'string' ? Buffer.from(text) : key;
 }
 
-function alikePart(text: Buffer): Buffer {
+function unescapedPrefix(text: Buffer): Buffer {
   const end = text.toString('latin1').search(UNLIKE_TEXT);
   return end < 0 ? text : text.subarray(0, end);
 }

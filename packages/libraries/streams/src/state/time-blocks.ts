@@ -22,8 +22,8 @@ export interface TimedEntry {
 }
 
 const ENTRY_HEAD_BYTES = 20;
-const BEHIND_BLOCKS = Buffer.alloc(8, 0xff);
-const isTime = (key: Buffer): boolean => key.compare(BEHIND_BLOCKS) >= 0;
+const AFTER_BLOCKS = Buffer.alloc(8, 0xff);
+const isTime = (key: Buffer): boolean => key.compare(AFTER_BLOCKS) >= 0;
 
 /** An operator's stream time. It is persisted with the state, so that a late record is still late after a restart. */
 export interface OperatorTime {
@@ -35,14 +35,14 @@ class Block implements Encodable {
 
   static decode(bytes: Buffer): Block {
     const entries: TimedEntry[] = [];
-    for (let at = 0; at < bytes.length; ) {
-      const end = at + ENTRY_HEAD_BYTES + bytes.readUInt32BE(at + 16);
+    for (let index = 0; index < bytes.length; ) {
+      const end = index + ENTRY_HEAD_BYTES + bytes.readUInt32BE(index + 16);
       entries.push({
-        time: bytes.readDoubleBE(at),
-        second: bytes.readDoubleBE(at + 8),
-        value: bytes.subarray(at + ENTRY_HEAD_BYTES, end),
+        time: bytes.readDoubleBE(index),
+        second: bytes.readDoubleBE(index + 8),
+        value: bytes.subarray(index + ENTRY_HEAD_BYTES, end),
       });
-      at = end;
+      index = end;
     }
     return new Block(entries);
   }
@@ -62,7 +62,7 @@ class Block implements Encodable {
   }
 
   /** The insertion index for a timestamp, which is before the first later entry. */
-  placeAfter(time: number): number {
+  indexAfter(time: number): number {
     return firstNotBefore(this.entries, (entry) => entry.time <= time);
   }
 }
@@ -110,7 +110,7 @@ export class TimeBlocks {
     for (const [operator, time] of this.#times) {
       if (time.seen === time.stored) continue;
       const key = Buffer.allocUnsafe(12);
-      BEHIND_BLOCKS.copy(key);
+      AFTER_BLOCKS.copy(key);
       key.writeUInt32BE(operator, 8);
       const value = Buffer.allocUnsafe(8);
       value.writeDoubleBE(time.seen);
@@ -138,7 +138,7 @@ export class TimeBlocks {
   /** Adds an entry alongside any with the same timestamp. An entry that has already expired is dropped. */
   add(key: Buffer, entry: TimedEntry): void {
     if (!this.#observe(entry.time)) return;
-    this.#change(key, entry.time, (block) => block.entries.splice(block.placeAfter(entry.time), 0, entry));
+    this.#change(key, entry.time, (block) => block.entries.splice(block.indexAfter(entry.time), 0, entry));
   }
 
   /** Replaces the entry with the same timestamp (and, if `bySecond`, the same second number). */
@@ -147,7 +147,7 @@ export class TimeBlocks {
     this.#change(key, entry.time, ({ entries }) => {
       const at = indexOf(entries, entry.time, bySecond ? entry.second : undefined);
       if (at !== -1) entries[at] = entry;
-      else entries.splice(new Block(entries).placeAfter(entry.time), 0, entry);
+      else entries.splice(new Block(entries).indexAfter(entry.time), 0, entry);
     });
   }
 
@@ -224,7 +224,7 @@ export class TimeBlocks {
   }
 
   #block(key: Buffer, span: number): Block | undefined {
-    const found = this.#read(this.#placeOf(key, span), span);
+    const found = this.#read(this.#blockKeyOf(key, span), span);
     if (found === undefined) return undefined;
     return found instanceof Block ? found : Block.decode(found as Buffer);
   }
@@ -234,7 +234,7 @@ export class TimeBlocks {
   }
 
   /** A block written by an earlier release keeps its old key. */
-  #placeOf(key: Buffer, span: number): Buffer {
+  #blockKeyOf(key: Buffer, span: number): Buffer {
     const place = this.blockKey(key, span);
     const former = this.options.former?.(key);
     if (former === undefined || this.#read(place, span) !== undefined) return place;
@@ -245,10 +245,10 @@ export class TimeBlocks {
   #change(key: Buffer, time: number, change: (block: Block) => void): void {
     const span = this.#span(time);
     const found = this.#block(key, span) ?? new Block([]);
-    const isKept = (entry: TimedEntry) => !this.isExpired(entry.time);
-    const block = this.options.places === undefined ? found : new Block(found.entries.filter(isKept));
+    const isRetained = (entry: TimedEntry) => !this.isExpired(entry.time);
+    const block = this.options.places === undefined ? found : new Block(found.entries.filter(isRetained));
     change(block);
-    this.buffer.put(this.#placeOf(key, span), block);
+    this.buffer.put(this.#blockKeyOf(key, span), block);
   }
 }
 

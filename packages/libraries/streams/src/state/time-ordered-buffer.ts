@@ -15,14 +15,14 @@ export interface Waiting {
   readonly value: Buffer;
 }
 
-interface Kept extends Waiting {
+interface BufferedEntry extends Waiting {
   readonly id: string;
 }
 
 export class TimeOrderedBuffer implements StateStore {
   /** Ascending by time, then by name. */
-  #waiting: Kept[] = [];
-  readonly #byId = new Map<string, Kept>();
+  #waiting: BufferedEntry[] = [];
+  readonly #byId = new Map<string, BufferedEntry>();
   /** The latest timestamp for each name. */
   readonly #times = new Map<string, number>();
   #bytes = 0;
@@ -72,7 +72,7 @@ export class TimeOrderedBuffer implements StateStore {
   remove(time: number, name: Buffer): void {
     const kept = this.#find(time, name);
     if (kept === undefined) return;
-    this.#waiting.splice(this.#placeOf(time, kept.name), 1);
+    this.#waiting.splice(this.#indexOf(time, kept.name), 1);
     this.#forget(kept);
   }
 
@@ -105,7 +105,7 @@ export class TimeOrderedBuffer implements StateStore {
     this.buffer.committed();
   }
 
-  #find(time: number, name: Buffer): Kept | undefined {
+  #find(time: number, name: Buffer): BufferedEntry | undefined {
     const former = this.former(name);
     return this.#byId.get(idOf(time, name)) ?? (former && this.#byId.get(idOf(time, former)));
   }
@@ -114,19 +114,19 @@ export class TimeOrderedBuffer implements StateStore {
     const id = idOf(time, name);
     const text = textOf(name);
     this.#times.set(text, Math.max(time, this.#times.get(text) ?? time));
-    const kept: Kept = { time, name, value, id };
+    const kept: BufferedEntry = { time, name, value, id };
     const known = this.#byId.get(id);
     this.#byId.set(id, kept);
     this.#bytes += name.length + value.length;
     if (known === undefined) {
-      this.#waiting.splice(this.#placeOf(time, name), 0, kept);
+      this.#waiting.splice(this.#indexOf(time, name), 0, kept);
       return;
     }
     this.#bytes -= known.name.length + known.value.length;
-    this.#waiting[this.#placeOf(time, name)] = kept;
+    this.#waiting[this.#indexOf(time, name)] = kept;
   }
 
-  #forget({ id, time, name, value }: Kept): void {
+  #forget({ id, time, name, value }: BufferedEntry): void {
     this.#byId.delete(id);
     if (this.#times.get(textOf(name)) === time) this.#times.delete(textOf(name));
     this.#bytes -= name.length + value.length;
@@ -134,7 +134,7 @@ export class TimeOrderedBuffer implements StateStore {
   }
 
   /** An entry's index or insertion point. */
-  #placeOf(time: number, name: Buffer): number {
+  #indexOf(time: number, name: Buffer): number {
     return firstNotBefore(
       this.#waiting,
       (other) => other.time < time || (other.time === time && other.name.compare(name) < 0),

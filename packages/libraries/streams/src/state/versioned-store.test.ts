@@ -52,8 +52,9 @@ test('returns the value at any time within the history retention, for any order 
           values: times.map(newest),
         });
         const versions = store.getVersions(of);
-        const isOf = (at: number) => versions.find((one) => one.timestamp <= at && at < (one.validTo ?? Infinity));
-        expect(times.map((at) => isOf(at)?.value ?? null)).toEqual(times.map(newest));
+        const versionAt = (at: number) =>
+          versions.find((version) => version.timestamp <= at && at < (version.validTo ?? Infinity));
+        expect(times.map((at) => versionAt(at)?.value ?? null)).toEqual(times.map(newest));
       }
     }
   }

@@ -120,8 +120,8 @@ export class VersionedKeyValueStore<K, V> implements StateStore {
       this.#putNewest(keyBytes, bytes, timestamp);
       return 'latest';
     }
-    const cut = later.find((interval) => interval.second < timestamp && interval.time > timestamp);
-    if (cut !== undefined) this.#history.set(keyBytes, { ...cut, time: timestamp });
+    const overlapping = later.find((interval) => interval.second < timestamp && interval.time > timestamp);
+    if (overlapping !== undefined) this.#history.set(keyBytes, { ...overlapping, time: timestamp });
     this.#keep(keyBytes, timestamp, end, bytes);
     return 'earlier';
   }
@@ -149,12 +149,12 @@ export class VersionedKeyValueStore<K, V> implements StateStore {
   }
 
   #newest(key: Buffer): { readonly value: Buffer; readonly timestamp: number } | undefined {
-    const bytes = this.buffer.get(this.#placeOfNewest(key)) as Buffer | undefined;
+    const bytes = this.buffer.get(this.#latestKeyOf(key)) as Buffer | undefined;
     return bytes === undefined ? undefined : { value: bytes.subarray(8), timestamp: bytes.readDoubleBE() };
   }
 
   /** An entry written by an earlier release keeps its old key encoding. */
-  #placeOfNewest(key: Buffer): Buffer {
+  #latestKeyOf(key: Buffer): Buffer {
     const place = Buffer.concat([NEWEST, key]);
     const former = formerBytes(this.keySerde, key);
     if (former === undefined || this.buffer.get(place) !== undefined) return place;
@@ -163,7 +163,7 @@ export class VersionedKeyValueStore<K, V> implements StateStore {
   }
 
   #putNewest(key: Buffer, value: Buffer | null, timestamp: number): void {
-    const stored = this.#placeOfNewest(key);
+    const stored = this.#latestKeyOf(key);
     if (value === null) {
       this.buffer.put(stored, null);
       // Keep the deletion's timestamp, for out-of-order values.
@@ -180,8 +180,8 @@ export class VersionedKeyValueStore<K, V> implements StateStore {
    * end.
    */
   #keep(key: Buffer, from: number, until: number, value: Buffer | null): void {
-    const there = from === until ? this.#history.find(key, until, until) : [];
-    if (there.length > 0) return;
+    const existing = from === until ? this.#history.find(key, until, until) : [];
+    if (existing.length > 0) return;
     const entry: TimedEntry = {
       time: until,
       second: from,

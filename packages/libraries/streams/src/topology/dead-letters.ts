@@ -8,7 +8,7 @@ import type { Serde } from '../serdes.js';
 import type { SourceNode } from './nodes.js';
 import type { FailedRecord, FailureResponse, InputRecord, OutputRecord } from './task.js';
 
-export interface Judged {
+export interface FailureOutcome {
   readonly decision: 'continue' | 'fail';
   /** They have no explicit partition, so they are partitioned by key. */
   readonly deadLetters: readonly OutputRecord[];
@@ -18,24 +18,24 @@ export interface Judged {
  * `topic` receives the input record unless the handler returns its own dead letters. `sourceOf` returns a topic's
  * source node.
  */
-export function judge(
+export function handleFailure(
   failed: FailedRecord,
   handler: ((failed: FailedRecord) => FailureResponse) | undefined,
   topic: string | undefined,
   sourceOf: (topic: string) => SourceNode | undefined = () => undefined,
-): Judged {
+): FailureOutcome {
   const response = handler?.(failed) ?? 'fail';
   const { decision, deadLetters } =
     typeof response === 'string' ? { decision: response, deadLetters: undefined } : response;
   // A record that stops the application is read again after a restart, so it is not a dead letter yet.
   if (decision !== 'continue') return { decision, deadLetters: [] };
   const given = deadLetters?.map(
-    (letter): OutputRecord => ({
+    (deadLetter): OutputRecord => ({
       key: null,
       headers: [],
       partition: undefined,
-      ...letter,
-      timestamp: letter.timestamp ?? failed.input?.timestamp ?? 0,
+      ...deadLetter,
+      timestamp: deadLetter.timestamp ?? failed.input?.timestamp ?? 0,
     }),
   );
   const { input } = failed;

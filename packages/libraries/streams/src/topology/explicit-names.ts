@@ -6,7 +6,7 @@ import { StreamsError } from '../errors.js';
 import type { Topology } from './graph.js';
 
 /** Throws if the topology has such names. */
-export function mustHaveExplicitNames(topology: Topology): void {
+export function assertExplicitNames(topology: Topology): void {
   const stores = topology.subTopologies().flatMap((sub) => (sub.isGlobal ? [] : sub.stores.map(({ name }) => name)));
   const topics = topology.internalTopics.map(({ name }) => name);
   const lists = Object.entries({ stores, 'internal topics': topics }).flatMap(([what, names]) => {

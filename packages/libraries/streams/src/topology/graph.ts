@@ -224,7 +224,7 @@ export class Topology {
 
   /** @internal */
   changeParent(name: string, from: string, to: string): void {
-    const [node, before, after] = [name, from, to].map((one) => this.#nodes.get(one));
+    const [node, before, after] = [name, from, to].map((item) => this.#nodes.get(item));
     if (node === undefined || before === undefined || after === undefined) return;
     node.parents.splice(node.parents.indexOf(from), 1, to);
     before.children.splice(before.children.indexOf(name), 1);
@@ -257,7 +257,7 @@ export class Topology {
 
   /** @internal Whether the name is generated, or derived from a generated name. */
   isGenerated(name: string): boolean {
-    return [...this.#generated].some((one) => name.startsWith(one));
+    return [...this.#generated].some((item) => name.startsWith(item));
   }
 
   /** @internal Allows the processor's table updates to be cached, using this key serde. */

@@ -19,7 +19,7 @@ export class KeyOrder {
   }
 
   /** Releases a key when its step ends. Queued work runs until one item starts another step. */
-  give(key: unknown): void {
+  release(key: unknown): void {
     if (key === null || key === undefined) return;
     const name = identity(key);
     const waiting = this.#queues.get(name) ?? [];

@@ -23,7 +23,7 @@ export class Punctuations {
 
   /** Runs the punctuators that are due, earliest first. */
   run(type: PunctuationType, now: number): boolean {
-    const isDue = (one: Punctuation) => one.type === type && one.nextAt <= now;
+    const isDue = (punctuation: Punctuation) => punctuation.type === type && punctuation.nextAt <= now;
     const due = [...this.#all].filter(isDue).toSorted((a, b) => a.nextAt - b.nextAt);
     for (const punctuation of due) {
       if (!this.#all.has(punctuation)) continue;

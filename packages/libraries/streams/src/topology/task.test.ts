@@ -102,7 +102,7 @@ test('a join takes its stream time from its own state, not from a previous task'
   const left = builder.stream('left');
   left.leftJoin(builder.stream('right'), (a, b) => `${a}+${b}`, JoinWindows.ofTimeDifferenceWithNoGrace(10)).to('out');
   const topology = builder.build();
-  for (let lives = 0; lives < 2; lives++) {
+  for (let run = 0; run < 2; run++) {
     const driver = new TopologyTestDriver(topology);
     driver.createInputTopic('left').pipeInput('k', 'a', 0);
     driver.createInputTopic('right').pipeInput('k', 'b', 5);

@@ -84,8 +84,8 @@ export interface TaskParts {
   readonly state: (store: string) => StateReader;
   /** Global stores, which belong to the instance. */
   readonly globalStore: (name: string) => StateStore | undefined;
-  /** `onRefused` is called if the cluster rejects the record, and returns whether the task skips it and continues. */
-  readonly output: (record: OutputRecord, onRefused: (error: Error) => boolean) => void;
+  /** `onRejected` is called if the cluster rejects the record, and returns whether the task skips it and continues. */
+  readonly output: (record: OutputRecord, onRejected: (error: Error) => boolean) => void;
   readonly partitionsOf: (topic: string) => number;
   /** Milliseconds since the Unix epoch. */
   readonly now: () => number;
@@ -453,7 +453,7 @@ class RunningProcessor implements Running {
   }
 
   #send(record: StreamRecord<unknown, unknown>): void {
-    for (const each of this.children) each.receive(record);
+    for (const running of this.children) running.receive(record);
   }
 
   #process(record: StreamRecord<unknown, unknown>): void {
@@ -471,7 +471,7 @@ class RunningProcessor implements Running {
     step
       .catch((error: unknown) => this.events.failed(error, record))
       .finally(() => {
-        this.#order.give(record.key);
+        this.#order.release(record.key);
         this.events.release();
       });
   }

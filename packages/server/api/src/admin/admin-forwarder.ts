@@ -50,8 +50,8 @@ function forwarding(request: { readonly timeoutMs: number }, context: CallContex
 
 export function adminForwarder(options: AdminForwarderOptions): ServiceRegistration {
   const { source, controller } = options;
-  const shown = async <R extends object>(answer: Promise<R>): Promise<R> => {
-    const response = await answer;
+  const shown = async <R extends object>(result: Promise<R>): Promise<R> => {
+    const response = await result;
     const { metadataOffset }: { readonly metadataOffset?: number } = response;
     if (metadataOffset !== undefined)
       await source.waitFor((image) => image.offset >= metadataOffset, APPEARANCE_TIMEOUT_MS);

@@ -33,16 +33,16 @@ export async function alterMirrors(
     const call = { connector: options.connector, broker, interBrokerListener: options.interBrokerListener, context };
     return callBroker(call, v1.AdminServiceDefinition, (client, given) => client.alterMirrors(request, given));
   }
-  const refusals = await links.cannotFollow(link, topics);
-  const rest = topics.filter((topic) => !refusals.has(topic));
+  const rejections = await links.cannotFollow(link, topics);
+  const rest = topics.filter((topic) => !rejections.has(topic));
   const changed = rest.length === 0 ? undefined : await change({ ...request, topics: rest });
   const results = new Map(changed?.results.map((result) => [result.topic, result]));
   return {
-    results: topics.map((topic) => results.get(topic) ?? refused(topic, refusals.get(topic))),
+    results: topics.map((topic) => results.get(topic) ?? failedResult(topic, rejections.get(topic))),
     metadataOffset: changed?.metadataOffset ?? source.image.offset,
   };
 }
 
-function refused(topic: string, error: BarnabasError | undefined): v1.AlterMirrorsResult {
+function failedResult(topic: string, error: BarnabasError | undefined): v1.AlterMirrorsResult {
   return { topic, error: error && errorToProto(error) };
 }

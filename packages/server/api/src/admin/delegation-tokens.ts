@@ -32,7 +32,7 @@ export interface DelegationTokensOptions {
 }
 
 /** Maximum unexpired tokens per owner. */
-export const MAX_TOKENS_OF_OWNER = 1_000;
+export const MAX_TOKENS_PER_OWNER = 1_000;
 /** Maximum expired tokens removed when one token is created. */
 const MAX_REMOVED = 100;
 const APPEARANCE_TIMEOUT_MS = 5_000;
@@ -51,13 +51,13 @@ export function delegationTokens(options: DelegationTokensOptions): ServiceRegis
   const alter = async (resources: v1.AlterConfigsResource[], context: CallContext): Promise<void> => {
     const request = { resources, validateOnly: false };
     const { results, metadataOffset } = await controller.incrementalAlterConfigs(request, untimed(context));
-    const refused = results.find(({ error }) => error !== undefined)?.error;
-    if (refused !== undefined) throw errorFromProto(refused);
+    const rejected = results.find(({ error }) => error !== undefined)?.error;
+    if (rejected !== undefined) throw errorFromProto(rejected);
     await source.waitFor((image) => image.offset >= metadataOffset, APPEARANCE_TIMEOUT_MS);
   };
   /** Returns the token, or throws if the caller may not change it. */
   const tokenOf = (id: string, context: CallContext, anyOwner = false): DelegationToken => {
-    assertMayAsk(context);
+    assertMayRequestTokens(context);
     assertLoaded(source.image);
     const token = delegationTokenOf(source.image.configs.of({ type: 'user', name: id }));
     const { principal } = context.caller;
@@ -75,7 +75,7 @@ export function delegationTokens(options: DelegationTokensOptions): ServiceRegis
 
   return service(v1.DelegationTokenServiceDefinition, {
     createDelegationToken: async ({ owner, renewers, maxLifetimeMs: wanted }, context) => {
-      assertMayAsk(context);
+      assertMayRequestTokens(context);
       const { principal } = context.caller;
       const now = clock.now();
       const token: DelegationToken = {
@@ -87,10 +87,13 @@ export function delegationTokens(options: DelegationTokensOptions): ServiceRegis
         maxTime: now + lifetime(wanted, maxLifetimeMs),
       };
       const known = all();
-      if (known.filter(([, one]) => one.owner === token.owner && one.expiresAt > now).length >= MAX_TOKENS_OF_OWNER) {
+      if (
+        known.filter(([, delegationToken]) => delegationToken.owner === token.owner && delegationToken.expiresAt > now)
+          .length >= MAX_TOKENS_PER_OWNER
+      ) {
         throw new BarnabasError(
           'POLICY_VIOLATION',
-          `${token.owner} already has the maximum of ${MAX_TOKENS_OF_OWNER} delegation tokens`,
+          `${token.owner} already has the maximum of ${MAX_TOKENS_PER_OWNER} delegation tokens`,
         );
       }
       const ended = known.filter(([, { expiresAt }]) => expiresAt <= now).slice(0, MAX_REMOVED);
@@ -129,7 +132,7 @@ export function delegationTokens(options: DelegationTokensOptions): ServiceRegis
       return { expiryTimestampMs: expiresAt };
     },
     describeDelegationTokens: async (request, context) => {
-      assertMayAsk(context);
+      assertMayRequestTokens(context);
       const { principal } = context.caller;
       const now = clock.now();
       const isShown = ({ owner, renewers, expiresAt }: DelegationToken): boolean =>
@@ -152,7 +155,7 @@ export function delegationTokenId(hmac: string): string {
 }
 
 /** As in Kafka, anonymous callers and callers authenticated by a token cannot manage tokens. */
-function assertMayAsk({ caller }: CallContext): void {
+function assertMayRequestTokens({ caller }: CallContext): void {
   if (caller.principal !== ANONYMOUS_PRINCIPAL && caller.isByToken !== true) return;
   throw new BarnabasError(
     'DELEGATION_TOKEN_REQUEST_NOT_ALLOWED',
@@ -168,9 +171,9 @@ function checkedPrincipal(text: string): string {
   );
 }
 
-/** Returns the requested lifetime, capped at `most`. A value of 0 or less selects `usual`. */
-function lifetime(askedMs: number, usual: number, most = usual): number {
-  return Math.min(askedMs > 0 ? askedMs : usual, most);
+/** Returns the requested lifetime, capped at `maxMs`. A value of 0 or less selects `defaultMs`. */
+function lifetime(requestedMs: number, defaultMs: number, maxMs = defaultMs): number {
+  return Math.min(requestedMs > 0 ? requestedMs : defaultMs, maxMs);
 }
 
 function described(tokenId: string, token: DelegationToken): v1.DelegationToken {

@@ -54,7 +54,7 @@ async function describeOne(
     if (route.kind === 'here') return { resource, entries: route.describe(keys), error: undefined };
     const { connector, interBrokerListener } = options;
     const call: BrokerCall = { connector, broker: route.broker, interBrokerListener, context };
-    return await ask(call, { resources: [resource], keys });
+    return await queryBroker(call, { resources: [resource], keys });
   } catch (error) {
     if (error instanceof InvariantError) throw error;
     return { resource, entries: [], error: errorToProto(toBarnabasError(error)) };
@@ -100,7 +100,7 @@ function routeOf({ source, broker }: DescribeConfigsOptions, { type, name }: v1.
   }
 }
 
-async function ask(call: BrokerCall, request: v1.DescribeConfigsRequest): Promise<v1.DescribeConfigsResult> {
+async function queryBroker(call: BrokerCall, request: v1.DescribeConfigsRequest): Promise<v1.DescribeConfigsResult> {
   const { results } = await callBroker(call, v1.AdminServiceDefinition, (client, options) =>
     client.describeConfigs(request, options),
   );

@@ -45,20 +45,20 @@ export function mirrorCoordinatorOf({ brokers }: MetadataImage, link: string): n
 
 export async function describeMirrors(
   options: DescribeMirrorsOptions,
-  { links: asked }: v1.DescribeMirrorsRequest,
+  { links: requested }: v1.DescribeMirrorsRequest,
   context: CallContext,
 ): Promise<v1.DescribeMirrorsResponse> {
   const { image } = options.source;
   assertLoaded(image);
   const known = [...image.configs.mirrors.keys()].sort();
-  const missing = asked.find((name) => !known.includes(name));
+  const missing = requested.find((name) => !known.includes(name));
   if (missing !== undefined) {
     throw new BarnabasError('RESOURCE_NOT_FOUND', `Link ${JSON.stringify(missing)} does not exist`, { link: missing });
   }
-  const names = asked.length === 0 ? known : known.filter((name) => asked.includes(name));
+  const names = requested.length === 0 ? known : known.filter((name) => requested.includes(name));
   const links = await Promise.all(names.map((name) => describeLink(options, image, name, context)));
   const topics = [...image.topics.values()].filter(
-    ({ mirror }) => mirror !== undefined && (asked.length === 0 || asked.includes(mirror.link)),
+    ({ mirror }) => mirror !== undefined && (requested.length === 0 || requested.includes(mirror.link)),
   );
   return { links, topics: topics.sort((one, other) => (one.name < other.name ? -1 : 1)).flatMap(describeTopic) };
 }
@@ -84,20 +84,20 @@ async function statusOf(
   const broker = source.image.brokers.get(coordinatorId);
   if (broker === undefined) return { sourceClusterId: '', problems: ['no broker is available to coordinate the link'] };
   try {
-    const answer = await callBroker(
+    const response = await callBroker(
       { connector, broker, interBrokerListener, context },
       v1.AdminServiceDefinition,
       (client, call) => client.describeMirrors({ links: [name] }, call),
     );
-    const [link] = answer.links;
+    const [link] = response.links;
     const { sourceClusterId = '', problems = [], commitsAgeMs } = link ?? {};
     return { sourceClusterId, problems, commitsAgeMs };
   } catch (error) {
     if (error instanceof InvariantError) throw error;
-    const why = toBarnabasError(error).message;
+    const reason = toBarnabasError(error).message;
     return {
       sourceClusterId: '',
-      problems: [`the link's coordinator, broker ${coordinatorId}, did not respond: ${why}`],
+      problems: [`the link's coordinator, broker ${coordinatorId}, did not respond: ${reason}`],
     };
   }
 }

@@ -11,7 +11,7 @@ const { ErrorCode } = v1;
 let network: TestNetwork;
 let source: ScriptedSource;
 /** The partitions that were requested from each broker. */
-let asked: string[];
+let requested: string[];
 
 beforeEach(() => {
   network = new TestNetwork();
@@ -23,7 +23,7 @@ beforeEach(() => {
   lead('a', 1, 2);
   lead('a', 2, -1);
   lead('b', 0, 2);
-  asked = [];
+  requested = [];
 });
 afterEach(() => network.close());
 
@@ -39,7 +39,8 @@ function serve(address: string, brokerId?: number) {
       ? undefined
       : {
           brokerId,
-          describe: (topics) => topics.flatMap((one) => one.partitions.map((p) => told(brokerId, one.topic, p))),
+          describe: (topics) =>
+            topics.flatMap((topic) => topic.partitions.map((p) => replicaResult(brokerId, topic.topic, p))),
         };
   const registration = adminForwarder({
     source,
@@ -51,8 +52,8 @@ function serve(address: string, brokerId?: number) {
   return network.connector.channel(address).client(v1.AdminServiceDefinition);
 }
 
-function told(brokerId: number, name: string, partition: number): v1.DescribeReplicasResult {
-  asked.push(`${name}-${partition}@${brokerId}`);
+function replicaResult(brokerId: number, name: string, partition: number): v1.DescribeReplicasResult {
+  requested.push(`${name}-${partition}@${brokerId}`);
   const leads = source.image.topics.named(name)?.partitions[partition]?.leader === brokerId;
   const error = new BarnabasError('NOT_LEADER_OR_FOLLOWER', 'not here');
   return v1.DescribeReplicasResult.create({
@@ -75,7 +76,7 @@ test.each([
   serve('broker-2:7701', 2);
   const { results } = await serve(address, own).describeReplicas({ topics: [] });
   expect(results.map(short)).toEqual(['a-0 told by 1', 'a-1 told by 2', 'a-2 LEADER_NOT_AVAILABLE', 'b-0 told by 2']);
-  expect(asked.sort()).toEqual(['a-0@1', 'a-1@2', 'b-0@2']);
+  expect(requested.sort()).toEqual(['a-0@1', 'a-1@2', 'b-0@2']);
   // Without a leader, the result still has the information from the metadata log.
   expect(results[2]).toMatchObject({
     leader: -1,
@@ -110,7 +111,7 @@ test('does not forward DescribeReplicas a second time after a leader change', as
   const brokerOne = serve('broker-1:7701', 1);
   const headers = { 'barnabas-forwarded': '1' };
   const { results } = await brokerOne.describeReplicas({ topics: [{ topic: 'b', partitions: [] }] }, { headers });
-  expect([results.map(short), asked]).toEqual([['b-0 NOT_LEADER_OR_FOLLOWER'], ['b-0@1']]);
+  expect([results.map(short), requested]).toEqual([['b-0 NOT_LEADER_OR_FOLLOWER'], ['b-0@1']]);
 });
 
 test('reports an error for a partition that the leader omits', async () => {

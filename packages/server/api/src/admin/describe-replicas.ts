@@ -50,17 +50,17 @@ export async function describeReplicas(
       `A request can list at most ${MAX_TOPICS} topics. Leave the list empty for all topics.`,
     );
   }
-  const asked = partitionsOf(image, request.topics);
-  const here = isForwarded(context) ? asked.known : asked.known.filter(({ state }) => isOwn(options, state));
-  const results = [...asked.refused, ...answerHere(options, here)];
+  const requested = partitionsOf(image, request.topics);
+  const here = isForwarded(context) ? requested.known : requested.known.filter(({ state }) => isOwn(options, state));
+  const results = [...requested.failed, ...describeLocally(options, here)];
   if (!isForwarded(context)) {
-    const elsewhere = asked.known.filter(({ state }) => !isOwn(options, state));
-    for (const answers of await Promise.all(askLeaders(options, elsewhere, context))) results.push(...answers);
+    const elsewhere = requested.known.filter(({ state }) => !isOwn(options, state));
+    for (const responses of await Promise.all(queryLeaders(options, elsewhere, context))) results.push(...responses);
   }
   return { results: results.sort(byPartition) };
 }
 
-interface Asked {
+interface RequestedPartition {
   readonly topic: string;
   readonly partition: number;
   readonly state: PartitionImage;
@@ -70,58 +70,65 @@ interface Asked {
 function partitionsOf(
   image: MetadataImage,
   topics: readonly v1.TopicPartitions[],
-): { readonly known: readonly Asked[]; readonly refused: readonly v1.DescribeReplicasResult[] } {
-  const known = new Map<string, Asked>();
-  const refused: v1.DescribeReplicasResult[] = [];
+): { readonly known: readonly RequestedPartition[]; readonly failed: readonly v1.DescribeReplicasResult[] } {
+  const known = new Map<string, RequestedPartition>();
+  const rejected: v1.DescribeReplicasResult[] = [];
   const names =
     topics.length > 0 ? topics : [...image.topics.values()].map(({ name }) => ({ topic: name, partitions: [] }));
   for (const { topic, partitions } of names) {
     const found = image.topics.named(topic);
     if (found === undefined) {
       const error = missingTopic(topic);
-      for (const partition of partitions.length > 0 ? partitions : [-1]) refused.push(refusal(topic, partition, error));
+      for (const partition of partitions.length > 0 ? partitions : [-1])
+        rejected.push(errorResult(topic, partition, error));
       continue;
     }
     for (const partition of partitions.length > 0 ? partitions : found.partitions.keys()) {
       const state = found.partitions[partition];
       if (state !== undefined) known.set(`${partition}/${topic}`, { topic, partition, state });
-      else refused.push(refusal(topic, partition, missingPartition(topic, partition)));
+      else rejected.push(errorResult(topic, partition, missingPartition(topic, partition)));
     }
   }
-  return { known: [...known.values()], refused };
+  return { known: [...known.values()], failed: rejected };
 }
 
 function isOwn({ replicas }: DescribeReplicasOptions, { leader }: PartitionImage): boolean {
   return replicas !== undefined && leader === replicas.brokerId;
 }
 
-function answerHere({ replicas }: DescribeReplicasOptions, asked: readonly Asked[]): v1.DescribeReplicasResult[] {
-  if (asked.length === 0) return [];
-  if (replicas !== undefined) return [...replicas.describe(byTopic(asked))];
-  return asked.map((one) =>
-    unanswered(one, new BarnabasError('NOT_LEADER_OR_FOLLOWER', 'This node is not the leader of any partition')),
+function describeLocally(
+  { replicas }: DescribeReplicasOptions,
+  requested: readonly RequestedPartition[],
+): v1.DescribeReplicasResult[] {
+  if (requested.length === 0) return [];
+  if (replicas !== undefined) return [...replicas.describe(byTopic(requested))];
+  return requested.map((asked) =>
+    resultFromMetadata(
+      asked,
+      new BarnabasError('NOT_LEADER_OR_FOLLOWER', 'This node is not the leader of any partition'),
+    ),
   );
 }
 
-function askLeaders(
+function queryLeaders(
   options: DescribeReplicasOptions,
-  asked: readonly Asked[],
+  requested: readonly RequestedPartition[],
   context: CallContext,
 ): readonly Promise<readonly v1.DescribeReplicasResult[]>[] {
-  const byLeader = new Map<number, Asked[]>();
-  for (const one of asked) {
-    const { leader } = one.state;
+  const byLeader = new Map<number, RequestedPartition[]>();
+  for (const item of requested) {
+    const { leader } = item.state;
     const group = byLeader.get(leader);
-    if (group === undefined) byLeader.set(leader, [one]);
-    else group.push(one);
+    if (group === undefined) byLeader.set(leader, [item]);
+    else group.push(item);
   }
-  return [...byLeader].map(([leader, group]) => askLeader(options, leader, group, context));
+  return [...byLeader].map(([leader, group]) => queryLeader(options, leader, group, context));
 }
 
-async function askLeader(
+async function queryLeader(
   { source, connector, interBrokerListener }: DescribeReplicasOptions,
   leader: number,
-  asked: readonly Asked[],
+  requested: readonly RequestedPartition[],
   context: CallContext,
 ): Promise<readonly v1.DescribeReplicasResult[]> {
   const broker = source.image.brokers.get(leader);
@@ -130,35 +137,35 @@ async function askLeader(
       'LEADER_NOT_AVAILABLE',
       'The partition has no leader. Check which brokers are running.',
     );
-    return asked.map((one) => unanswered(one, noLeader));
+    return requested.map((asked) => resultFromMetadata(asked, noLeader));
   }
   try {
     const { results } = await callBroker(
       { connector, broker, interBrokerListener, context },
       v1.AdminServiceDefinition,
-      (client, call) => client.describeReplicas({ topics: byTopic(asked) }, call),
+      (client, call) => client.describeReplicas({ topics: byTopic(requested) }, call),
     );
-    return completed(asked, results);
+    return completed(requested, results);
   } catch (error) {
     if (error instanceof InvariantError) throw error;
-    return asked.map((one) => unanswered(one, toBarnabasError(error)));
+    return requested.map((asked) => resultFromMetadata(asked, toBarnabasError(error)));
   }
 }
 
 /** Adds an error for each partition that the leader omitted, so that none is silently missing. */
 function completed(
-  asked: readonly Asked[],
+  requested: readonly RequestedPartition[],
   results: readonly v1.DescribeReplicasResult[],
 ): readonly v1.DescribeReplicasResult[] {
-  const answered = new Set(results.map(({ topic, partition }) => `${partition}/${topic}`));
-  const missing = asked.filter(({ topic, partition }) => !answered.has(`${partition}/${topic}`));
+  const responded = new Set(results.map(({ topic, partition }) => `${partition}/${topic}`));
+  const missing = requested.filter(({ topic, partition }) => !responded.has(`${partition}/${topic}`));
   const error = new BarnabasError('UNKNOWN_SERVER_ERROR', 'The leader omitted this partition from its response');
-  return [...results, ...missing.map((one) => unanswered(one, error))];
+  return [...results, ...missing.map((asked) => resultFromMetadata(asked, error))];
 }
 
-function byTopic(asked: readonly Asked[]): v1.TopicPartitions[] {
+function byTopic(requested: readonly RequestedPartition[]): v1.TopicPartitions[] {
   const topics = new Map<string, number[]>();
-  for (const { topic, partition } of asked) {
+  for (const { topic, partition } of requested) {
     const partitions = topics.get(topic);
     if (partitions === undefined) topics.set(topic, [partition]);
     else partitions.push(partition);
@@ -167,7 +174,10 @@ function byTopic(asked: readonly Asked[]): v1.TopicPartitions[] {
 }
 
 /** Builds an error result with what the metadata shows: the leader and the assigned replicas. */
-function unanswered({ topic, partition, state }: Asked, error: BarnabasError): v1.DescribeReplicasResult {
+function resultFromMetadata(
+  { topic, partition, state }: RequestedPartition,
+  error: BarnabasError,
+): v1.DescribeReplicasResult {
   const replicas = state.replicas.map((brokerId) => ({
     brokerId,
     logEndOffset: -1,
@@ -176,10 +186,10 @@ function unanswered({ topic, partition, state }: Asked, error: BarnabasError): v
     inSync: state.isr.includes(brokerId),
   }));
   const { leader, leaderEpoch } = state;
-  return { ...refusal(topic, partition, error), leader, leaderEpoch, replicas };
+  return { ...errorResult(topic, partition, error), leader, leaderEpoch, replicas };
 }
 
-function refusal(topic: string, partition: number, error: BarnabasError): v1.DescribeReplicasResult {
+function errorResult(topic: string, partition: number, error: BarnabasError): v1.DescribeReplicasResult {
   const unknown = { logStartOffset: -1, highWatermark: -1, logEndOffset: -1, replicas: [] };
   return { topic, partition, leader: NO_LEADER, leaderEpoch: -1, ...unknown, error: errorToProto(error) };
 }

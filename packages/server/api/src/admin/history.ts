@@ -46,7 +46,7 @@ export function historyService(options: HistoryOptions): ServiceRegistration {
         try {
           return brokerId === history?.brokerId
             ? history.describe(request)
-            : await ask(options, brokerId, request, context);
+            : await queryBroker(options, brokerId, request, context);
         } catch (error) {
           return v1.BrokerHistory.create({ brokerId, error: errorToProto(toBarnabasError(error)) });
         }
@@ -56,7 +56,7 @@ export function historyService(options: HistoryOptions): ServiceRegistration {
   });
 }
 
-async function ask(
+async function queryBroker(
   { source, connector, interBrokerListener }: HistoryOptions,
   brokerId: number,
   request: v1.DescribeHistoryRequest,
@@ -69,13 +69,13 @@ async function ask(
       `Broker ${brokerId} is not registered. Check the list of brokers.`,
     );
   }
-  const way = { connector, broker, interBrokerListener, context };
-  const { brokers } = await callBroker(way, v1.HistoryServiceDefinition, (client, call) =>
+  const target = { connector, broker, interBrokerListener, context };
+  const { brokers } = await callBroker(target, v1.HistoryServiceDefinition, (client, call) =>
     client.describeHistory({ ...request, brokerIds: [brokerId] }, call),
   );
-  const [answer] = brokers;
-  if (answer === undefined) {
+  const [response] = brokers;
+  if (response === undefined) {
     throw new BarnabasError('UNKNOWN_SERVER_ERROR', 'The broker omitted its own result from its response');
   }
-  return answer;
+  return response;
 }

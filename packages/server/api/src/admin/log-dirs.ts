@@ -45,10 +45,10 @@ export async function describeLogDirs(
         if (cleanupOnly === true) return { brokerId, logDirs: [], cleanup: logDirs.cleanup?.(), error: undefined };
         return { brokerId, logDirs: [...(await logDirs.describe(topics))], error: undefined };
       }
-      const { brokers } = await ask(options, brokerId, context, (client, call) =>
+      const { brokers } = await queryBroker(options, brokerId, context, (client, call) =>
         client.describeLogDirs({ brokerIds: [brokerId], topics, cleanupOnly }, call),
       );
-      return brokers.find((answer) => answer.brokerId === brokerId) ?? unanswered(brokerId);
+      return brokers.find((response) => response.brokerId === brokerId) ?? unavailableResult(brokerId);
     } catch (error) {
       return { brokerId, logDirs: [], error: errorToProto(toBarnabasError(error)) };
     }
@@ -73,7 +73,7 @@ export async function alterReplicaLogDirs(
         logDirs.move(replica);
         return { replica, error: undefined };
       }
-      const { results } = await ask(options, brokerId, context, (client, call) =>
+      const { results } = await queryBroker(options, brokerId, context, (client, call) =>
         client.alterReplicaLogDirs({ replicas: [replica] }, call),
       );
       return { replica, error: results[0]?.error };
@@ -84,7 +84,7 @@ export async function alterReplicaLogDirs(
   return { results: await Promise.all(replicas.map(one)) };
 }
 
-function ask<Res>(
+function queryBroker<Res>(
   { source, connector, interBrokerListener }: LogDirsOptions,
   brokerId: number,
   context: CallContext,
@@ -100,7 +100,7 @@ function ask<Res>(
   return callBroker({ connector, broker, interBrokerListener, context }, v1.AdminServiceDefinition, call);
 }
 
-function unanswered(brokerId: number): v1.BrokerLogDirs {
+function unavailableResult(brokerId: number): v1.BrokerLogDirs {
   const error = new BarnabasError('UNKNOWN_SERVER_ERROR', 'The broker omitted its own result from its response');
   return { brokerId, logDirs: [], error: errorToProto(error) };
 }

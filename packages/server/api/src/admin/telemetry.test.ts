@@ -80,10 +80,10 @@ test('drops the metrics of a client that terminates or stops pushing', async () 
 test('a user cannot replace or delete the metrics of another user', async () => {
   subscription('all', { metrics: 'producer.', 'interval.ms': '1000' });
   await push();
-  const refusal = { errorName: 'INVALID_REQUEST', message: expect.stringContaining('belongs to another client') };
+  const rejection = { errorName: 'INVALID_REQUEST', message: expect.stringContaining('belongs to another client') };
   const metrics = [{ name: 'producer.record.send.total', value: 8 }];
-  await expect(push('one', { metrics }, 'eve')).rejects.toMatchObject(refusal);
-  await expect(push('one', { terminating: true }, 'eve')).rejects.toMatchObject(refusal);
+  await expect(push('one', { metrics }, 'eve')).rejects.toMatchObject(rejection);
+  await expect(push('one', { terminating: true }, 'eve')).rejects.toMatchObject(rejection);
   expect(shown()).toEqual(['one producer.record.send.total 7']);
   network.time.advance(2_000);
   await push('one', { metrics }, 'eve');
@@ -93,7 +93,11 @@ test('a user cannot replace or delete the metrics of another user', async () => 
 test.each<[string, string, Partial<v1.PushTelemetryRequest>]>([
   ['1 to 64 characters', '', {}],
   ['1 to 64 characters', 'x'.repeat(65), {}],
-  ['at most 100 metrics', 'one', { metrics: Array.from({ length: 101 }, (_, at) => ({ name: `m${at}`, value: 1 })) }],
+  [
+    'at most 100 metrics',
+    'one',
+    { metrics: Array.from({ length: 101 }, (_, index) => ({ name: `m${index}`, value: 1 })) },
+  ],
   ['is not a valid metric name', 'one', { metrics: [{ name: 'a"} 1\nb', value: 1 }] }],
 ])('rejects an invalid telemetry push: %s', async (message, id, more) => {
   await expect(push(id, more)).rejects.toMatchObject({
@@ -104,7 +108,7 @@ test.each<[string, string, Partial<v1.PushTelemetryRequest>]>([
 
 test('drops new client metrics at capacity, until others expire', () => {
   const kept = new ClientValues();
-  const all = new Map(Array.from({ length: MAX_VALUES / 2 }, (_, at) => [`m${at}`, at]));
+  const all = new Map(Array.from({ length: MAX_VALUES / 2 }, (_, index) => [`m${index}`, index]));
   const client = (untilMs: number) => ({ principal: 'User:ada', clientId: 'c', values: all, untilMs });
   kept.keep('one', client(10), 0);
   kept.keep('two', client(20), 0);

@@ -21,7 +21,7 @@ export interface TelemetryOptions {
 }
 
 /** Interval at which a client without a matching subscription checks again. */
-const ASK_AGAIN_MS = 60_000;
+const RESUBSCRIBE_INTERVAL_MS = 60_000;
 const MAX_ID_LENGTH = 64;
 const MAX_METRICS = 100;
 const NAME = /^[a-z0-9][a-z0-9._-]{0,199}$/;
@@ -69,7 +69,7 @@ export function telemetry({ source, clock, metrics }: TelemetryOptions): Service
       }
       if (terminating || wanted === undefined) {
         values.forget(clientInstanceId);
-        return { pushIntervalMs: ASK_AGAIN_MS, requestedMetrics: [] };
+        return { pushIntervalMs: RESUBSCRIBE_INTERVAL_MS, requestedMetrics: [] };
       }
       const kept = pushed.filter(({ name }) => isWanted(wanted, name)).map(({ name, value }) => [name, value] as const);
       const untilMs = now + 2 * wanted.intervalMs;

@@ -89,14 +89,14 @@ async function getMetadata(
   assertLoaded(source.image);
   const names = request.brokersOnly ? [] : [...new Set(request.topics)];
   const unknown = names.filter((name) => source.image.topics.named(name) === undefined);
-  const refusals =
+  const rejections =
     request.allowAutoTopicCreation && unknown.length > 0
       ? await autoCreate(options, unknown)
       : new Map<string, BarnabasError>();
   const { image } = source;
   const describe = (name: string): v1.Topic => {
     const topic = image.topics.named(name);
-    return topic === undefined ? topicError(name, refusals.get(name) ?? missingTopic(name)) : topicMessage(topic);
+    return topic === undefined ? topicError(name, rejections.get(name) ?? missingTopic(name)) : topicMessage(topic);
   };
   return {
     clusterId: image.clusterId,
@@ -114,17 +114,17 @@ async function autoCreate(
   unknown: readonly string[],
 ): Promise<Map<string, BarnabasError>> {
   const names = unknown.filter((name) => topicNameProblem(name) === undefined);
-  const refusals = new Map<string, BarnabasError>();
-  if (names.length === 0) return refusals;
+  const rejections = new Map<string, BarnabasError>();
+  if (names.length === 0) return rejections;
   try {
     const { results, metadataOffset } = await controller.autoCreateTopics({ names: [...names] });
-    for (const { name, error } of results) if (error !== undefined) refusals.set(name, errorFromProto(error));
+    for (const { name, error } of results) if (error !== undefined) rejections.set(name, errorFromProto(error));
     const here = await source.waitFor((image) => image.offset >= metadataOffset, APPEARANCE_TIMEOUT_MS);
-    if (!here) for (const name of names) if (!refusals.has(name)) refusals.set(name, notHereYet(name));
+    if (!here) for (const name of names) if (!rejections.has(name)) rejections.set(name, notHereYet(name));
   } catch (error) {
-    for (const name of names) refusals.set(name, toBarnabasError(error));
+    for (const name of names) rejections.set(name, toBarnabasError(error));
   }
-  return refusals;
+  return rejections;
 }
 
 function notHereYet(name: string): BarnabasError {

@@ -20,7 +20,7 @@ interface Watcher {
   /** The transport is full. */
   blocked: boolean;
   /** The metadata changed while the transport was full. */
-  behind: boolean;
+  hasMissedChanges: boolean;
   controllerId: number;
   /** The listener that the watcher connected to. It determines which broker addresses are sent. */
   readonly listener: string;
@@ -40,13 +40,20 @@ export class MetadataWatches implements MetadataPublisher {
   add(names: readonly string[], stream: ResponseStream<v1.WatchMetadataResponse>, listener = ''): void {
     if (this.#isStopped) throw stopping();
     const watched = names.length === 0 ? undefined : new Set(names);
-    const watcher: Watcher = { stream, names: watched, blocked: false, behind: false, controllerId: -1, listener };
+    const watcher: Watcher = {
+      stream,
+      names: watched,
+      blocked: false,
+      hasMissedChanges: false,
+      controllerId: -1,
+      listener,
+    };
     this.#watchers.add(watcher);
     stream.handle({
       onMessage() {},
       onDrain: () => {
         watcher.blocked = false;
-        if (watcher.behind) this.#sendFull(watcher);
+        if (watcher.hasMissedChanges) this.#sendFull(watcher);
       },
       onClose: () => this.#watchers.delete(watcher),
     });
@@ -58,7 +65,7 @@ export class MetadataWatches implements MetadataPublisher {
     const shared = new Map<string, v1.WatchMetadataResponse>();
     for (const watcher of this.#watchers) {
       if (watcher.blocked) {
-        watcher.behind = true;
+        watcher.hasMissedChanges = true;
         continue;
       }
       const { names, listener } = watcher;
@@ -82,7 +89,7 @@ export class MetadataWatches implements MetadataPublisher {
     const topics = names === undefined ? allTopics(image) : namedTopics(image, names).map(topicMessage);
     const removedTopics = [...(names ?? [])].filter((name) => image.topics.named(name) === undefined);
     const brokers = allBrokers(image, listener);
-    watcher.behind = false;
+    watcher.hasMissedChanges = false;
     this.#send(watcher, { ...this.#message(image), full: true, brokers, topics, removedTopics });
   }
 

@@ -1,5 +1,5 @@
 import { BatchBuilder, patchBatch, v1 } from '@barnabas/protocol';
-import { FetchedBatches, headingOf } from './fetched-batches.js';
+import { FetchedBatches, encodeHeader } from './fetched-batches.js';
 import type { EncodedResponse } from './wire.js';
 
 const NO_LIMITS = { maxRecords: Infinity, maxBytes: Infinity };
@@ -13,11 +13,11 @@ function fetched(topic: string, values: readonly string[], from = 5): FetchedBat
   patchBatch(batches, 0, { baseOffset: 5, partitionLeaderEpoch: 7 });
   const state = { highWatermark: 900, lastStableOffset: 900, logStartOffset: 2, leaderEpoch: 7 };
   const data = { batches, nextOffset: 5 + values.length, ...state, release: () => undefined };
-  return new FetchedBatches(headingOf({ topic, topicId: 'id', partition: 300 }), data, from, 900);
+  return new FetchedBatches(encodeHeader({ topic, topicId: 'id', partition: 300 }), data, from, 900);
 }
 
 /** The declared length of a message, and the bytes that follow. */
-function framed(bytes: Buffer): { readonly stated: number; readonly there: number } {
+function framed(bytes: Buffer): { readonly stated: number; readonly actual: number } {
   let at = 1;
   let stated = 0;
   for (let shift = 0; ; shift += 7) {
@@ -25,16 +25,16 @@ function framed(bytes: Buffer): { readonly stated: number; readonly there: numbe
     stated |= (byte & 0x7f) << shift;
     if (byte < 0x80) break;
   }
-  return { stated, there: bytes.length - at };
+  return { stated, actual: bytes.length - at };
 }
 
 test.each([1, 10, 200, 5_000])('encodes %i records as one complete message', (count) => {
   const values = Array.from({ length: count }, (_, index) => `value ${index}`);
   for (const topic of ['t', 'x'.repeat(249)]) {
-    const { payload, ...parcel } = fetched(topic, values).take(NO_LIMITS);
+    const { payload, ...chunk } = fetched(topic, values).take(NO_LIMITS);
     const { bytes } = payload as EncodedResponse;
-    const { stated, there } = framed(bytes);
-    expect(stated).toBe(there);
+    const { stated, actual } = framed(bytes);
+    expect(stated).toBe(actual);
     const { response } = v1.SubscribeResponse.decode(bytes);
     if (response?.$case !== 'records') throw new Error('records are expected');
     const { records, ...rest } = response.records;
@@ -46,7 +46,7 @@ test.each([1, 10, 200, 5_000])('encodes %i records as one complete message', (co
       position: { topic, topicId: 'id', partition: 300, offset: 5 + count, leaderEpoch: 7, metadata: '' },
     });
     expect(records.map(({ value }) => value?.toString())).toEqual(values);
-    expect(parcel).toEqual({ records: count, bytes: parcel.bytes, nextOffset: 5 + count, leaderEpoch: 7 });
+    expect(chunk).toEqual({ records: count, bytes: chunk.bytes, nextOffset: 5 + count, leaderEpoch: 7 });
   }
 });
 

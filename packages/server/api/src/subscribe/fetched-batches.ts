@@ -7,7 +7,7 @@
  */
 import { ConsumedRecordsEncoder, sizeOfUnsigned, v1, writeUnsigned } from '@barnabas/protocol';
 import type { FetchedData } from '@barnabas/client/internals';
-import type { FetchedRecords, IdentifiedPartition, Parcel, TakeLimits } from './core/index.js';
+import type { FetchedRecords, IdentifiedPartition, RecordChunk, TakeLimits } from './core/index.js';
 import { EncodedResponse } from './wire.js';
 
 const LENGTH_DELIMITED = 2;
@@ -27,31 +27,37 @@ const PREFIX_BYTES = 6;
 const TAIL_BYTES = 4 * 11 + PREFIX_BYTES;
 
 /** The pre-encoded fields that are the same in every message of a partition. */
-export interface Heading {
+export interface EncodedHeader {
   /** The fields before the records. */
   readonly head: Buffer;
   /** The fields of a position before its offset. */
-  readonly place: Buffer;
+  readonly partitionFields: Buffer;
 }
 
-export function headingOf({ topic, topicId, partition }: IdentifiedPartition): Heading {
+export function encodeHeader({ topic, topicId, partition }: IdentifiedPartition): EncodedHeader {
   return {
     head: Buffer.from(v1.SubscribeRecords.encode(v1.SubscribeRecords.create({ topic, partition })).finish()),
-    place: Buffer.from(
+    partitionFields: Buffer.from(
       v1.SubscribePosition.encode(v1.SubscribePosition.create({ topic, topicId, partition })).finish(),
     ),
   };
 }
 
 export class FetchedBatches implements FetchedRecords {
-  readonly #heading: Heading;
+  readonly #encodedHeader: EncodedHeader;
   readonly #data: FetchedData;
   readonly #encoder: ConsumedRecordsEncoder;
   readonly #endOffset: number;
 
   /** `endOffset` is the end of the readable range. */
-  constructor(heading: Heading, data: FetchedData, from: number, endOffset: number, maxRecordBytes?: number) {
-    this.#heading = heading;
+  constructor(
+    encodedHeader: EncodedHeader,
+    data: FetchedData,
+    from: number,
+    endOffset: number,
+    maxRecordBytes?: number,
+  ) {
+    this.#encodedHeader = encodedHeader;
     this.#data = data;
     this.#endOffset = endOffset;
     this.#encoder = new ConsumedRecordsEncoder({
@@ -66,14 +72,14 @@ export class FetchedBatches implements FetchedRecords {
     return this.#encoder.isDone;
   }
 
-  take(limits: TakeLimits): Parcel {
-    const { head, place } = this.#heading;
+  take(limits: TakeLimits): RecordChunk {
+    const { head, partitionFields } = this.#encodedHeader;
     const headBytes = PREFIX_BYTES + head.length;
-    const frame = { tag: RECORDS_TAG, headBytes, tailBytes: place.length + TAIL_BYTES };
+    const frame = { tag: RECORDS_TAG, headBytes, tailBytes: partitionFields.length + TAIL_BYTES };
     const { buffer, end, records, bytes, nextOffset, leaderEpoch } = this.#encoder.next(frame, limits);
-    const positionBytes = place.length + 1 + sizeOfUnsigned(nextOffset) + 1 + sizeOfUnsigned(leaderEpoch);
+    const positionBytes = partitionFields.length + 1 + sizeOfUnsigned(nextOffset) + 1 + sizeOfUnsigned(leaderEpoch);
     let at = writeField(buffer, end, POSITION_TAG, positionBytes);
-    at += place.copy(buffer, at);
+    at += partitionFields.copy(buffer, at);
     at = writeField(buffer, at, OFFSET_TAG, nextOffset);
     at = writeField(buffer, at, LEADER_EPOCH_TAG, leaderEpoch);
     at = writeField(buffer, at, HIGH_WATERMARK_TAG, this.#endOffset);

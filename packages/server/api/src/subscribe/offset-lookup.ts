@@ -8,7 +8,7 @@ import type { ClusterRouter } from '@barnabas/client/internals';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { IdentifiedPartition, Located } from './core/index.js';
 
-export interface LookUp extends IdentifiedPartition {
+export interface OffsetLookupEntry extends IdentifiedPartition {
   readonly generation: number;
   readonly end: 'earliest' | 'latest';
 }
@@ -25,11 +25,11 @@ const RETRY_MS = 1_000;
 
 export async function lookUp(
   router: ClusterRouter,
-  entries: readonly LookUp[],
+  entries: readonly OffsetLookupEntry[],
   isolationLevel: v1.IsolationLevel,
   ports: OffsetLookupPorts,
 ): Promise<void> {
-  const tell = (found: readonly Located[]): void => {
+  const notify = (found: readonly Located[]): void => {
     const wanted = found.filter(({ generation }) => ports.isWanted(generation));
     if (wanted.length > 0) ports.onFound(wanted);
   };
@@ -41,19 +41,19 @@ export async function lookUp(
       send: async (channel, part, options) => {
         const request = { entries: part.map(toEntry), isolationLevel };
         const { results } = await channel.client(v1.LogServiceDefinition).listOffsets(request, options);
-        tell(part.flatMap(({ generation }, index) => foundIn(generation, results[index])));
+        notify(part.flatMap(({ generation }, index) => foundIn(generation, results[index])));
         return results;
       },
     });
-    const failed: LookUp[] = [];
-    const refused: Located[] = [];
+    const failed: OffsetLookupEntry[] = [];
+    const rejected: Located[] = [];
     open.forEach((entry, index) => {
       const outcome = outcomes[index];
       if (!(outcome instanceof BarnabasError)) return;
       if (outcome.retriable) failed.push(entry);
-      else refused.push({ generation: entry.generation, offset: outcome });
+      else rejected.push({ generation: entry.generation, offset: outcome });
     });
-    tell(refused);
+    notify(rejected);
     open = failed;
     if (open.length > 0) await new Promise<void>((resolve) => router.environment.timers.after(RETRY_MS, resolve));
     open = open.filter(({ generation }) => ports.isWanted(generation));
@@ -64,7 +64,7 @@ function foundIn(generation: number, result: v1.ListOffsetsResult | undefined): 
   return result === undefined || result.error !== undefined ? [] : [{ generation, offset: result.offset }];
 }
 
-function toEntry({ topic, topicId, partition, end }: LookUp): v1.ListOffsetsEntry {
+function toEntry({ topic, topicId, partition, end }: OffsetLookupEntry): v1.ListOffsetsEntry {
   return {
     topic,
     topicId,

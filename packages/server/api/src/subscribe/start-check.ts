@@ -18,7 +18,7 @@ const MAX_POLL_INTERVAL_MS = 300_000;
 const AUTO_COMMIT_INTERVAL_MS = 5_000;
 const ONLY_THE_CLIENT_COMMITS = -1;
 /** The offset in `assigned` for a partition that has no position yet. */
-const NOWHERE = -1;
+const NO_OFFSET = -1;
 const BY_ACK_CREDIT = { records: 5_000, bytes: 8 * 1024 * 1024 };
 const NO_CREDIT = { records: 0, bytes: 0 };
 
@@ -167,19 +167,19 @@ function resumeOf(resume: v1.SubscribeResume, topicIdOf: (topic: string) => stri
   if (resume.owned.length > MAX_RESUMED) throw invalid(`resume.owned must have at most ${MAX_RESUMED} partitions`);
   const owned = resume.owned.flatMap(({ leaderEpoch = -1, ...position }) => {
     const { topic, topicId, partition, offset } = position;
-    if (topicNameProblem(topic) !== undefined || partition < 0 || offset < NOWHERE) {
+    if (topicNameProblem(topic) !== undefined || partition < 0 || offset < NO_OFFSET) {
       throw invalid(`resume.owned has an invalid position: ${topic}-${partition} at offset ${offset}`);
     }
     // The client has echoed the offset that it was given. The partition starts as if it were not listed.
-    return offset === NOWHERE ? [] : { ...position, topicId: topicId || topicIdOf(topic), leaderEpoch };
+    return offset === NO_OFFSET ? [] : { ...position, topicId: topicId || topicIdOf(topic), leaderEpoch };
   });
   return { memberId, memberEpoch, incarnation, owned };
 }
 
 function snakeCase(name: string): string {
-  return name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
+  return name.replaceAll(/[A-Z]/g, (character) => `_${character.toLowerCase()}`);
 }
 
-function invalid(why: string): BarnabasError {
-  return new BarnabasError('INVALID_REQUEST', why);
+function invalid(reason: string): BarnabasError {
+  return new BarnabasError('INVALID_REQUEST', reason);
 }

@@ -38,7 +38,7 @@ describe('a silent client with an open connection', () => {
     for (const resolve of waiting.splice(0)) resolve();
     await nodes.pass(10_000);
     expect(heartbeats).toBeGreaterThan(before);
-    expect([member.of('lost').length, member.isOver]).toEqual([0, false]);
+    expect([member.of('lost').length, member.isEnded]).toEqual([0, false]);
     await nodes.leave(member);
     expect(nodes.memberCount()).toBe(0);
   });
@@ -52,7 +52,7 @@ describe('a silent client with an open connection', () => {
     const member = nodes.open();
     await nodes.joined(member);
     for (let passedMs = 0; passedMs < FAKE_SESSION_MS; passedMs += 900) {
-      member.say({ $case: 'alive', alive: {} });
+      member.send({ $case: 'alive', alive: {} });
       await nodes.pass(900);
     }
     expect(pings).toBe(0);
@@ -65,7 +65,7 @@ describe('a broken stream', () => {
     const [one, two] = [nodes.open(), nodes.open({}, 2)];
     await nodes.until(() => one.positions.size === 2 && two.positions.size === 2);
     const before = nodes.owners();
-    const heard = two.heard.length;
+    const receivedCount = two.received.length;
     const [partition = -1] = [...one.positions.keys()];
     nodes.produce(partition, numbers(0, 5));
     await nodes.until(() => one.values.length === 5);
@@ -73,59 +73,59 @@ describe('a broken stream', () => {
     one.positions.set(partition, positionOf(partition, 3));
     one.stream.cancel();
     await nodes.pass(FAKE_SESSION_MS / 2);
-    const again = nodes.open({ resume: one.resumption() }, 2);
-    await nodes.until(() => again.values.length === 2);
-    expect(again.values).toEqual(['3', '4']);
-    expect(again.joined).toMatchObject({ memberId: one.joined?.memberId, incarnation: 2 });
-    expect([...again.positions.keys()].sort()).toEqual([...one.positions.keys()].sort());
+    const resumed = nodes.open({ resume: one.resumption() }, 2);
+    await nodes.until(() => resumed.values.length === 2);
+    expect(resumed.values).toEqual(['3', '4']);
+    expect(resumed.joined).toMatchObject({ memberId: one.joined?.memberId, incarnation: 2 });
+    expect([...resumed.positions.keys()].sort()).toEqual([...one.positions.keys()].sort());
     expect(nodes.owners()).toEqual(before);
-    expect(two.heard).toHaveLength(heard);
-    await nodes.leave(again, two);
+    expect(two.received).toHaveLength(receivedCount);
+    await nodes.leave(resumed, two);
   });
 
   test('a resumed stream reads a topic that was recreated in the meantime from its start', async () => {
     nodes.produce(0, numbers(0, 5));
-    const one = nodes.open({ autoCommitIntervalMs: 1_000 });
-    one.acknowledges = true;
+    const member = nodes.open({ autoCommitIntervalMs: 1_000 });
+    member.acknowledges = true;
     await nodes.until(() => nodes.committed(0) === 5);
-    one.stream.cancel();
+    member.stream.cancel();
     nodes.harness.cluster.deleteTopic('t');
     nodes.harness.cluster.createTopic('t', 4);
     nodes.produce(0, numbers(10, 7));
-    const again = nodes.open({ resume: one.resumption(), autoCommitIntervalMs: 1_000 });
-    await nodes.until(() => again.values.length === 7);
-    expect(again.values).toEqual(numbers(10, 7));
-    expect(again.of('revoked')[0]?.revoked.partitions).toHaveLength(4);
+    const resumed = nodes.open({ resume: member.resumption(), autoCommitIntervalMs: 1_000 });
+    await nodes.until(() => resumed.values.length === 7);
+    expect(resumed.values).toEqual(numbers(10, 7));
+    expect(resumed.of('revoked')[0]?.revoked.partitions).toHaveLength(4);
     // A late message does not apply to the new topic.
-    const old = one.positions.get(0);
+    const old = member.positions.get(0);
     const positions = old === undefined ? [] : [old];
-    again.say({ $case: 'ack', ack: { positions } });
-    again.say({ $case: 'commit', commit: { correlationId: 1, positions } });
-    await nodes.until(() => again.of('committed').length === 1);
-    const { results } = again.of('committed')[0]?.committed ?? {};
+    resumed.send({ $case: 'ack', ack: { positions } });
+    resumed.send({ $case: 'commit', commit: { correlationId: 1, positions } });
+    await nodes.until(() => resumed.of('committed').length === 1);
+    const { results } = resumed.of('committed')[0]?.committed ?? {};
     expect(results?.map(({ error }) => errorNameOf(error?.code ?? 0))).toEqual(['STALE_MEMBER_EPOCH']);
     expect(nodes.committed(0) ?? 0).toBe(0);
-    await nodes.leave(again);
+    await nodes.leave(resumed);
   });
 
   test('a stream that breaks before `joined` is replaced by the next stream with the same member id', async () => {
-    const one = nodes.open({ memberId: 'chosen' });
-    await nodes.joined(one);
-    one.stream.cancel();
-    const again = nodes.open({ memberId: 'chosen', incarnation: 2 }, 2);
-    expect(await nodes.until(() => again.positions.size === 4)).toBeLessThan(1_000);
-    expect([again.joined?.memberId, nodes.memberCount()]).toEqual(['chosen', 1]);
-    await nodes.leave(again);
+    const member = nodes.open({ memberId: 'chosen' });
+    await nodes.joined(member);
+    member.stream.cancel();
+    const resumed = nodes.open({ memberId: 'chosen', incarnation: 2 }, 2);
+    expect(await nodes.until(() => resumed.positions.size === 4)).toBeLessThan(1_000);
+    expect([resumed.joined?.memberId, nodes.memberCount()]).toEqual(['chosen', 1]);
+    await nodes.leave(resumed);
   });
 
   test('resuming fences the old stream that its node still considers open, and keeps all partitions', async () => {
-    const one = nodes.open();
-    await nodes.joined(one);
-    const again = nodes.open({ resume: one.resumption() }, 2);
+    const member = nodes.open();
+    await nodes.joined(member);
+    const resumed = nodes.open({ resume: member.resumption() }, 2);
     await nodes.pass(20_000);
-    expect([one.error?.errorName, one.of('joined').length]).toEqual(['FENCED_MEMBER_EPOCH', 1]);
-    expect([again.positions.size, again.of('revoked'), nodes.memberCount()]).toEqual([4, [], 1]);
-    await nodes.leave(again);
+    expect([member.error?.errorName, member.of('joined').length]).toEqual(['FENCED_MEMBER_EPOCH', 1]);
+    expect([resumed.positions.size, resumed.of('revoked'), nodes.memberCount()]).toEqual([4, [], 1]);
+    await nodes.leave(resumed);
   });
 
   test('does not leave the group when a stream breaks', async () => {
@@ -143,7 +143,7 @@ describe('a broken stream', () => {
     const two = nodes.open({ resume: one.resumption() });
     await nodes.joined(two);
     const late = nodes.open({ resume: { ...one.resumption(), incarnation: 1 } }, 2);
-    await nodes.until(() => late.isOver);
+    await nodes.until(() => late.isEnded);
     expect(late.error?.errorName).toBe('INVALID_REQUEST');
     expect(two.of('lost')).toEqual([]);
     await nodes.leave(two);
@@ -166,18 +166,18 @@ describe('a broken stream', () => {
   });
 
   test('a stream that resumes after its member expired loses its partitions and rejoins', async () => {
-    const one = nodes.open();
-    await nodes.joined(one);
-    one.stream.cancel();
-    nodes.harness.cluster.groups.remove('g', one.joined?.memberId ?? '');
-    const again = nodes.open({ resume: one.resumption() });
-    await nodes.joined(again);
-    expect(again.of('assigned').flatMap(({ assigned }) => assigned.positions)).toHaveLength(4);
-    const [lost] = again.of('lost');
+    const member = nodes.open();
+    await nodes.joined(member);
+    member.stream.cancel();
+    nodes.harness.cluster.groups.remove('g', member.joined?.memberId ?? '');
+    const resumed = nodes.open({ resume: member.resumption() });
+    await nodes.joined(resumed);
+    expect(resumed.of('assigned').flatMap(({ assigned }) => assigned.positions)).toHaveLength(4);
+    const [lost] = resumed.of('lost');
     expect(lost?.lost.partitions).toHaveLength(4);
     expect(errorNameOf(lost?.lost.error?.code ?? 0)).toBe('UNKNOWN_MEMBER_ID');
-    expect(again.joined?.memberId).not.toBe(one.joined?.memberId);
-    await nodes.leave(again);
+    expect(resumed.joined?.memberId).not.toBe(member.joined?.memberId);
+    await nodes.leave(resumed);
   });
 });
 
@@ -224,7 +224,7 @@ describe('partition revocation', () => {
     await nodes.joined(one);
     const two = nodes.open({}, 2);
     expect(await nodes.until(() => two.positions.size === 2)).toBeLessThan(25_000);
-    expect(one.isOver).toBe(false);
+    expect(one.isEnded).toBe(false);
     await nodes.leave(one, two);
   });
 });
@@ -233,29 +233,29 @@ test('a stopping node ends its streams immediately, and their members stay in th
   const member = nodes.open();
   await nodes.joined(member);
   nodes.stop(1);
-  await nodes.until(() => member.isOver, 100);
+  await nodes.until(() => member.isEnded, 100);
   expect(member.error?.errorName).toBe('BROKER_NOT_AVAILABLE');
   expect(nodes.memberCount()).toBe(1);
-  const refused = nodes.open();
-  await nodes.until(() => refused.isOver, 100);
-  expect(refused.error?.errorName).toBe('BROKER_NOT_AVAILABLE');
-  const again = nodes.open({ resume: member.resumption() }, 2);
-  await nodes.joined(again);
-  expect(again.joined?.memberId).toBe(member.joined?.memberId);
-  await nodes.leave(again);
+  const rejected = nodes.open();
+  await nodes.until(() => rejected.isEnded, 100);
+  expect(rejected.error?.errorName).toBe('BROKER_NOT_AVAILABLE');
+  const resumed = nodes.open({ resume: member.resumption() }, 2);
+  await nodes.joined(resumed);
+  expect(resumed.joined?.memberId).toBe(member.joined?.memberId);
+  await nodes.leave(resumed);
 });
 
 test('reports a missing subscribed topic once, also after a subscription change', async () => {
   const member = nodes.open({ topics: ['t', 'typo'] });
   await nodes.pass(20_000);
-  member.say({ $case: 'change', change: { topics: ['t', 'typo', 'later'], pattern: '' } });
+  member.send({ $case: 'change', change: { topics: ['t', 'typo', 'later'], pattern: '' } });
   await nodes.pass(20_000);
   const reported = member.of('partitionError').map(({ partitionError }) => partitionError);
   expect(reported.map(({ topic, error }) => [topic, errorNameOf(error?.code ?? 0), error?.retriable])).toEqual([
     ['typo', 'UNKNOWN_TOPIC_OR_PARTITION', true],
     ['later', 'UNKNOWN_TOPIC_OR_PARTITION', true],
   ]);
-  expect([member.positions.size, member.isOver]).toEqual([4, false]);
+  expect([member.positions.size, member.isEnded]).toEqual([4, false]);
   await nodes.leave(member);
 });
 
@@ -275,12 +275,12 @@ test('tells a duplicate static member why it is waiting', async () => {
   const one = nodes.open({ instanceId: 'i' });
   await nodes.joined(one);
   const two = nodes.open({ instanceId: 'i' });
-  await nodes.until(() => two.heard.length > 0, 1_000);
-  const [told] = two.of('partitionError');
-  expect(errorNameOf(told?.partitionError.error?.code ?? 0)).toBe('UNRELEASED_INSTANCE_ID');
-  expect(told?.partitionError).toMatchObject({ partition: undefined });
+  await nodes.until(() => two.received.length > 0, 1_000);
+  const [reported] = two.of('partitionError');
+  expect(errorNameOf(reported?.partitionError.error?.code ?? 0)).toBe('UNRELEASED_INSTANCE_ID');
+  expect(reported?.partitionError).toMatchObject({ partition: undefined });
   await nodes.pass(5_000);
-  expect(two.heard).toHaveLength(1);
+  expect(two.received).toHaveLength(1);
   await nodes.leave(one);
   await nodes.joined(two);
   await nodes.leave(two);
@@ -291,10 +291,10 @@ test('removes a client that makes no progress from the group, and reports the re
   const member = nodes.open({ maxPollIntervalMs: 10_000 });
   await nodes.until(() => member.values.length === 2);
   await nodes.pass(8_000);
-  member.say({ $case: 'alive', alive: {} });
+  member.send({ $case: 'alive', alive: {} });
   await nodes.pass(8_000);
-  expect(member.isOver).toBe(false);
-  await nodes.until(() => member.isOver, 3_000);
+  expect(member.isEnded).toBe(false);
+  await nodes.until(() => member.isEnded, 3_000);
   expect(member.error).toMatchObject({ errorName: 'UNKNOWN_MEMBER_ID' });
   expect(member.error?.message).toContain('max_poll_interval_ms');
   expect(nodes.memberCount()).toBe(0);
@@ -304,6 +304,6 @@ test('a client without outstanding records may stay idle indefinitely', async ()
   const member = nodes.open({ maxPollIntervalMs: 10_000 });
   await nodes.joined(member);
   await nodes.pass(60_000);
-  expect(member.isOver).toBe(false);
+  expect(member.isEnded).toBe(false);
   await nodes.leave(member);
 });

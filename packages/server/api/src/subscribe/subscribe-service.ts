@@ -10,7 +10,7 @@ export class SubscribeService {
   readonly #parts: SubscribeParts;
   readonly #sessions = new Set<SubscribeSession>();
   /** The error for new streams, once the node is shutting down. */
-  #refusal: BarnabasError | undefined;
+  #rejection: BarnabasError | undefined;
 
   constructor(parts: SubscribeParts) {
     this.#parts = parts;
@@ -26,7 +26,7 @@ export class SubscribeService {
 
   /** For GroupService.subscribe of ServedGroupService. */
   readonly handler: BidiHandler<v1.SubscribeRequest, SubscribeOutput> = (stream, context) => {
-    if (this.#refusal !== undefined) throw this.#refusal;
+    if (this.#rejection !== undefined) throw this.#rejection;
     const session: SubscribeSession = new SubscribeSession(stream, context, this.#parts, () =>
       this.#sessions.delete(session),
     );
@@ -35,7 +35,7 @@ export class SubscribeService {
 
   /** Ends all streams. Clients resume on another node immediately, and keep their memberships. */
   stop(error: BarnabasError): void {
-    this.#refusal = error;
+    this.#rejection = error;
     for (const session of [...this.#sessions]) session.stop(error);
   }
 }

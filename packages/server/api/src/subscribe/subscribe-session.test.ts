@@ -91,9 +91,9 @@ test('responds to manual commits, and does not auto-commit in manual mode', asyn
   member.ack(0, 3);
   await nodes.pass(20_000);
   expect(nodes.committed(0)).toBeUndefined();
-  member.say({ $case: 'commit', commit: { correlationId: 7, positions: [] } });
+  member.send({ $case: 'commit', commit: { correlationId: 7, positions: [] } });
   const positions = [positionOf(0, 4), { ...positionOf(0, 1), topic: 'other' }];
-  member.say({ $case: 'commit', commit: { correlationId: 8, positions } });
+  member.send({ $case: 'commit', commit: { correlationId: 8, positions } });
   await nodes.until(() => member.of('committed').length === 2);
   const outcomes = member
     .of('committed')
@@ -157,7 +157,7 @@ describe('credit', () => {
     nodes.produce(0, numbers(0, 4));
     const member = nodes.open({ creditMode: v1.CreditMode.EXPLICIT });
     for (let given = 1; given <= 3; given += 1) {
-      member.say({ $case: 'credit', credit: { records: 1, bytes: 2 ** 31 - 1 } });
+      member.send({ $case: 'credit', credit: { records: 1, bytes: 2 ** 31 - 1 } });
       await nodes.until(() => member.values.length === given);
     }
     await nodes.pass(1_000);
@@ -171,7 +171,7 @@ describe('credit', () => {
     await nodes.joined(member);
     await nodes.pass(1_000);
     expect(member.values).toEqual([]);
-    member.say({ $case: 'credit', credit: { records: 4, bytes: 1_000_000 } });
+    member.send({ $case: 'credit', credit: { records: 4, bytes: 1_000_000 } });
     await nodes.until(() => member.values.length === 4);
     member.ack(0, 4);
     await nodes.pass(1_000);
@@ -185,13 +185,13 @@ test('after the sought response, pushes only records from the new position', asy
   const member = nodes.open();
   await nodes.until(() => member.values.length === 5);
   member.ack(0, 5);
-  member.say({ $case: 'commit', commit: { correlationId: 1, positions: [] } });
+  member.send({ $case: 'commit', commit: { correlationId: 1, positions: [] } });
   await nodes.until(() => nodes.committed(0) === 5);
   member.seek(9, 0, 1);
   await nodes.until(() => member.values.length === 9);
-  const places = member.heard.flatMap((message, index) => (message.$case === 'sought' ? [index] : []));
+  const places = member.received.flatMap((message, index) => (message.$case === 'sought' ? [index] : []));
   expect(member.of('sought')[0]?.sought).toMatchObject({ correlationId: 9, positions: [{ partition: 0, offset: 1 }] });
-  const after = member.heard.slice(places[0]).filter((message) => message.$case === 'records');
+  const after = member.received.slice(places[0]).filter((message) => message.$case === 'records');
   expect(after.flatMap(({ records }) => records.records.map(({ offset }) => offset))).toEqual([1, 2, 3, 4]);
   member.ack(0, 2);
   await nodes.until(() => nodes.committed(0) === 2);
@@ -211,14 +211,14 @@ test('pausing a partition does not stop the other partitions', async () => {
   const member = nodes.open();
   await nodes.joined(member);
   const paused = [{ topic: 't', topicId: '', partition: 0 }];
-  member.say({ $case: 'pause', pause: { paused, resumed: [] } });
+  member.send({ $case: 'pause', pause: { paused, resumed: [] } });
   await nodes.pass(100);
   nodes.produce(0, ['held']);
   nodes.produce(1, ['free']);
   await nodes.until(() => member.values.length === 1);
   await nodes.pass(2_000);
   expect(member.values).toEqual(['free']);
-  member.say({ $case: 'pause', pause: { paused: [], resumed: paused } });
+  member.send({ $case: 'pause', pause: { paused: [], resumed: paused } });
   await nodes.until(() => member.values.length === 2);
   expect(member.values).toEqual(['free', 'held']);
   await nodes.leave(member);
@@ -231,7 +231,7 @@ test('subscribes by pattern, and changes the subscription later', async () => {
   await nodes.until(() => member.positions.size === 1);
   nodes.produce(0, ['a'], 'u1');
   await nodes.until(() => member.values.length === 1);
-  member.say({ $case: 'change', change: { topics: ['v'], pattern: '' } });
+  member.send({ $case: 'change', change: { topics: ['v'], pattern: '' } });
   nodes.produce(0, ['b'], 'v');
   await nodes.until(() => member.values.length === 2, 60_000);
   expect(member.values).toEqual(['a', 'b']);
@@ -241,7 +241,7 @@ test('subscribes by pattern, and changes the subscription later', async () => {
 test('a subscription change that the group rejects has no effect', async () => {
   const member = nodes.open();
   await nodes.joined(member);
-  member.say({ $case: 'change', change: { topics: [], pattern: '(' } });
+  member.send({ $case: 'change', change: { topics: [], pattern: '(' } });
   await nodes.until(() => member.of('partitionError').length === 1);
   const [{ partition, error } = {}] = member.of('partitionError').map(({ partitionError }) => partitionError);
   expect([partition, errorNameOf(error?.code ?? 0)]).toEqual([undefined, 'INVALID_REGULAR_EXPRESSION']);
@@ -295,15 +295,15 @@ describe('a client that does not read', () => {
 
   test('pauses requests from a client that does not read its responses, until it reads them', async () => {
     const member = await notReading({ autoCommitIntervalMs: -1 });
-    const asked = 5_000;
-    for (let correlationId = 1; correlationId <= asked; correlationId += 1) {
-      member.say({ $case: 'commit', commit: { correlationId, positions: [positionOf(0, correlationId)] } });
+    const requested = 5_000;
+    for (let correlationId = 1; correlationId <= requested; correlationId += 1) {
+      member.send({ $case: 'commit', commit: { correlationId, positions: [positionOf(0, correlationId)] } });
     }
     await nodes.pass(5_000);
-    expect(nodes.committed(0)).toBeLessThan(asked / 2);
+    expect(nodes.committed(0)).toBeLessThan(requested / 2);
     member.stream.resume();
-    await nodes.until(() => member.of('committed').length === asked);
-    expect(nodes.committed(0)).toBe(asked);
+    await nodes.until(() => member.of('committed').length === requested);
+    expect(nodes.committed(0)).toBe(requested);
     await nodes.leave(member);
   });
 });
@@ -311,14 +311,14 @@ describe('a client that does not read', () => {
 test('an unavailable leader blocks only its own partitions', async () => {
   for (const partition of [0, 1, 2, 3]) nodes.produce(partition, [String(partition)]);
   const { cluster } = nodes.harness;
-  const answerAgain = cluster.intercept(({ nodeId, method }) =>
+  const stopIntercepting = cluster.intercept(({ nodeId, method }) =>
     nodeId === 2 && method === 'ListOffsets' ? { kind: 'error', error: 'LEADER_NOT_AVAILABLE' } : undefined,
   );
   const member = nodes.open();
   const isLedByTheOther = (partition: number): boolean => cluster.partition('t', partition).leader === 1;
   expect(await nodes.until(() => member.values.length === 2)).toBeLessThan(1_000);
   expect([...member.positions.keys()].every(isLedByTheOther)).toBe(true);
-  answerAgain();
+  stopIntercepting();
   await nodes.joined(member);
   await nodes.until(() => member.values.length === 4);
   await nodes.leave(member);
@@ -348,7 +348,7 @@ describe('log changes', () => {
   test.each([
     ['UNSPECIFIED', 'the log start', ['3', '4']],
     ['LATEST', 'the log end', ['5']],
-  ] as const)('if the committed offset was deleted, reset policy %s starts at %s', async (reset, _where, expected) => {
+  ] as const)('if the committed offset was deleted, reset policy %s starts at %s', async (reset, _start, expected) => {
     nodes.produce(0, numbers(0, 5));
     const one = nodes.open();
     await nodes.until(() => one.values.length === 5);
@@ -437,7 +437,7 @@ describe('invalid input', () => {
     ['a resume with incarnation 1', start({ resume: { ...resume, incarnation: 1 } }), 'INVALID_REQUEST', 'incarnation'],
   ])('rejects a start message with %s', async (_name, fields, errorName, text) => {
     const member = nodes.open(fields);
-    await nodes.until(() => member.isOver, 1_000);
+    await nodes.until(() => member.isEnded, 1_000);
     expect(member.error?.errorName).toBe(errorName);
     expect(member.error?.message).toContain(text);
     expect(nodes.memberCount()).toBe(0);
@@ -461,8 +461,8 @@ describe('invalid input', () => {
   ])('ends the stream on %s', async (_name, request, text) => {
     const member = nodes.open();
     await nodes.joined(member);
-    member.say(request);
-    await nodes.until(() => member.isOver, 1_000);
+    member.send(request);
+    await nodes.until(() => member.isEnded, 1_000);
     expect(member.error?.errorName).toBe('INVALID_REQUEST');
     expect(member.error?.message).toContain(text);
   });
@@ -473,9 +473,9 @@ describe('invalid input', () => {
     await nodes.until(() => member.values.length === 2);
     member.ack(0, 3);
     await nodes.until(() => member.of('partitionError').length === 1);
-    const [refused] = member.of('partitionError');
-    expect(refused?.partitionError.partition).toMatchObject({ topic: 't', partition: 0 });
-    expect(refused?.partitionError.error?.message).toContain('below offset 2');
+    const [rejected] = member.of('partitionError');
+    expect(rejected?.partitionError.partition).toMatchObject({ topic: 't', partition: 0 });
+    expect(rejected?.partitionError.error?.message).toContain('below offset 2');
     member.ack(0, 2);
     await nodes.leave(member);
     expect(nodes.committed(0)).toBe(2);

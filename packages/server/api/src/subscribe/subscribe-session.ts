@@ -29,10 +29,10 @@ import { outageOf } from './routing/outage.js';
 import type { ReadBuffers } from './routing/read-buffers.js';
 import { Subscription } from './core/index.js';
 import type { Assigned, Effect, IdentifiedPartition, Located, Push } from './core/index.js';
-import { FetchedBatches, headingOf } from './fetched-batches.js';
+import { FetchedBatches, encodeHeader } from './fetched-batches.js';
 import type { SubscribeMetrics } from './metrics.js';
 import { lookUp } from './offset-lookup.js';
-import type { LookUp } from './offset-lookup.js';
+import type { OffsetLookupEntry } from './offset-lookup.js';
 import { checkStart, checkSubscription } from './start-check.js';
 import type { CheckedStart } from './start-check.js';
 import { bundled } from './wire.js';
@@ -60,7 +60,7 @@ const LEAVE_MS = 5_000;
  * between them.
  */
 const RESET_MAY_FOLLOW_MS = 50;
-const TURNS_UNTIL_LEAVING = 2;
+const TICKS_UNTIL_LEAVING = 2;
 /** How many messages other than records may queue on a full transport before reading from the client pauses. */
 const MAX_UNREAD = 1_000;
 /** A client that was heard from within this time is considered alive. */
@@ -97,8 +97,8 @@ export class SubscribeSession {
   #unread = 0;
   #isPaused = false;
   #isPumping = false;
-  #isOver = false;
-  #lastHeardMs: number;
+  #isEnded = false;
+  #lastMessageMs: number;
   /** The buffer size for this stream's fetches. */
   #bufferBytes = 0;
   #stopWatching: () => void = () => {};
@@ -113,10 +113,10 @@ export class SubscribeSession {
     this.#context = context;
     this.#parts = parts;
     this.#onOver = onOver;
-    this.#lastHeardMs = this.#now();
+    this.#lastMessageMs = this.#now();
     stream.handle({
       onMessage: (message) => {
-        this.#lastHeardMs = this.#now();
+        this.#lastMessageMs = this.#now();
         this.#input(() => this.#receive(message));
       },
       onEnd: () => this.#input(() => this.#clientClosed()),
@@ -171,8 +171,8 @@ export class SubscribeSession {
       onBehalfOf: this.#context.caller,
     });
     const clientHost = peerHost(this.#context.peer);
-    const canAsk = this.#stream.ping !== undefined;
-    const options = { ...start.membership, clientHost, ...(canAsk && { isThere: () => this.#whenHeard() }) };
+    const canPing = this.#stream.ping !== undefined;
+    const options = { ...start.membership, clientHost, ...(canPing && { isThere: () => this.#waitUntilResponsive() }) };
     const membership = new Membership(router, options, {
       onJoined: (identity) => this.#input(() => subscription.joined(identity, start.filter !== undefined)),
       onHeard: () => this.#input(() => this.#reportMissingTopics(subscription, membership)),
@@ -180,22 +180,22 @@ export class SubscribeSession {
       onAssigned: (_partitions, committed) =>
         this.#input(() => {
           subscription.assigned(committed.map(toAssigned), membership.identity.memberEpoch);
-          this.#tellOutages(subscription);
+          this.#reportOutages(subscription);
         }),
       onRevoked: (partitions, graceMs) => this.#input(() => subscription.revoked(partitions, graceMs, this.#now())),
       onLost: (_partitions, error) => this.#input(() => subscription.lost(error, this.#now())),
       onWaiting: (error) => this.#input(() => subscription.waiting(error)),
-      onRefused: (error) => this.#input(() => subscription.changeRefused(error)),
+      onRefused: (error) => this.#input(() => subscription.changeRejected(error)),
       onFatal: (error) => this.#fail(error),
     });
     this.#running = { start, subscription, membership, fetches };
-    this.#stopWatching = router.view.onChange(() => this.#input(() => this.#tellOutages(subscription)));
+    this.#stopWatching = router.view.onChange(() => this.#input(() => this.#reportOutages(subscription)));
     membership.start();
   }
 
-  #tellOutages(subscription: Subscription): void {
+  #reportOutages(subscription: Subscription): void {
     const { view } = this.#parts.router;
-    subscription.tellOutages(({ topic, partition }) => outageOf(view, topic, partition));
+    subscription.reportOutages(({ topic, partition }) => outageOf(view, topic, partition));
   }
 
   /** Only topics that the coordinator has accepted, so that the client is known to be authorized for them. */
@@ -213,10 +213,10 @@ export class SubscribeSession {
   }
 
   /** Resolves immediately if the client was just heard from. */
-  async #whenHeard(): Promise<void> {
-    if (this.#now() - this.#lastHeardMs < FRESH_MS) return;
+  async #waitUntilResponsive(): Promise<void> {
+    if (this.#now() - this.#lastMessageMs < FRESH_MS) return;
     await this.#stream.ping?.();
-    this.#lastHeardMs = this.#now();
+    this.#lastMessageMs = this.#now();
   }
 
   #clientClosed(): void {
@@ -225,10 +225,10 @@ export class SubscribeSession {
   }
 
   /** Applies an input, then executes the resulting effects. */
-  #input(happen: () => void): void {
-    if (this.#isOver) return;
+  #input(action: () => void): void {
+    if (this.#isEnded) return;
     try {
-      happen();
+      action();
       this.#pump();
     } catch (error) {
       this.#onError(error);
@@ -237,7 +237,7 @@ export class SubscribeSession {
 
   #pump(): void {
     const running = this.#running;
-    if (running === undefined || this.#isPumping || this.#isOver) return;
+    if (running === undefined || this.#isPumping || this.#isEnded) return;
     // Executing an effect can cause further inputs in the same turn.
     this.#isPumping = true;
     try {
@@ -245,25 +245,25 @@ export class SubscribeSession {
     } finally {
       this.#isPumping = false;
     }
-    if (this.#isOver) return;
+    if (this.#isEnded) return;
     this.#pauseOrResume(running);
     this.#arm(running);
   }
 
   #flow(running: Running): void {
     const { subscription } = running;
-    while (!this.#isOver) {
+    while (!this.#isEnded) {
       const effects = subscription.takeEffects();
-      const lookUps: LookUp[] = [];
-      for (const effect of effects) this.#perform(running, effect, lookUps);
-      if (lookUps.length > 0) this.#lookUp(running, lookUps);
+      const lookups: OffsetLookupEntry[] = [];
+      for (const effect of effects) this.#perform(running, effect, lookups);
+      if (lookups.length > 0) this.#lookUp(running, lookups);
       const push = this.#isBlocked ? undefined : subscription.nextPush(this.#now());
       if (push !== undefined) this.#push(push);
       else if (!subscription.hasEffects) return;
     }
   }
 
-  #perform(running: Running, effect: Effect, lookUps: LookUp[]): void {
+  #perform(running: Running, effect: Effect, lookups: OffsetLookupEntry[]): void {
     const { subscription, membership } = running;
     switch (effect.kind) {
       case 'send':
@@ -281,7 +281,7 @@ export class SubscribeSession {
         (effect.records as FetchedBatches).release();
         return;
       case 'locate':
-        lookUps.push({ ...identified(effect.partition), generation: effect.generation, end: effect.end });
+        lookups.push({ ...identified(effect.partition), generation: effect.generation, end: effect.end });
         return;
       case 'commit':
         this.#commit(subscription, membership, effect);
@@ -303,7 +303,7 @@ export class SubscribeSession {
 
   #fetch({ subscription, start, fetches }: Running, effect: Effect & { readonly kind: 'fetch' }): void {
     const { partition, generation, offset, leaderEpoch } = effect;
-    const heading = headingOf(partition);
+    const encodedHeader = encodeHeader(partition);
     let from = offset;
     const isCommitted = start.isolationLevel === v1.IsolationLevel.READ_COMMITTED;
     const fetch = fetches.subscribe(
@@ -316,7 +316,7 @@ export class SubscribeSession {
             return;
           }
           const endOffset = isCommitted ? data.lastStableOffset : data.highWatermark;
-          const records = new FetchedBatches(heading, data, from, endOffset, start.maxRecordBytes);
+          const records = new FetchedBatches(encodedHeader, data, from, endOffset, start.maxRecordBytes);
           from = data.nextOffset;
           this.#input(() => subscription.fetched(generation, records));
         },
@@ -329,9 +329,9 @@ export class SubscribeSession {
     this.#fetching.set(generation, fetch);
   }
 
-  #lookUp({ subscription, start }: Running, entries: readonly LookUp[]): void {
+  #lookUp({ subscription, start }: Running, entries: readonly OffsetLookupEntry[]): void {
     const ports = {
-      isWanted: (generation: number) => !this.#isOver && subscription.isCurrent(generation),
+      isWanted: (generation: number) => !this.#isEnded && subscription.isCurrent(generation),
       onFound: (found: readonly Located[]) => this.#input(() => subscription.located(found, this.#now())),
     };
     lookUp(this.#parts.router, entries, start.isolationLevel, ports).catch((error: unknown) => this.#onError(error));
@@ -352,8 +352,8 @@ export class SubscribeSession {
     );
   }
 
-  #push({ partition, parcel }: Push): void {
-    const { records, bytes, payload } = parcel;
+  #push({ partition, chunk }: Push): void {
+    const { records, bytes, payload } = chunk;
     this.#parts.metrics.pushed(partition.topic, records, bytes);
     const encoded = payload as EncodedResponse;
     if (this.#outgoing === undefined) this.#writeEncoded(encoded);
@@ -392,11 +392,11 @@ export class SubscribeSession {
   }
 
   /** The client has closed the stream. Its member leaves, unless the close turns out to be a broken stream. */
-  #leaveSoon(membership: Membership, turns = TURNS_UNTIL_LEAVING): void {
+  #leaveSoon(membership: Membership, ticks = TICKS_UNTIL_LEAVING): void {
     this.#stopFetching();
     this.#parts.router.environment.timers.after(RESET_MAY_FOLLOW_MS, () => {
-      if (this.#isOver) return;
-      if (turns > 1) this.#leaveSoon(membership, turns - 1);
+      if (this.#isEnded) return;
+      if (ticks > 1) this.#leaveSoon(membership, ticks - 1);
       else this.#leave(membership, undefined);
     });
   }
@@ -427,7 +427,7 @@ export class SubscribeSession {
   }
 
   #end(error: BarnabasError | undefined): void {
-    if (this.#isOver) return;
+    if (this.#isEnded) return;
     if (error !== undefined) this.#parts.metrics.failed(error.errorName);
     this.#outgoing?.flush();
     this.#close();
@@ -435,10 +435,10 @@ export class SubscribeSession {
   }
 
   #close(): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#isEnded) return;
+    this.#isEnded = true;
     this.#outgoing?.clear();
-    this.#parts.buffers?.give(this.#bufferBytes);
+    this.#parts.buffers?.release(this.#bufferBytes);
     this.#stopWatching();
     this.#timer?.cancel();
     this.#stopFetching();

@@ -109,7 +109,8 @@ const split: Make = (given, at) =>
     1,
   )(given, at);
 
-const ofJson = (compute: (value: unknown) => unknown, result: SqlType): Make => fixed([JSON_TYPE], result, compute);
+const jsonFunction = (compute: (value: unknown) => unknown, result: SqlType): Make =>
+  fixed([JSON_TYPE], result, compute);
 
 function kindOf(value: unknown): string {
   if (Array.isArray(value)) return 'array';
@@ -122,7 +123,7 @@ const builtObject: Make = (given, at) => {
   return {
     type: JSON_TYPE,
     evaluate: (row) => {
-      const values = given.map((one) => jsonOf(one, row));
+      const values = given.map((compiled) => jsonOf(compiled, row));
       return Object.fromEntries(
         values.flatMap((value, place) => (place % 2 === 0 ? [[String(value), values[place + 1] ?? null]] : [])),
       );
@@ -132,7 +133,10 @@ const builtObject: Make = (given, at) => {
 const jsonOf = ({ type, evaluate }: Compiled, row: Parameters<Compiled['evaluate']>[0]): unknown =>
   toJson(evaluate(row), type);
 
-const builtArray: Make = (given) => ({ type: JSON_TYPE, evaluate: (row) => given.map((one) => jsonOf(one, row)) });
+const builtArray: Make = (given) => ({
+  type: JSON_TYPE,
+  evaluate: (row) => given.map((compiled) => jsonOf(compiled, row)),
+});
 
 /** Follows a path through objects by name and through arrays by zero-based index. */
 function atPath(value: unknown, path: List): unknown {
@@ -173,19 +177,21 @@ function hasAll(value: unknown, wanted: unknown): boolean {
   return value === null || wanted === null ? value === wanted : orderOf(value, wanted) === 0;
 }
 
-type Holds = (a: unknown, b: unknown) => boolean;
+type Predicate = (a: unknown, b: unknown) => boolean;
 
-/** `ofLists` compares arrays, in which a NULL element equals nothing. */
+/** `listPredicate` compares arrays, in which a NULL element equals nothing. */
 const compared =
-  (ofLists: (a: List, b: List) => boolean, ofJson: Holds): Make =>
+  (listPredicate: (a: List, b: List) => boolean, ofJson: Predicate): Make =>
   (given, at) => {
     const list = given.find(({ type }) => type.kind === 'ARRAY');
     const type = list?.type ?? JSON_TYPE;
-    const typed = given.map((one) =>
-      one.text === undefined ? as(one, type, at) : { type, evaluate: () => cast(one.text, VARCHAR, type) },
+    const typed = given.map((compiled) =>
+      compiled.text === undefined
+        ? as(compiled, type, at)
+        : { type, evaluate: () => cast(compiled.text, VARCHAR, type) },
     );
     return strict(typed, BOOLEAN, ([one, other]) =>
-      list === undefined ? ofJson(one, other) : ofLists(one as List, other as List),
+      list === undefined ? ofJson(one, other) : listPredicate(one as List, other as List),
     );
   };
 
@@ -221,9 +227,9 @@ export const ARRAYS: readonly FunctionDefinition[] = [
     'JSONB_ARRAY_LENGTH',
     'json',
     'The number of elements in a JSON array.',
-    ofJson((value) => (Array.isArray(value) ? value.length : undefined), BIGINT),
+    jsonFunction((value) => (Array.isArray(value) ? value.length : undefined), BIGINT),
   ),
-  define('JSONB_TYPEOF', 'json', 'object, array, string, number, boolean or null.', ofJson(kindOf, VARCHAR)),
+  define('JSONB_TYPEOF', 'json', 'object, array, string, number, boolean or null.', jsonFunction(kindOf, VARCHAR)),
   define('JSONB_BUILD_OBJECT', 'name, value, …', 'Builds a JSON object.', builtObject),
   define('JSONB_BUILD_ARRAY', 'value, …', 'Builds a JSON array.', builtArray),
   define('TO_JSONB', 'value', 'The value as JSON.', (given, at) => as(given[0] as Compiled, JSON_TYPE, at)),
@@ -235,15 +241,15 @@ export const ARRAY_OPERATORS: readonly FunctionDefinition[] = [
     '@>',
     'value, other',
     'Whether the first value contains the second.',
-    compared((a, b) => b.every((one) => isIn(one, a)), hasAll),
+    compared((a, b) => b.every((item) => isIn(item, a)), hasAll),
   ),
   define(
     '&&',
     'array, other',
     'Whether the arrays have an element in common.',
     compared(
-      (a, b) => b.some((one) => isIn(one, a)),
-      (a, b) => (b as List).some((one) => hasAll(a, [one])),
+      (a, b) => b.some((item) => isIn(item, a)),
+      (a, b) => (b as List).some((item) => hasAll(a, [item])),
     ),
   ),
   define('#>', 'json, path', 'The value at a path.', pathOf(false)),

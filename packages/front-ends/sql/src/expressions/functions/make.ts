@@ -25,26 +25,26 @@ export function fixed(
 ): Make {
   return (given, at) => {
     checkCount(given, parameters.length - optional, parameters.length, at);
-    const converted = given.map((one, index) => as(one, parameters[index] as SqlType, at));
+    const converted = given.map((compiled, index) => as(compiled, parameters[index] as SqlType, at));
     return strict(converted, result, (values) => compute(...(values as never[])));
   };
 }
 
-export function checkCount(given: readonly unknown[], least: number, most: number, at: number): void {
-  if (given.length >= least && given.length <= most) return;
-  const wanted = least === most ? `${least}` : most === Infinity ? `${least} or more` : `${least} to ${most}`;
+export function checkCount(given: readonly unknown[], min: number, max: number, at: number): void {
+  if (given.length >= min && given.length <= max) return;
+  const wanted = min === max ? `${min}` : max === Infinity ? `${min} or more` : `${min} to ${max}`;
   throw new SqlError(`wrong number of function arguments: expected ${wanted}, got ${given.length}`, at);
 }
 
-/** Returns BIGINT for integers and DOUBLE otherwise. `ofBig` handles integers that need a bigint. */
+/** Returns BIGINT for integers and DOUBLE otherwise. `computeBigInt` handles integers that need a bigint. */
 export const numeric =
-  (compute: (value: number) => number, ofBig: (value: bigint) => bigint = (value) => value): Make =>
+  (compute: (value: number) => number, computeBigInt: (value: bigint) => bigint = (value) => value): Make =>
   (given, at) => {
     checkCount(given, 1, 1, at);
     const [value] = given as [Compiled];
     if (value.type.kind === 'INTEGER' || value.type.kind === 'BIGINT') {
       return strict([value], variantOf(value.type) === 'int4' ? value.type : BIGINT, ([whole]) =>
-        typeof whole === 'bigint' ? ofBig(whole) : compute(whole as number),
+        typeof whole === 'bigint' ? computeBigInt(whole) : compute(whole as number),
       );
     }
     const number = value.type.kind === 'DOUBLE' ? value : as(value, DOUBLE, at);
@@ -65,13 +65,13 @@ export const define = (name: string, parameters: string, text: string, make: Mak
 });
 
 /** Limits string length, which can grow with each nested call. */
-const MOST_CHARACTERS = 10_000_000;
+const MAX_CHARACTERS = 10_000_000;
 
 /** Throws if a string would be too long. Call it before building the string. */
 export function checkLength(characters: number): void {
-  if (characters <= MOST_CHARACTERS) return;
+  if (characters <= MAX_CHARACTERS) return;
   throw new BarnabasError(
     'POLICY_VIOLATION',
-    `The resulting string would exceed the limit of ${MOST_CHARACTERS} characters`,
+    `The resulting string would exceed the limit of ${MAX_CHARACTERS} characters`,
   );
 }

@@ -15,7 +15,7 @@ const rounded: Make = (given, at) => {
   return fixed([DOUBLE, BIGINT], NUMERIC, roundTo)(given, at);
 };
 
-const cut: Make = (given, at) => {
+const truncate: Make = (given, at) => {
   if (given.length !== 2) return numeric(Math.trunc)(given, at);
   return fixed([DOUBLE, BIGINT], NUMERIC, (value: number, digits: number) => {
     const shifted = Number(`${value}e${digits}`);
@@ -29,7 +29,7 @@ const remainder: Make = (given, at) => {
   return calculate('%', a, b, at);
 };
 
-const least =
+const extremum =
   (sign: 1 | -1): Make =>
   (given, at) => {
     checkCount(given, 1, Infinity, at);
@@ -37,10 +37,10 @@ const least =
     return {
       type: values[0]?.type ?? given[0]?.type ?? VARCHAR,
       evaluate: (row) => {
-        const there = values.map(({ evaluate }) => evaluate(row)).filter((value) => value !== null);
+        const nonNull = values.map(({ evaluate }) => evaluate(row)).filter((value) => value !== null);
         const better = (one: unknown, other: unknown): unknown =>
           (orderOf(one, other) ?? 0) * sign <= 0 ? one : other;
-        return there.reduce<unknown>(better, there[0] ?? null);
+        return nonNull.reduce<unknown>(better, nonNull[0] ?? null);
       },
     };
   };
@@ -127,15 +127,15 @@ export const NUMBERS: readonly FunctionDefinition[] = [
       Number.isFinite(base ** exponent) ? base ** exponent : undefined,
     ),
   ),
-  define('TRUNC', 'number[, digits]', 'Truncates to an integer, or to the given number of decimal places.', cut),
+  define('TRUNC', 'number[, digits]', 'Truncates to an integer, or to the given number of decimal places.', truncate),
   define('MOD', 'number, divisor', 'The remainder of a division.', remainder),
   define('LOG', 'number', 'The base-10 logarithm.', double(Math.log10)),
   define('PI', '', 'The number π.', () => ({ type: DOUBLE, evaluate: () => Math.PI })),
   ...ANGLES.map(([name, text, compute]) => define(name, 'number', text, double(compute))),
   define('ATAN2', 'y, x', 'The inverse tangent of y/x, in radians.', fixed([DOUBLE, DOUBLE], DOUBLE, Math.atan2)),
   define('CBRT', 'number', 'The cube root.', double(Math.cbrt)),
-  define('GREATEST', 'value, …', 'The largest non-NULL argument.', least(-1)),
-  define('LEAST', 'value, …', 'The smallest non-NULL argument.', least(1)),
+  define('GREATEST', 'value, …', 'The largest non-NULL argument.', extremum(-1)),
+  define('LEAST', 'value, …', 'The smallest non-NULL argument.', extremum(1)),
   define('COALESCE', 'value, …', 'The first non-NULL argument.', coalesce),
   define('NULLIF', 'value, other', 'NULL if the arguments are equal, otherwise the first one.', nullIf),
 ];
@@ -159,7 +159,7 @@ export const NUMBER_OPERATORS: readonly FunctionDefinition[] = [
 
 function bits(compute: (a: bigint, b: bigint) => bigint): Make {
   return (given, at) => {
-    const values = given.map((one) => (isNumeric(one.type) ? one : as(one, BIGINT, at)));
+    const values = given.map((compiled) => (isNumeric(compiled.type) ? compiled : as(compiled, BIGINT, at)));
     return strict(values, BIGINT, ([a, b]) => Number(compute(BigInt(a as number), BigInt(b as number))));
   };
 }

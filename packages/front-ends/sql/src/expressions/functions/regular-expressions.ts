@@ -28,9 +28,9 @@ function compile(source: string, flags: string): Re2 | RegExp {
     try {
       return new RegExp(source, `${flags}gu`);
     } catch {
-      const why = (error as Error).message.replace('error parsing regexp: ', '').slice(0, 200);
+      const reason = (error as Error).message.replace('error parsing regexp: ', '').slice(0, 200);
       const shown = JSON.stringify(source.slice(0, 100));
-      throw new BarnabasError('INVALID_REQUEST', `${shown} is not a valid regular expression: ${why}`);
+      throw new BarnabasError('INVALID_REQUEST', `${shown} is not a valid regular expression: ${reason}`);
     }
   }
 }
@@ -64,8 +64,8 @@ function checkBacktracking(text: string, source: string): void {
   }
 }
 
-const tooExpensive = (why: string): BarnabasError =>
-  new BarnabasError('POLICY_VIOLATION', `The regular expression is too expensive ${why}`);
+const tooExpensive = (reason: string): BarnabasError =>
+  new BarnabasError('POLICY_VIOLATION', `The regular expression is too expensive ${reason}`);
 
 export function matches(text: string, source: string, flags = ''): boolean {
   const pattern = patternFor(text, source, flags);

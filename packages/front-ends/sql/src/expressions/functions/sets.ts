@@ -21,7 +21,7 @@ import type { Compiled } from '../scope.js';
 import { checkCount, define } from './make.js';
 import type { FunctionDefinition, Make } from './make.js';
 
-const MOST_NUMBERS = 1_000_000;
+const MAX_NUMBERS = 1_000_000;
 const DAY_MS = 86_400_000;
 
 const set = (type: SqlType, evaluate: Compiled['evaluate']): Compiled => ({ type, isSet: true, evaluate });
@@ -35,7 +35,7 @@ const elements: Make = (given, at) => {
   return set(type.kind === 'ARRAY' ? type.element : JSON_TYPE, evaluate);
 };
 
-const ofJson =
+const jsonSetFunction =
   (type: SqlType, listOf: (value: unknown) => List | undefined): Make =>
   (given, at) => {
     checkCount(given, 1, 1, at);
@@ -45,13 +45,13 @@ const ofJson =
 
 const series: Make = (given, at, zone) => {
   checkCount(given, 2, 3, at);
-  const isOfTimes = given[0]?.type.kind === 'TIMESTAMP' || given[1]?.type.kind === 'TIMESTAMP';
-  const [first, last] = given.map((one) => one.type) as [SqlType, SqlType];
+  const isTimeSeries = given[0]?.type.kind === 'TIMESTAMP' || given[1]?.type.kind === 'TIMESTAMP';
+  const [first, last] = given.map((compiled) => compiled.type) as [SqlType, SqlType];
   // As in PostgreSQL, a series of dates consists of instants.
-  const local = [first, last].find((one) => isLocal(one) && variantOf(one) !== 'date');
+  const local = [first, last].find((type) => isLocal(type) && variantOf(type) !== 'date');
   const time = local !== undefined && isLocal(first) && isLocal(last) ? local : inZone(TIMESTAMP, zone);
-  const type = isOfTimes ? time : numberType(first, last);
-  const [from, to, by] = given.map((one, place) => as(one, place === 2 ? BIGINT : type, at)) as [
+  const type = isTimeSeries ? time : numberType(first, last);
+  const [from, to, by] = given.map((compiled, place) => as(compiled, place === 2 ? BIGINT : type, at)) as [
     Compiled,
     Compiled,
     Compiled?,
@@ -62,12 +62,12 @@ const series: Make = (given, at, zone) => {
     if (values.includes(null) || step === null) return [];
     const [start, end] = values.map(Number) as [number, number];
     const count = Math.floor((end - start) / Number(step)) + 1;
-    if (Number(step) === 0 || count > MOST_NUMBERS)
+    if (Number(step) === 0 || count > MAX_NUMBERS)
       throw new BarnabasError(
         'POLICY_VIOLATION',
-        `A series must have a non-zero step and at most ${MOST_NUMBERS} values`,
+        `A series must have a non-zero step and at most ${MAX_NUMBERS} values`,
       );
-    const days = isOfTimes && zone !== undefined && !isLocal(type) ? (given[2]?.days?.(row) ?? 0) : 0;
+    const days = isTimeSeries && zone !== undefined && !isLocal(type) ? (given[2]?.days?.(row) ?? 0) : 0;
     if (days === 0) return Array.from({ length: Math.max(0, count) }, (_, place) => start + place * Number(step));
     const times: number[] = [];
     for (
@@ -106,18 +106,18 @@ const listed = (value: unknown): List | undefined => (Array.isArray(value) ? (va
 export const SETS: readonly FunctionDefinition[] = [
   define('UNNEST', 'array', 'A row for each element.', elements),
   define('GENERATE_SERIES', 'from, to[, step]', 'A row for each number or timestamp in the series.', series),
-  define('JSONB_ARRAY_ELEMENTS', 'json', 'A row for each element.', ofJson(JSON_TYPE, listed)),
+  define('JSONB_ARRAY_ELEMENTS', 'json', 'A row for each element.', jsonSetFunction(JSON_TYPE, listed)),
   define(
     'JSONB_ARRAY_ELEMENTS_TEXT',
     'json',
     'A row for each element, as text.',
-    ofJson(VARCHAR, (value) => listed(value)?.map((one) => cast(one, JSON_TYPE, VARCHAR))),
+    jsonSetFunction(VARCHAR, (value) => listed(value)?.map((item) => cast(item, JSON_TYPE, VARCHAR))),
   ),
   define(
     'JSONB_OBJECT_KEYS',
     'json',
     'A row for each key.',
-    ofJson(VARCHAR, (value) => (isObject(value) ? Object.keys(value) : undefined)),
+    jsonSetFunction(VARCHAR, (value) => (isObject(value) ? Object.keys(value) : undefined)),
   ),
   define('GENERATE_SUBSCRIPTS', 'array, 1', 'A row for each 1-based index.', places),
 ];

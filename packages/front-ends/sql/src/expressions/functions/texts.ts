@@ -17,7 +17,7 @@ const shown = ({ type, evaluate }: Compiled, row: Row): unknown => {
 const concat: Make = (given, at) => {
   checkCount(given, 1, Infinity, at);
   // Unlike ||, and as in other databases, CONCAT skips NULLs.
-  const evaluate: Compiled['evaluate'] = (row) => given.map((one) => shown(one, row) ?? '').join('');
+  const evaluate: Compiled['evaluate'] = (row) => given.map((compiled) => shown(compiled, row) ?? '').join('');
   return { type: VARCHAR, evaluate };
 };
 
@@ -29,8 +29,8 @@ const concatWith: Make = (given, at) => {
     evaluate: (row) => {
       const by = separator?.evaluate(row);
       if (typeof by !== 'string') return null;
-      const there = values.map((one) => shown(one, row)).filter((one) => one !== null);
-      return there.join(by);
+      const nonNull = values.map((value) => shown(value, row)).filter((item) => item !== null);
+      return nonNull.join(by);
     },
   };
 };
@@ -58,7 +58,9 @@ const pad = (isLeft: boolean): Make =>
       const [all, filling] = [[...text], [...by]];
       const count = Math.max(0, wanted - all.length);
       const more =
-        filling.length === 0 ? '' : Array.from({ length: count }, (_, at) => filling[at % filling.length]).join('');
+        filling.length === 0
+          ? ''
+          : Array.from({ length: count }, (_, index) => filling[index % filling.length]).join('');
       const kept = all.slice(0, Math.max(0, wanted)).join('');
       return isLeft ? more + kept : kept + more;
     },
@@ -73,7 +75,7 @@ function replaced(text: string, what: string, by: string): string {
 }
 
 /** Returns the one-based character position, or 0 if not found. */
-function placeOf(text: string, what: string): number {
+function positionOf(text: string, what: string): number {
   const at = text.indexOf(what);
   return at === -1 ? 0 : [...text.slice(0, at)].length + 1;
 }
@@ -147,7 +149,7 @@ export const TEXTS: readonly FunctionDefinition[] = [
     'POSITION',
     'text, substring',
     'The 1-based position of the first occurrence, or 0 if there is none.',
-    fixed([VARCHAR, VARCHAR], BIGINT, placeOf),
+    fixed([VARCHAR, VARCHAR], BIGINT, positionOf),
   ),
   define(
     'MD5',

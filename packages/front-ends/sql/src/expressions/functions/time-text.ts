@@ -57,25 +57,26 @@ const NAMES = Object.keys(PARTS).sort((a, b) => b.length - a.length);
 /** `date` holds the local time, and `zone` returns the zone's abbreviation. */
 export function shownTime(date: Date, pattern: string, zone: () => string): string {
   let [shown, isPlain] = ['', false];
-  for (let at = 0; at < pattern.length; ) {
-    const rest = pattern.slice(at);
+  for (let index = 0; index < pattern.length; ) {
+    const rest = pattern.slice(index);
     const quoted = /^"([^"]*)"?/.exec(rest);
     if (quoted !== null) {
       shown += quoted[1] ?? '';
-      at += quoted[0].length;
+      index += quoted[0].length;
       continue;
     }
     if (/^fm/i.test(rest)) {
       isPlain = true;
-      at += 2;
+      index += 2;
       continue;
     }
-    const part = NAMES.find((one) => rest.startsWith(one)) ?? NAMES.find((one) => rest.toUpperCase().startsWith(one));
+    const part =
+      NAMES.find((item) => rest.startsWith(item)) ?? NAMES.find((item) => rest.toUpperCase().startsWith(item));
     const value = part === undefined ? rest.charAt(0) : (PARTS[part]?.(date, zone) ?? '');
     // FM suppresses padding and leading zeros.
     shown += isPlain && part !== undefined ? value.trimEnd().replace(/^0+(?=\d)/, '') : value;
     isPlain = isPlain && part === undefined;
-    at += part?.length ?? 1;
+    index += part?.length ?? 1;
   }
   return shown;
 }

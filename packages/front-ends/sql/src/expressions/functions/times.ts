@@ -158,8 +158,8 @@ const bin: Make = (given, at, zone) => {
   const [stride, ...times] = given as [Compiled, Compiled, Compiled];
   const type = timeType(times[0], zone);
   const operands = unified(
-    times.map((one) =>
-      one.type.kind === 'TIMESTAMP' && variantOf(one.type) !== 'date' ? one : as(quoted(one, type, at), type, at),
+    times.map((time) =>
+      time.type.kind === 'TIMESTAMP' && variantOf(time.type) !== 'date' ? time : as(quoted(time, type, at), type, at),
     ),
     at,
   );

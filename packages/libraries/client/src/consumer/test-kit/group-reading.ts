@@ -33,8 +33,8 @@ export function appendToAll(count: number): void {
   for (let partition = 0; partition < 4; partition++) append(partition, count);
 }
 
-export function until(isSo: () => boolean, limitMs?: number): Promise<number> {
-  return harness.until(isSo, limitMs);
+export function until(condition: () => boolean, limitMs?: number): Promise<number> {
+  return harness.until(condition, limitMs);
 }
 
 export function pass(ms: number): Promise<void> {
@@ -65,7 +65,7 @@ export function gate(): { readonly open: () => void; readonly whenOpen: Promise<
 /** Consumes in a loop until it ends, and awaits `handle` for each record. */
 export class Reader {
   readonly records: ConsumerRecord[] = [];
-  readonly told: string[] = [];
+  readonly events: string[] = [];
   failure: unknown;
   readonly ended: Promise<void>;
 
@@ -76,7 +76,7 @@ export class Reader {
   ) {
     if (isSubscribing) {
       const note = (what: string) => (partitions: readonly { partition: number }[]) => {
-        this.told.push(
+        this.events.push(
           `${what} ${partitions
             .map(({ partition }) => partition)
             .sort()

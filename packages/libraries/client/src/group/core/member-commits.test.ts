@@ -27,25 +27,27 @@ function sent(commit: PlannedCommit<Partition> | undefined): string {
 }
 
 const LOST = new BarnabasError('UNKNOWN_MEMBER_ID', 'lost');
-const PASSING = new BarnabasError('COORDINATOR_NOT_AVAILABLE', 'away');
+const RETRIABLE_ERROR = new BarnabasError('COORDINATOR_NOT_AVAILABLE', 'away');
 
 test('coalesces commits while one is in flight, and notifies each caller once', () => {
   const commits = new MemberCommits<Partition>();
   const [a, b] = [partition('a', 0), partition('b', 0)];
-  const told: string[] = [];
-  const ask = (one: Partition, offset: number): void =>
-    commits.ask(one, at(offset), (error) => told.push(`${one.name}@${offset} ${error?.errorName ?? 'done'}`));
-  ask(a, 1);
+  const results: string[] = [];
+  const requestCommit = (partition: Partition, offset: number): void =>
+    commits.ask(partition, at(offset), (error) =>
+      results.push(`${partition.name}@${offset} ${error?.errorName ?? 'done'}`),
+    );
+  requestCommit(a, 1);
   const first = commits.next(0);
-  for (const offset of [2, 3, 4]) ask(a, offset);
-  ask(b, 9);
+  for (const offset of [2, 3, 4]) requestCommit(a, offset);
+  requestCommit(b, 9);
   expect([sent(first), sent(commits.next(0))]).toEqual(['a@1/0', 'nothing']);
   commits.settled(first?.commitId ?? 0, [undefined], 0);
   const second = commits.next(0);
   expect(sent(second)).toBe('a@4/0 b@9/0');
   commits.settled(second?.commitId ?? 0, [undefined, LOST], 0);
   commits.settled(second?.commitId ?? 0, [LOST, LOST], 0);
-  expect(told).toEqual(['a@1 done', 'a@2 done', 'a@3 done', 'a@4 done', 'b@9 UNKNOWN_MEMBER_ID']);
+  expect(results).toEqual(['a@1 done', 'a@2 done', 'a@3 done', 'a@4 done', 'b@9 UNKNOWN_MEMBER_ID']);
   expect(commits.isIdle).toBe(true);
 });
 
@@ -70,24 +72,24 @@ test('does not commit a withdrawn offset unless another request still needs it',
   const [a, b] = [partition('a'), partition('b')];
   commits.want(b, at(1));
   const first = commits.next(0);
-  const asker = (): void => {
+  const requester = (): void => {
     throw new Error('it has withdrawn');
   };
-  commits.ask(a, at(5), asker);
-  commits.ask(b, at(6), asker);
+  commits.ask(a, at(5), requester);
+  commits.ask(b, at(6), requester);
   commits.want(b, at(7));
-  expect([commits.withdraw(a, asker), commits.withdraw(b, asker)]).toEqual([true, true]);
+  expect([commits.withdraw(a, requester), commits.withdraw(b, requester)]).toEqual([true, true]);
   commits.settled(first?.commitId ?? 0, [undefined], 0);
   const second = commits.next(0);
   expect(sent(second)).toBe('b@7/undefined');
-  expect(commits.withdraw(b, asker)).toBe(false);
+  expect(commits.withdraw(b, requester)).toBe(false);
 });
 
 test('retries a failed auto-commit after a backoff', () => {
   const commits = new MemberCommits<Partition>();
   const a = partition('a');
   commits.want(a, at(1));
-  commits.settled(commits.next(0)?.commitId ?? 0, PASSING, 100);
+  commits.settled(commits.next(0)?.commitId ?? 0, RETRIABLE_ERROR, 100);
   commits.want(a, at(1));
   expect([sent(commits.next(1_099)), commits.dueMs]).toEqual(['nothing', 1_100]);
   commits.ask(a, at(1), () => undefined);
@@ -97,13 +99,13 @@ test('retries a failed auto-commit after a backoff', () => {
 test('does not commit a lost partition, and ignores a late response for a lost membership', () => {
   const commits = new MemberCommits<Partition>();
   const [a, b] = [partition('a'), partition('b')];
-  const told: (string | undefined)[] = [];
-  commits.ask(a, at(1), (error) => told.push(error?.errorName));
+  const results: (string | undefined)[] = [];
+  commits.ask(a, at(1), (error) => results.push(error?.errorName));
   const first = commits.next(0);
-  commits.ask(b, at(1), (error) => told.push(error?.errorName));
+  commits.ask(b, at(1), (error) => results.push(error?.errorName));
   commits.abandon(LOST);
   commits.settled(first?.commitId ?? 0, [undefined], 0);
-  expect([told, a.progress.committed, sent(commits.next(0))]).toEqual([
+  expect([results, a.progress.committed, sent(commits.next(0))]).toEqual([
     ['UNKNOWN_MEMBER_ID', 'UNKNOWN_MEMBER_ID'],
     undefined,
     'nothing',
@@ -113,12 +115,12 @@ test('does not commit a lost partition, and ignores a late response for a lost m
 test('a position needs a commit unless it is already committed with the same metadata, or was rejected', () => {
   const { progress } = partition('a');
   progress.begin(at(5, 'half'));
-  const refused = at(9);
-  expect([at(4), at(5, 'half'), at(5, 'whole'), refused].map((one) => progress.isNews(one))).toEqual([
+  const rejected = at(9);
+  expect([at(4), at(5, 'half'), at(5, 'whole'), rejected].map((item) => progress.isNews(item))).toEqual([
     ...[false, false, true, true],
   ]);
-  progress.refuse(refused);
-  expect([refused, at(9)].map((one) => progress.isNews(one))).toEqual([false, true]);
+  progress.refuse(rejected);
+  expect([rejected, at(9)].map((item) => progress.isNews(item))).toEqual([false, true]);
   progress.forgive();
-  expect(progress.isNews(refused)).toBe(true);
+  expect(progress.isNews(rejected)).toBe(true);
 });

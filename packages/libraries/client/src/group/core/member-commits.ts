@@ -85,7 +85,9 @@ export class MemberCommits<P extends Committable> {
   }
 
   isCommitting(partition: P): boolean {
-    return this.#wanted.has(partition) || this.#inFlight?.wanted.some((each) => each.partition === partition) === true;
+    return (
+      this.#wanted.has(partition) || this.#inFlight?.wanted.some((commit) => commit.partition === partition) === true
+    );
   }
 
   /** Requests an automatic commit of the position, with no deadline. */

@@ -60,7 +60,7 @@ export class MemberPartitions {
     return { appliedVersion: this.#version, partitions: [...owned.values()] };
   }
 
-  /** Applies an assignment, and returns the partitions to release by the deadline. `give` returns the new ones. */
+  /** Applies an assignment, and returns the partitions to release by the deadline. `assignAvailable` returns the new ones. */
   apply({ version, partitions }: NonNullable<CallResult['assignment']>, deadlineMs: number): GroupTopicPartition[] {
     this.#version = version;
     this.#received = new Map(partitions.map((partition) => [groupPartitionKey(partition), partition]));
@@ -75,7 +75,7 @@ export class MemberPartitions {
   }
 
   /** Returns the newly assigned partitions, except those whose namesake the application is still releasing. */
-  give(): GroupTopicPartition[] {
+  assignAvailable(): GroupTopicPartition[] {
     const busy = new Set(
       [...this.#revoking.values()].map(({ partition: { topic, partition } }) => partitionName(topic, partition)),
     );
@@ -108,10 +108,10 @@ export class MemberPartitions {
     return lost;
   }
 
-  #release(isReleased: (one: Revocation) => boolean): boolean {
+  #release(isReleased: (revocation: Revocation) => boolean): boolean {
     let isAny = false;
-    for (const [key, one] of this.#revoking) {
-      if (!isReleased(one)) continue;
+    for (const [key, revocation] of this.#revoking) {
+      if (!isReleased(revocation)) continue;
       this.#revoking.delete(key);
       isAny = true;
     }

@@ -19,7 +19,7 @@ import type { Heartbeat, MemberEffect, ResumedMember } from './member-rules.js';
 
 const REBALANCE_MS = 30_000;
 
-interface Letter {
+interface InFlightHeartbeat {
   readonly to: Node;
   readonly id: number;
   readonly heartbeat: Heartbeat;
@@ -31,7 +31,7 @@ class Node {
   /** Keyed by `topic-partition`. */
   readonly working = new Set<string>();
   readonly toRelease = new Map<string, FakeTopicPartition & { readonly deadlineMs: number }>();
-  isOver = false;
+  isFinished = false;
   /** The group considers this member gone, so its actions no longer count. */
   isRemoved = false;
   /** The id under which its client resumed on another node. Responses to this member no longer reach the client. */
@@ -56,7 +56,7 @@ class Node {
   }
 }
 
-class Life {
+class RandomizedRun {
   readonly #random: SeededRandom;
   readonly #group: FakeGroup;
   readonly #counts = new Map([
@@ -64,7 +64,7 @@ class Life {
     ['b', 2],
   ]);
   #nodes: Node[] = [];
-  #letters: Letter[] = [];
+  #inFlight: InFlightHeartbeat[] = [];
   #now = 0;
   #ids = 0;
   moves = 0;
@@ -81,26 +81,26 @@ class Life {
   run(steps: number): void {
     for (let step = 0; step < steps; step++) {
       this.#step();
-      this.#judge();
+      this.#checkInvariants();
     }
     this.#heal();
   }
 
   #step(): void {
-    const dice = this.#random.below(100);
-    if (dice < 5) this.#arrive();
-    else if (dice < 55) this.#deliver();
-    else if (dice < 70) this.#release();
-    else if (dice < 80) this.#pass(this.#random.below(3_000));
-    else if (dice < 83)
+    const roll = this.#random.below(100);
+    if (roll < 5) this.#arrive();
+    else if (roll < 55) this.#deliver();
+    else if (roll < 70) this.#release();
+    else if (roll < 80) this.#pass(this.#random.below(3_000));
+    else if (roll < 83)
       this.#pick((node) =>
         node.member.subscribe({ topics: ['a', 'b'].slice(this.#random.below(2)), pattern: '' }, this.#now),
       );
-    else if (dice < 86) this.#pick((node) => node.member.enforceRebalance(this.#now));
-    else if (dice < 88) this.#pick((node) => this.#leave(node));
-    else if (dice < 91) this.#remove();
-    else if (dice < 94) this.#resumeElsewhere();
-    else if (dice < 95) this.#counts.set('a', Math.min(8, (this.#counts.get('a') ?? 0) + 1));
+    else if (roll < 86) this.#pick((node) => node.member.enforceRebalance(this.#now));
+    else if (roll < 88) this.#pick((node) => this.#leave(node));
+    else if (roll < 91) this.#remove();
+    else if (roll < 94) this.#resumeElsewhere();
+    else if (roll < 95) this.#counts.set('a', Math.min(8, (this.#counts.get('a') ?? 0) + 1));
     else this.#lose();
   }
 
@@ -141,7 +141,7 @@ class Life {
   #leave(node: Node): void {
     node.working.clear();
     node.toRelease.clear();
-    node.isOver = true;
+    node.isFinished = true;
     node.member.leave(this.#now);
   }
 
@@ -184,36 +184,36 @@ class Life {
       if (deadlineMs > this.#now) continue;
       node.toRelease.delete(key);
       const { memberId } = node.member.identity;
-      for (const one of this.#nodes) if (one.member.identity.memberId === memberId) one.working.delete(key);
-      for (const one of this.#nodes) if (one.member.identity.memberId === memberId) one.resumed.delete(key);
+      for (const node of this.#nodes) if (node.member.identity.memberId === memberId) node.working.delete(key);
+      for (const node of this.#nodes) if (node.member.identity.memberId === memberId) node.resumed.delete(key);
     }
   }
 
   #lose(): void {
-    const letter = this.#letters[this.#random.below(Math.max(1, this.#letters.length))];
-    if (letter === undefined) return;
-    this.#letters = this.#letters.filter((other) => other !== letter);
-    letter.to.member.failed(letter.id, new BarnabasError('NETWORK_EXCEPTION', 'lost'), this.#now);
-    this.#drain(letter.to);
+    const message = this.#inFlight[this.#random.below(Math.max(1, this.#inFlight.length))];
+    if (message === undefined) return;
+    this.#inFlight = this.#inFlight.filter((other) => other !== message);
+    message.to.member.failed(message.id, new BarnabasError('NETWORK_EXCEPTION', 'lost'), this.#now);
+    this.#drain(message.to);
   }
 
   #deliver(): void {
-    const at = this.#random.below(Math.max(1, Math.min(4, this.#letters.length)));
-    const letter = this.#letters[at];
-    if (letter === undefined) return;
+    const at = this.#random.below(Math.max(1, Math.min(4, this.#inFlight.length)));
+    const message = this.#inFlight[at];
+    if (message === undefined) return;
     // One message in ten is delivered again later.
-    if (this.#random.below(10) > 0) this.#letters.splice(at, 1);
-    this.#hand(letter, this.#random.below(8) === 0);
+    if (this.#random.below(10) > 0) this.#inFlight.splice(at, 1);
+    this.#deliverHeartbeat(message, this.#random.below(8) === 0);
   }
 
-  #hand({ to, id, heartbeat }: Letter, isAnswerLost: boolean): void {
+  #deliverHeartbeat({ to, id, heartbeat }: InFlightHeartbeat, isResponseLost: boolean): void {
     try {
       const description = { groupId: 'g', instanceId: '', rackId: '', clientId: '', assignor: '' };
       const request = heartbeatRequest({ ...description, rebalanceTimeoutMs: REBALANCE_MS }, heartbeat);
-      const answer = toHeartbeatResult(this.#group.heartbeat(overTheWire(request)));
+      const response = toHeartbeatResult(this.#group.heartbeat(overTheWire(request)));
       if (heartbeat.kind === 'leave') this.#outOfTheGroup(heartbeat.memberId);
-      if (isAnswerLost) to.member.failed(id, new BarnabasError('REQUEST_TIMED_OUT', 'lost'), this.#now);
-      else to.member.answered(id, answer, this.#now);
+      if (isResponseLost) to.member.failed(id, new BarnabasError('REQUEST_TIMED_OUT', 'lost'), this.#now);
+      else to.member.answered(id, response, this.#now);
     } catch (error) {
       if (!(error instanceof BarnabasError)) throw error;
       to.member.failed(id, error, this.#now);
@@ -228,17 +228,17 @@ class Life {
   #perform(node: Node, effect: MemberEffect): void {
     switch (effect.kind) {
       case 'send':
-        this.#letters.push({ to: node, id: effect.id, heartbeat: effect.heartbeat });
+        this.#inFlight.push({ to: node, id: effect.id, heartbeat: effect.heartbeat });
         return;
       case 'farewell':
-        this.#letters.push({ to: node, id: -1, heartbeat: effect.heartbeat });
+        this.#inFlight.push({ to: node, id: -1, heartbeat: effect.heartbeat });
         return;
       case 'joined':
         if (node.member.identity.memberId !== node.resumedElsewhere) node.isRemoved = false;
         return;
       case 'assigned':
-        for (const one of effect.partitions) {
-          const key = keyOf(one);
+        for (const partition of effect.partitions) {
+          const key = keyOf(partition);
           const isResumed = node.resumed.delete(key);
           expect([node.name, key, node.working.has(key)]).toEqual([node.name, key, isResumed]); // MPT2
           node.working.add(key);
@@ -246,9 +246,9 @@ class Life {
         }
         return;
       case 'revoked':
-        for (const one of effect.partitions) {
-          node.resumed.delete(keyOf(one));
-          node.toRelease.set(keyOf(one), { ...one, deadlineMs: this.#now + effect.graceMs });
+        for (const partition of effect.partitions) {
+          node.resumed.delete(keyOf(partition));
+          node.toRelease.set(keyOf(partition), { ...partition, deadlineMs: this.#now + effect.graceMs });
         }
         return;
       case 'lost':
@@ -256,13 +256,13 @@ class Life {
         node.working.clear();
         node.resumed.clear();
         node.toRelease.clear();
-        if (effect.kind === 'fatal') node.isOver = true;
+        if (effect.kind === 'fatal') node.isFinished = true;
         return;
       default:
     }
   }
 
-  #judge(): void {
+  #checkInvariants(): void {
     const owners = new Map<string, string>();
     for (const node of this.#nodes.filter(({ isRemoved }) => !isRemoved)) {
       for (const key of node.working) {
@@ -276,15 +276,15 @@ class Life {
     if (this.#alive().length === 0) this.#arrive();
     this.#settle();
     // Nodes whose client has moved notice that their connection is dead.
-    for (const node of this.#nodes.filter((one) => one.member.identity.memberId === one.resumedElsewhere)) {
+    for (const node of this.#nodes.filter((node) => node.member.identity.memberId === node.resumedElsewhere)) {
       node.member.abandon();
-      node.isOver = true;
+      node.isFinished = true;
     }
     // Nodes that no longer reach the group.
     const alive = new Set(this.#alive().map(({ member }) => member.identity.memberId));
     for (const id of [...this.#group.members.keys()]) if (!alive.has(id)) this.#group.remove(id);
     this.#settle();
-    this.#judge();
+    this.#checkInvariants();
     const worked = this.#alive().flatMap(({ working }) => [...working]);
     const subscribed = new Set([...this.#group.members.values()].flatMap(({ topics }) => topics));
     const all = [...this.#counts]
@@ -296,7 +296,7 @@ class Life {
   /** All messages are delivered, and all applications respond immediately. */
   #settle(): void {
     for (let round = 0; round < 60; round++) {
-      while (this.#letters.length > 0) this.#hand(this.#letters.shift() as Letter, false);
+      while (this.#inFlight.length > 0) this.#deliverHeartbeat(this.#inFlight.shift() as InFlightHeartbeat, false);
       for (const node of this.#nodes) {
         for (const key of node.toRelease.keys()) node.working.delete(key);
         node.member.released([...node.toRelease.values()], this.#now);
@@ -308,7 +308,7 @@ class Life {
   }
 
   #alive(): Node[] {
-    return this.#nodes.filter(({ isOver, member }) => !isOver && !member.isOver);
+    return this.#nodes.filter(({ isFinished, member }) => !isFinished && !member.isOver);
   }
 
   #pick(run: (node: Node) => void): void {
@@ -337,9 +337,9 @@ test('under random faults no partition has two owners, and eventually each has o
   let moves = 0;
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 1_000_000_000 }), (seed) => {
-      const life = new Life(seed);
-      life.run(250);
-      moves += life.moves;
+      const run = new RandomizedRun(seed);
+      run.run(250);
+      moves += run.moves;
     }),
     { numRuns: 40 },
   );

@@ -51,13 +51,13 @@ class Script {
     return sent[0] as Extract<MemberEffect, { kind: 'send' }>;
   }
 
-  answer(id: number, change: Partial<CallResult> = {}): void {
-    const answer = { memberEpoch: 1, heartbeatIntervalMs: INTERVAL, sessionTimeoutMs: 45_000, assignment: undefined };
-    this.member.answered(id, { ...answer, ...change }, this.now);
+  respond(id: number, change: Partial<CallResult> = {}): void {
+    const response = { memberEpoch: 1, heartbeatIntervalMs: INTERVAL, sessionTimeoutMs: 45_000, assignment: undefined };
+    this.member.answered(id, { ...response, ...change }, this.now);
   }
 
   assign(id: number, version: number, partitions: readonly GroupTopicPartition[], memberEpoch = 1): void {
-    this.answer(id, { memberEpoch, assignment: { version, partitions } });
+    this.respond(id, { memberEpoch, assignment: { version, partitions } });
   }
 
   fail(id: number, name: ErrorName): void {
@@ -112,17 +112,17 @@ test('cancels a long-poll heartbeat to send an update, but never a heartbeat tha
   expect(effects[1]).toMatchObject({ heartbeat: { kind: 'say', maxWaitMs: 0, subscription: { topics: ['t', 'u'] } } });
   script.member.enforceRebalance(2);
   expect(script.kinds()).toEqual([]);
-  script.answer((effects[1] as { id: number }).id);
+  script.respond((effects[1] as { id: number }).id);
   const next = script.sent();
   expect(next.heartbeat).toMatchObject({ kind: 'say', enforceRebalance: true, subscription: undefined });
-  script.answer(next.id);
+  script.respond(next.id);
   expect(script.sent().heartbeat).toMatchObject({ kind: 'wait', enforceRebalance: false });
 });
 
 test('sends one heartbeat per interval if the coordinator does not long-poll', () => {
   const script = new Script();
   const waiting = script.joined([]);
-  script.answer(waiting);
+  script.respond(waiting);
   expect(script.kinds()).toEqual([]);
   expect(script.member.nextDeadlineMs).toBe(INTERVAL);
   script.member.tick(INTERVAL - 1);
@@ -140,7 +140,7 @@ test.each(['answered', 'failed'] as const)(
     script.now = 60_000;
     expect(script.member.isInDoubt(script.now)).toBe(true);
     // A heartbeat from before the stall proves nothing about the present.
-    script.answer(waiting);
+    script.respond(waiting);
     script.take();
     expect(script.member.isInDoubt(script.now)).toBe(true);
     script.member.confirmMembership(script.now);
@@ -148,7 +148,7 @@ test.each(['answered', 'failed'] as const)(
     expect(asking.heartbeat.kind).toBe('say');
     script.member.confirmMembership(script.now);
     expect(script.kinds()).toEqual([]);
-    if (outcome === 'answered') script.answer(asking.id);
+    if (outcome === 'answered') script.respond(asking.id);
     else script.member.failed(asking.id, new BarnabasError('COORDINATOR_NOT_AVAILABLE', 'away'), script.now);
     expect(script.member.isInDoubt(script.now)).toBe(false);
   },
@@ -242,7 +242,7 @@ test('ignores the response to an abandoned heartbeat', () => {
 test('reports every change of the member epoch', () => {
   const script = new Script();
   const waiting = script.joined([partition(0)]);
-  script.answer(waiting, { memberEpoch: 2 });
+  script.respond(waiting, { memberEpoch: 2 });
   expect(script.kinds()).toEqual(['moved', 'send']);
   expect(script.member.identity.memberEpoch).toBe(2);
 });
@@ -317,13 +317,13 @@ describe('rejected subscription changes', () => {
       error: { errorName: 'INVALID_REGULAR_EXPRESSION' },
       subscription: { topics: ['t'], pattern: '' },
     });
-    const again = named(effects, 'send') as Extract<MemberEffect, { kind: 'send' }>;
-    expect(again.heartbeat).toMatchObject({
+    const rejoin = named(effects, 'send') as Extract<MemberEffect, { kind: 'send' }>;
+    expect(rejoin.heartbeat).toMatchObject({
       kind: 'say',
       subscription: { topics: ['t'] },
       owned: { appliedVersion: 1 },
     });
-    script.answer(again.id);
+    script.respond(rejoin.id);
     expect(script.sent().heartbeat).toMatchObject({ kind: 'wait', subscription: undefined });
     expect(script.member.owns(partition(0))).toBe(true);
   });
@@ -358,7 +358,7 @@ describe('rejected subscription changes', () => {
 describe('leaving the group', () => {
   test('completes a leave when the coordinator confirms it or does not know the member', () => {
     for (const end of [
-      (script: Script, id: number) => script.answer(id),
+      (script: Script, id: number) => script.respond(id),
       (script: Script, id: number) => script.fail(id, 'UNKNOWN_MEMBER_ID'),
     ]) {
       const script = new Script();

@@ -178,8 +178,8 @@ export class Member {
 
   /** Sends a heartbeat if the member is in doubt and is not already awaiting an immediate response. */
   confirmMembership(nowMs: number): void {
-    const isAsking = this.#outstanding !== undefined && this.#outstanding.kind !== 'wait';
-    if (this.isInDoubt(nowMs) && !isAsking) this.ask(nowMs);
+    const isUpdateInFlight = this.#outstanding !== undefined && this.#outstanding.kind !== 'wait';
+    if (this.isInDoubt(nowMs) && !isUpdateInFlight) this.ask(nowMs);
   }
 
   /** Gives up all partitions. `left` follows, immediately if no coordinator knows this member. */
@@ -273,7 +273,7 @@ export class Member {
 
   /** Gives the application the assigned partitions that it does not have yet. */
   #assign(): void {
-    const partitions = this.#partitions.give();
+    const partitions = this.#partitions.assignAvailable();
     if (partitions.length > 0) this.#effects.push({ kind: 'assigned', partitions });
   }
 
@@ -318,8 +318,8 @@ export class Member {
   /** The previous holder of the instance id may be dead. Its place becomes free when its session expires. */
   #waitForInstance(error: BarnabasError, nowMs: number): void {
     this.#unreleasedSinceMs ??= nowMs;
-    const isOver = nowMs - this.#unreleasedSinceMs >= this.#settings.rebalanceTimeoutMs;
-    if (this.#phase !== 'joining' || isOver) {
+    const isFinished = nowMs - this.#unreleasedSinceMs >= this.#settings.rebalanceTimeoutMs;
+    if (this.#phase !== 'joining' || isFinished) {
       this.#end(error);
       return;
     }

@@ -34,7 +34,7 @@ function values(partition = 0): number[] {
   return harness.cluster.records('t', partition).map(({ value }) => Number(Buffer.from(value ?? '').toString()));
 }
 
-function refuse(count: number, error: ErrorName): Interceptor {
+function rejectFirst(count: number, error: ErrorName): Interceptor {
   let left = count;
   return ({ method }) =>
     method === 'ProduceStream' ? { kind: 'entries', error: () => (left-- > 0 ? error : undefined) } : undefined;
@@ -110,7 +110,7 @@ test('resends a batch with an unknown outcome only if the leader can deduplicate
 
 test('resends a non-idempotent batch in order if it is known not to be written', async () => {
   await ready();
-  harness.cluster.intercept(refuse(2, 'NOT_ENOUGH_REPLICAS'));
+  harness.cluster.intercept(rejectFirst(2, 'NOT_ENOUGH_REPLICAS'));
   const sender = forwarder.forPartition('t', 0, v1.Acks.ALL);
   const sent: Promise<unknown>[] = [];
   for (let value = 0; value < 5; value++) {
@@ -127,12 +127,12 @@ test.each<ErrorName>(['KAFKA_STORAGE_ERROR', 'NOT_ENOUGH_REPLICAS'])(
     await ready();
     const sender = forwarder.forPartition('t', 0, v1.Acks.ALL);
     const { clock } = harness.client.router.environment;
-    const stop = harness.cluster.intercept(refuse(Number.POSITIVE_INFINITY, name));
+    const stop = harness.cluster.intercept(rejectFirst(Number.POSITIVE_INFINITY, name));
     expect(await harness.run(attempt(sender.append(batch(0, 0), 60_000)))).toBe(name);
     expect(clock.monotonic()).toBeLessThan(10_000);
     stop();
     // A transient error, as during a leader election, is not reported.
-    harness.cluster.intercept(refuse(1, name));
+    harness.cluster.intercept(rejectFirst(1, name));
     expect(await harness.run(attempt(forwarder.forPartition('t', 1, v1.Acks.ALL).append(batch(1, 0), 60_000)))).toBe(
       'appended',
     );
@@ -154,7 +154,7 @@ test('reports a sequence gap caused by the client, but not one caused by an inte
   const sender = forwarder.forPartition('t', 0, v1.Acks.ALL);
   await harness.run(sender.append(batch(0, 0), 5_000));
   expect(await harness.run(attempt(sender.append(batch(9, 9), 5_000)))).toBe('OUT_OF_ORDER_SEQUENCE_NUMBER');
-  harness.cluster.intercept(refuse(1, 'NOT_ENOUGH_REPLICAS'));
+  harness.cluster.intercept(rejectFirst(1, 'NOT_ENOUGH_REPLICAS'));
   const sent = [1, 2, 3].map((value) => sender.append(batch(value, value), 5_000));
   await harness.run(Promise.all(sent));
   expect(values()).toEqual([0, 1, 2, 3]);
@@ -182,11 +182,11 @@ test('fails an append at its timeout', async () => {
   await ready();
   harness.cluster.stopBroker(1);
   await settle();
-  const began = harness.environment.time.monotonic();
+  const startedMs = harness.environment.time.monotonic();
   expect(await harness.run(attempt(forwarder.forPartition('t', 0, v1.Acks.ALL).append(batch(0, 0), 700)))).toBe(
     'REQUEST_TIMED_OUT',
   );
-  expect(harness.environment.time.monotonic() - began).toBeLessThan(900);
+  expect(harness.environment.time.monotonic() - startedMs).toBeLessThan(900);
 });
 
 test('rejects bytes that are not a valid batch before forwarding them', async () => {

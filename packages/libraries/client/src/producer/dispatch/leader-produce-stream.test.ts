@@ -48,8 +48,8 @@ function sendFive() {
   });
   const entries = [v1.ProduceEntry.create({ topic: 't', payload: { $case: 'batch', batch: Buffer.alloc(400_000) } })];
   for (let sent = 0; sent < 5; sent++) {
-    stream.send({ acks: v1.Acks.ALL, timeoutMs: 0, entries }, (answer) =>
-      outcomes.push(answer instanceof BarnabasError ? answer.errorName : 'ok'),
+    stream.send({ acks: v1.Acks.ALL, timeoutMs: 0, entries }, (response) =>
+      outcomes.push(response instanceof BarnabasError ? response.errorName : 'ok'),
     );
   }
   return { stream, streams, outcomes };

@@ -4,8 +4,8 @@ import { PartitionSender } from './partition-sender.js';
 import type { BatchFeed, Verdict } from './partition-sender.js';
 
 const APPENDED: AppendResult = { baseOffset: 0, logAppendTimeMs: -1, logStartOffset: 0 };
-const refused = new BarnabasError('NOT_ENOUGH_REPLICAS', 'not now');
-const hopeless = new BarnabasError('INVALID_TIMESTAMP', 'never');
+const rejected = new BarnabasError('NOT_ENOUGH_REPLICAS', 'not now');
+const fatal = new BarnabasError('INVALID_TIMESTAMP', 'never');
 const LEADER = 'leader';
 
 class Batch implements OutboundBatch {
@@ -73,9 +73,9 @@ function make(names: string, isIdempotent = true, maxBatches = 5) {
   feed.queue.push(...batches.values());
   const batch = (name: string): Batch => batches.get(name) as Batch;
   /** Sends one request, and returns the names of its batches. */
-  const send = (most = 100): string => {
+  const send = (maxBatches = 100): string => {
     const sent: Batch[] = [];
-    sender.fill({ fits: () => sent.length < most, add: (_, added) => sent.push(added as Batch) });
+    sender.fill({ fits: () => sent.length < maxBatches, add: (_, added) => sent.push(added as Batch) });
     return sent.map(({ name }) => name).join('');
   };
   const settle = (name: string, outcome: AppendResult | BarnabasError): void =>
@@ -97,7 +97,7 @@ test('an unacknowledged batch holds the in-flight window, even if later batches 
   send();
   for (const name of 'bcde') settle(name, APPENDED);
   expect(send()).toBe('');
-  settle('a', refused);
+  settle('a', rejected);
   expect(send()).toBe('a');
   settle('a', APPENDED);
   expect(send()).toBe('fgh');
@@ -106,12 +106,12 @@ test('an unacknowledged batch holds the in-flight window, even if later batches 
 test('after a failure, waits for all in-flight batches and then resends them in the original order', () => {
   const { send, settle, sender } = make('abcde', true, 3);
   send();
-  settle('c', refused);
+  settle('c', rejected);
   expect(sender.hasWork).toBe(false);
   expect(send()).toBe('');
-  settle('a', refused);
+  settle('a', rejected);
   expect(send()).toBe('');
-  settle('b', refused);
+  settle('b', rejected);
   expect(send()).toBe('abc');
   for (const name of 'abc') settle(name, APPENDED);
   expect(send()).toBe('de');
@@ -125,9 +125,9 @@ test('attributes an error to a batch only if it is the oldest in flight', () => 
     return { kind: 'retry' };
   };
   send();
-  settle('b', refused);
-  settle('a', refused);
-  settle('c', refused);
+  settle('b', rejected);
+  settle('a', rejected);
+  settle('c', rejected);
   expect(oldest).toEqual(['a']);
 });
 
@@ -146,11 +146,11 @@ test('resends non-idempotent batches one by one after their request fails perman
   send(2);
   sender.unpack([batch('a'), batch('b')]);
   expect(send()).toBe('a');
-  settle('a', hopeless);
+  settle('a', fatal);
   expect(send()).toBe('b');
   settle('b', APPENDED);
   expect(send()).toBe('c');
-  expect(batch('a').outcome).toBe(hopeless);
+  expect(batch('a').outcome).toBe(fatal);
   expect(batch('b').outcome).toBe(APPENDED);
 });
 
@@ -158,10 +158,10 @@ test('the halves of a split batch take its place in the queue', () => {
   const { feed, send, settle } = make('abc', true, 3);
   const halves = [new Batch('1', true), new Batch('2', true)];
   send();
-  settle('c', refused);
-  settle('a', refused);
+  settle('c', rejected);
+  settle('a', rejected);
   feed.verdict = () => ({ kind: 'replace', batches: halves });
-  settle('b', hopeless);
+  settle('b', fatal);
   expect(send()).toBe('a12c');
 });
 
@@ -169,28 +169,28 @@ test('keeps the order when the first half of a split batch is rejected and split
   const { feed, sender, send, settle } = make('abc', false);
   const quarters = [new Batch('1', false), new Batch('2', false)];
   const halves = [new Batch('x', false), new Batch('y', false)];
-  const say = (batch: Batch | undefined, outcome: AppendResult | BarnabasError): void =>
+  const settleWith = (batch: Batch | undefined, outcome: AppendResult | BarnabasError): void =>
     sender.settle(batch as Batch, outcome, LEADER, 500);
   expect(send(1)).toBe('a');
   feed.verdict = () => ({ kind: 'replace', batches: halves });
-  settle('a', hopeless);
+  settle('a', fatal);
   feed.verdict = () => ({ kind: 'retry' });
   expect(send(1)).toBe('x');
-  say(halves[0], refused);
+  settleWith(halves[0], rejected);
   feed.verdict = () => ({ kind: 'replace', batches: quarters });
   expect(send(1)).toBe('x');
-  say(halves[0], hopeless);
+  settleWith(halves[0], fatal);
   feed.verdict = () => ({ kind: 'retry' });
   expect(send(2)).toBe('12');
-  say(quarters[1], refused);
-  say(quarters[0], refused);
+  settleWith(quarters[1], rejected);
+  settleWith(quarters[0], rejected);
   expect(send()).toBe('12ybc');
 });
 
 test('applies the retry backoff to the same leader, but not to a new leader', () => {
   const { sender, send, settle } = make('a');
   send();
-  settle('a', refused);
+  settle('a', rejected);
   expect(sender.isPausing(499, LEADER)).toBe(true);
   expect(sender.isPausing(500, LEADER)).toBe(false);
   expect(sender.isPausing(0, 'another')).toBe(false);
@@ -202,12 +202,12 @@ test('adds no backoff for a batch that was rejected because of an earlier sequen
   const halves = [new Batch('1', true), new Batch('2', true)];
   send();
   feed.verdict = () => ({ kind: 'replace', batches: halves });
-  settle('a', hopeless);
+  settle('a', fatal);
   feed.verdict = () => ({ kind: 'retry' });
   for (const name of 'bc') settle(name, gap);
   expect(sender.isPausing(0, LEADER)).toBe(false);
   expect(send()).toBe('12bc');
-  sender.settle(halves[0] as Batch, refused, LEADER, 500);
+  sender.settle(halves[0] as Batch, rejected, LEADER, 500);
   sender.settle(halves[1] as Batch, gap, LEADER, 900);
   expect([sender.isPausing(499, LEADER), sender.isPausing(500, LEADER)]).toEqual([true, false]);
 });
@@ -215,7 +215,7 @@ test('adds no backoff for a batch that was rejected because of an earlier sequen
 test('does not resend batches while the batch source is blocked', () => {
   const { feed, send, settle } = make('a');
   send();
-  settle('a', refused);
+  settle('a', rejected);
   feed.isBlocked = true;
   expect(send()).toBe('');
   feed.isBlocked = false;
@@ -226,8 +226,8 @@ test('notifies the batch source when nothing is in flight, with the batches to r
   const { feed, send, settle } = make('abc');
   send();
   settle('a', APPENDED);
-  settle('b', refused);
-  settle('c', refused);
+  settle('b', rejected);
+  settle('c', rejected);
   expect(feed.drainedWith).toEqual([['b', 'c']]);
 });
 
@@ -239,7 +239,7 @@ test('fails an in-flight batch at its deadline, but waits for its response befor
   expect(batch('a').outcome).toMatchObject({ errorName: 'REQUEST_TIMED_OUT' });
   expect(send()).toBe('');
   expect(feed.failures).toBe(0);
-  settle('a', refused);
+  settle('a', rejected);
   expect(feed.failures).toBe(1);
   expect(send()).toBe('b');
 });
@@ -247,7 +247,7 @@ test('fails an in-flight batch at its deadline, but waits for its response befor
 test('expires a batch that is waiting for a retry', () => {
   const { feed, sender, send, settle, batch } = make('a');
   send();
-  settle('a', refused);
+  settle('a', rejected);
   sender.expire(1_000);
   expect(batch('a').outcome).toMatchObject({ errorName: 'REQUEST_TIMED_OUT' });
   expect(batch('a').outcome).toMatchObject({
@@ -260,7 +260,7 @@ test('expires a batch that is waiting for a retry', () => {
 test('does not cite an earlier, recovered error in a later timeout message', () => {
   const { sender, send, settle, batch } = make('ab', true, 1);
   send();
-  settle('a', refused);
+  settle('a', rejected);
   send();
   settle('a', APPENDED);
   send();
@@ -273,6 +273,6 @@ test('marks a batch as possibly written after an ambiguous error', () => {
   const { send, settle, batch } = make('ab');
   send();
   settle('a', new BarnabasError('NETWORK_EXCEPTION', 'gone'));
-  settle('b', refused);
+  settle('b', rejected);
   expect([batch('a').isUncertain, batch('b').isUncertain]).toEqual([true, false]);
 });

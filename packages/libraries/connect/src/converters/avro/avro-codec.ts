@@ -164,7 +164,10 @@ export class CodecFactory {
         if (value === null) return null;
         const [type, member] = wrapped(value);
         return Object.fromEntries(
-          fields.map(({ name }, at) => [name, branches[at]?.name === type ? branches[at].codec.read(member) : null]),
+          fields.map(({ name }, index) => [
+            name,
+            branches[index]?.name === type ? branches[index].codec.read(member) : null,
+          ]),
         );
       },
       write: (value) => {
@@ -275,9 +278,9 @@ const shortened = (value: unknown): unknown => (Number.isSafeInteger(Number(valu
 /** Validates values that avsc would silently alter, or reject with a less helpful error. */
 function checked(type: string, value: unknown, { symbols, size }: Partial<AvroObject> = {}): unknown {
   if (NUMBERS.includes(type)) {
-    const isWhole = typeof value === 'bigint' || Number.isInteger(value);
-    if (type === 'long' && isWhole) return BigInt(value as number | bigint);
-    if (type === 'int' && isWhole && BigInt.asIntN(32, BigInt(value as number)) === BigInt(value as number))
+    const isInteger = typeof value === 'bigint' || Number.isInteger(value);
+    if (type === 'long' && isInteger) return BigInt(value as number | bigint);
+    if (type === 'int' && isInteger && BigInt.asIntN(32, BigInt(value as number)) === BigInt(value as number))
       return Number(value);
     const double = type === 'float' || type === 'double' ? asDouble(value) : undefined;
     if (double !== undefined) return double;

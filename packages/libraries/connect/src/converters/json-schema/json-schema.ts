@@ -50,7 +50,7 @@ function typeOf(
     case 'struct':
       return {
         type: 'object',
-        properties: Object.fromEntries(fields.map((field, at) => [field.name, inner(field.schema, at)])),
+        properties: Object.fromEntries(fields.map((field, index) => [field.name, inner(field.schema, index)])),
         ...(options.isOpen ? {} : { additionalProperties: false }),
       };
     case 'array':
@@ -79,12 +79,12 @@ export function fromJsonSchema(
     if (typeof json['$ref'] === 'string') return read(pointed(root, json['$ref']), depth + 1);
     const branches = json['oneOf'] ?? json['anyOf'];
     if (Array.isArray(branches)) {
-      const others = branches.filter((one) => !isObject(one) || one['type'] !== 'null');
+      const others = branches.filter((branch) => !isObject(branch) || branch['type'] !== 'null');
       const only = others.length === 1 ? read(others[0], depth + 1) : undefined;
       return only && (others.length < branches.length ? optional(only) : only);
     }
     const types = [json['type']].flat();
-    const [type, ...others] = types.filter((one) => one !== 'null');
+    const [type, ...others] = types.filter((type) => type !== 'null');
     const plain =
       others.length > 0 ? undefined : typed(json, type ?? (Array.isArray(json['enum']) ? 'string' : 'object'), depth);
     return plain && (types.includes('null') ? optional(plain) : plain);

@@ -61,7 +61,7 @@ export function messageCodec(type: Type, outer: readonly Type[] = []): Codec {
       for (const [given, member] of Object.entries(value)) {
         if (member === null || member === undefined) continue;
         const name = names.has(given) ? given : protoName(given);
-        const field = fields.find((one) => one.name === name);
+        const field = fields.find((field) => field.name === name);
         if (field === undefined) throw new Error(`Message ${type.fullName.slice(1)} has no field ${name}`);
         try {
           written[name] = field.codec.write(member);
@@ -75,7 +75,7 @@ export function messageCodec(type: Type, outer: readonly Type[] = []): Codec {
 }
 
 function fieldCodec(field: Field, outer: readonly Type[]): Codec {
-  const one = valueCodec(field, outer);
+  const codec = valueCodec(field, outer);
   if (field instanceof MapField) {
     const keys = SCALARS[field.keyType] ?? 'string';
     const each = (value: unknown, change: (member: unknown) => unknown) => {
@@ -83,28 +83,28 @@ function fieldCodec(field: Field, outer: readonly Type[]): Codec {
       return Object.fromEntries(Object.entries(value).map(([key, member]) => [key, change(member)]));
     };
     return {
-      schema: { type: 'map', keys: { type: keys }, values: one.schema },
-      read: (value) => each(value ?? {}, (member) => one.read(member)),
-      write: (value) => each(value, (member) => one.write(member)),
+      schema: { type: 'map', keys: { type: keys }, values: codec.schema },
+      read: (value) => each(value ?? {}, (member) => codec.read(member)),
+      write: (value) => each(value, (member) => codec.write(member)),
     };
   }
   if (field.repeated) {
     return {
-      schema: { type: 'array', values: one.schema },
-      read: (value) => ((value ?? []) as readonly unknown[]).map((item) => one.read(item)),
+      schema: { type: 'array', values: codec.schema },
+      read: (value) => ((value ?? []) as readonly unknown[]).map((item) => codec.read(item)),
       write: (value) => {
         if (!Array.isArray(value)) throw wrong('an array', value);
-        return value.map((item) => one.write(item));
+        return value.map((item) => codec.write(item));
       },
     };
   }
   // Messages, oneof members and optional fields can be absent. Other scalars default to 0 or empty.
   const canBeAbsent = field.resolvedType instanceof Type || field.partOf !== null || field.hasPresence;
   return {
-    ...one,
-    schema: canBeAbsent ? { ...one.schema, optional: true } : one.schema,
+    ...codec,
+    schema: canBeAbsent ? { ...codec.schema, optional: true } : codec.schema,
     read: (value) =>
-      value === undefined || value === null ? (canBeAbsent ? null : one.read(field.typeDefault)) : one.read(value),
+      value === undefined || value === null ? (canBeAbsent ? null : codec.read(field.typeDefault)) : codec.read(value),
   };
 }
 

@@ -49,13 +49,13 @@ export function toProtoText(schema: Schema): string {
 function message(name: string, schema: Schema, imports: Set<string>, indent: string): string {
   const inner = `${indent}  `;
   const names = new Set<string>();
-  const lines = (schema.fields ?? []).flatMap(({ name: given, schema: of }, at) => {
+  const lines = (schema.fields ?? []).flatMap(({ name: given, schema: of }, index) => {
     const field = protoName(given);
     if (names.has(field)) throw new Error(`Message ${name} has duplicate field ${field}`);
     names.add(field);
     const own: string[] = [];
     const type = typeOf(of, `${field[0]?.toUpperCase()}${field.slice(1)}Value`, own, imports, inner);
-    return [...own, `${inner}${type} ${field} = ${at + 1};`];
+    return [...own, `${inner}${type} ${field} = ${index + 1};`];
   });
   return [`${indent}message ${name} {`, ...lines, `${indent}}`].join('\n');
 }

@@ -121,13 +121,13 @@ class ProtoFile {
   }
 }
 
-const typesIn = (space: NamespaceBase): readonly Type[] => space.nestedArray.filter((one) => one instanceof Type);
+const typesIn = (space: NamespaceBase): readonly Type[] => space.nestedArray.filter((object) => object instanceof Type);
 
 /** Returns the top-level messages, in file order. */
 function messagesOf(space: NamespaceBase): readonly Type[] {
-  return space.nestedArray.flatMap((one) => {
-    if (one instanceof Type) return [one];
-    return 'nestedArray' in one ? messagesOf(one as NamespaceBase) : [];
+  return space.nestedArray.flatMap((object) => {
+    if (object instanceof Type) return [object];
+    return 'nestedArray' in object ? messagesOf(object as NamespaceBase) : [];
   });
 }
 

@@ -4,7 +4,7 @@ import path from 'node:path';
 import zlib from 'node:zlib';
 import fc from 'fast-check';
 import { compress } from '@barnabas/protocol';
-import { BEGINNING, offsetOf, placeOf } from '../place';
+import { FIRST_STEP, offsetOf, resumePointOf } from '../place';
 import { loggedColumn, readColumn } from '../values';
 import { BinlogError } from './bytes';
 import { columnContent, eventContent } from './compressed';
@@ -12,7 +12,7 @@ import { EventReader } from './events';
 import type { BinlogEvent, LoggedEvent } from './events';
 import { MysqlGtids, parseGtids } from './gtids';
 import { changedJsonText, jsonText } from './json';
-import { KeptRows } from './kept-rows';
+import { BufferedRows } from './kept-rows';
 import { readRows } from './rows';
 import type { RowChange } from './rows';
 import { dumpRequest } from './stream';
@@ -123,17 +123,17 @@ test('snapshot rows have the same types as binlog rows', () => {
 });
 
 test('maps TINYINT(1) to a boolean, except in keys, and warns of values other than 0 and 1', () => {
-  const told: string[] = [];
-  const read = (isKey: boolean) => readColumn('a', 'tinyint(1)', isKey, (name) => void told.push(name));
+  const warnings: string[] = [];
+  const read = (isKey: boolean) => readColumn('a', 'tinyint(1)', isKey, (name) => void warnings.push(name));
   const tiny = { type: TYPE.tiny, size: 0, scale: 0, isUnsigned: false, collation: 0, values: [] };
   const logged = (isKey: boolean) =>
-    loggedColumn('b', tiny, 'tinyint(1)', isKey, new Map(), undefined, (name) => void told.push(name));
+    loggedColumn('b', tiny, 'tinyint(1)', isKey, new Map(), undefined, (name) => void warnings.push(name));
   expect(['0', '1', '3'].map((text) => read(true).valueOf(Buffer.from(text)))).toEqual([0, 1, 3]);
   expect([0, 1, 3].map((value) => logged(true).valueOf(value))).toEqual([0, 1, 3]);
-  expect([read(true).schema.type, logged(true).schema.type, told]).toEqual(['int16', 'int16', []]);
+  expect([read(true).schema.type, logged(true).schema.type, warnings]).toEqual(['int16', 'int16', []]);
   expect(['0', '1', '3'].map((text) => read(false).valueOf(Buffer.from(text)))).toEqual([false, true, true]);
   expect([0, 1, -3].map((value) => logged(false).valueOf(value))).toEqual([false, true, true]);
-  expect(told).toEqual(['a', 'b']);
+  expect(warnings).toEqual(['a', 'b']);
 });
 
 test('tracks transactions and the binlog position to resume from', () => {
@@ -168,7 +168,7 @@ describe('transactions without an ordinary commit', () => {
   /** The table numbers of the emitted rows, each after the event that confirmed them. */
   function follow(...events: readonly BinlogEvent[]) {
     const transactions = new Transactions({ file: 'log.000001', position: 4, gtids: `${uuid}:1-5` }, false);
-    const kept = new KeptRows((text) => warnings.push(text), 10);
+    const kept = new BufferedRows((text) => warnings.push(text), 10);
     const warnings: string[] = [];
     let end = 4;
     const found = events.flatMap((event) => {
@@ -176,7 +176,7 @@ describe('transactions without an ordinary commit', () => {
       transactions.next({ event, seconds: 1, size: 100, end: (end += 100) });
       return kept
         .next(event, transactions.current ?? before)
-        .map((one) => (one.event.kind === 'rows' ? one.event.table : 0));
+        .map((event) => (event.event.kind === 'rows' ? event.event.table : 0));
     });
     return { found, warnings, transactions };
   }
@@ -211,7 +211,7 @@ describe('transactions without an ordinary commit', () => {
     expect(found).toEqual([]);
     const place = { file: 'log.000001', position: 4, gtids: `${uuid}:1-5` };
     expect(transactions.position.prepared).toEqual({ "X'61',X'',1": place });
-    expect(placeOf(offsetOf({ position: transactions.position, step: BEGINNING })).position).toEqual(
+    expect(resumePointOf(offsetOf({ position: transactions.position, step: FIRST_STEP })).position).toEqual(
       transactions.position,
     );
     const decided = follow(...prepared, { kind: 'prepare' }, gtid, statement("XA ROLLBACK X'61',X'',1"));
@@ -316,10 +316,10 @@ test('corrupt binlog events cause no failure other than a BinlogError', () => {
     fc.property(fc.nat(packets.length - 1), positions, (index, changes) => {
       const reader = new EventReader();
       const events = packets.map((packet, at) => {
-        const damaged = Buffer.from(packet);
+        const corrupted = Buffer.from(packet);
         // The size in the header is checked first, and would mask the other errors.
-        if (at === index) for (const [place, byte] of changes) damaged[13 + (place % (packet.length - 13))] = byte;
-        return damaged;
+        if (at === index) for (const [place, byte] of changes) corrupted[13 + (place % (packet.length - 13))] = byte;
+        return corrupted;
       });
       try {
         changesOf(events.map((event) => reader.read(event)));

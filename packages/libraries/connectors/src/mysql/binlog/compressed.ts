@@ -4,10 +4,10 @@ import { decompress } from '@barnabas/protocol';
 import { BinlogError, Bytes } from './bytes.js';
 
 /** Servers limit an event or a value to 1 GB. */
-const MOST_BYTES = 2 ** 30;
+const MAX_BYTES = 2 ** 30;
 
 function inflated(data: Buffer, isRaw: boolean): Buffer {
-  const options = { maxOutputLength: MOST_BYTES };
+  const options = { maxOutputLength: MAX_BYTES };
   try {
     return isRaw ? zlib.inflateRawSync(data, options) : zlib.inflateSync(data, options);
   } catch (error) {
@@ -60,7 +60,7 @@ export function payloadEvents(data: Buffer): Buffer[] {
 
 function unpacked(data: Buffer): Buffer {
   try {
-    return decompress('zstd', data, MOST_BYTES);
+    return decompress('zstd', data, MAX_BYTES);
   } catch (error) {
     throw new BinlogError(`Cannot decompress a transaction: ${(error as Error).message}`);
   }

@@ -101,7 +101,7 @@ export class EventReader {
     const body = header.take(header.left - this.#checksumSize(type, packet));
     if (type !== TYPE.transactionPayload) return { event: readBody(type, body, server), seconds, size, end };
     // Embedded events have no checksums, and their positions are not file positions.
-    const events = payloadEvents(body).map((one) => ({ ...new EventReader().read(one), end }));
+    const events = payloadEvents(body).map((item) => ({ ...new EventReader().read(item), end }));
     return { event: { kind: 'transaction', events }, seconds, size, end };
   }
 

@@ -15,8 +15,8 @@ export const parseGtids = (text: string, isMariaDb: boolean): Gtids =>
 const listOf = (text: string): string[] =>
   text
     .split(',')
-    .map((one) => one.trim())
-    .filter((one) => one !== '');
+    .map((item) => item.trim())
+    .filter((item) => item !== '');
 
 class MariaGtids implements Gtids {
   readonly #last = new Map<string, string>();

@@ -27,7 +27,7 @@ const KIND = {
 } as const;
 
 /** Deeper than MySQL's own limit of 100. */
-const MOST_DEPTH = 200;
+const MAX_DEPTH = 200;
 
 /** A scalar's text, or the contents of an array or object. */
 type Json = string | Json[] | Map<string, Json>;
@@ -85,7 +85,7 @@ function apply(holder: Json | undefined, step: string | number, value: Json | un
     holder.set(String(step), value);
     if (!isNew) return;
     // MySQL sorts shorter keys first.
-    const entries = [...holder].map(([key, one]) => ({ key, one, bytes: Buffer.from(key) }));
+    const entries = [...holder].map(([key, json]) => ({ key, one: json, bytes: Buffer.from(key) }));
     entries.sort((a, b) => a.bytes.length - b.bytes.length || Buffer.compare(a.bytes, b.bytes));
     holder.clear();
     for (const { key, one } of entries) holder.set(key, one);
@@ -93,7 +93,7 @@ function apply(holder: Json | undefined, step: string | number, value: Json | un
 }
 
 function read(kind: number, value: Buffer, depth: number): Json {
-  if (depth > MOST_DEPTH) throw new BinlogError('A JSON value is nested too deeply');
+  if (depth > MAX_DEPTH) throw new BinlogError('A JSON value is nested too deeply');
   const bytes = new Bytes(value);
   switch (kind) {
     case KIND.smallObject:
@@ -175,7 +175,7 @@ function container(value: Buffer, isLarge: boolean, isObject: boolean, depth: nu
     const held = bytes.take(size);
     return read(kind, isInline(kind, isLarge) ? held : from(value, held.readUIntLE(0, size)).rest(), depth + 1);
   });
-  return isObject ? new Map(values.map((one, index) => [keys[index] ?? '', one])) : values;
+  return isObject ? new Map(values.map((value, index) => [keys[index] ?? '', value])) : values;
 }
 
 function from(value: Buffer, at: number): Bytes {

@@ -8,7 +8,7 @@ import type { BinlogEvent } from './events.js';
 import { boundaryOf } from './transactions.js';
 import type { Transaction } from './transactions.js';
 
-export interface KeptEvent {
+export interface BufferedEvent {
   readonly event: Extract<BinlogEvent, { readonly kind: 'table' | 'rows' }>;
   readonly transaction: Transaction;
   /** This event's number among the transaction's row events. */
@@ -16,21 +16,21 @@ export interface KeptEvent {
 }
 
 /** Rows of a larger transaction are emitted before it ends. */
-const MOST_BYTES = 64_000_000;
+const MAX_BYTES = 64_000_000;
 
-export class KeptRows {
-  #held: KeptEvent[] = [];
+export class BufferedRows {
+  #held: BufferedEvent[] = [];
   #bytes = 0;
-  #isCut = false;
+  #isOverflowed = false;
   #savepoints: { readonly name: string; readonly length: number }[] = [];
 
   constructor(
     private readonly warn: (text: string) => void,
-    private readonly mostBytes = MOST_BYTES,
+    private readonly maxBytes = MAX_BYTES,
   ) {}
 
   /** Returns the events that are ready to be emitted. `transaction` is the one that the event belongs to. */
-  next(event: BinlogEvent, transaction: Transaction | undefined): readonly KeptEvent[] {
+  next(event: BinlogEvent, transaction: Transaction | undefined): readonly BufferedEvent[] {
     switch (event.kind) {
       case 'table':
       case 'rows':
@@ -51,19 +51,19 @@ export class KeptRows {
     }
   }
 
-  #hold(one: KeptEvent): readonly KeptEvent[] {
-    this.#held.push(one);
-    this.#bytes += one.event.body.length;
-    if (this.#bytes <= this.mostBytes) return [];
-    this.#isCut = true;
+  #hold(event: BufferedEvent): readonly BufferedEvent[] {
+    this.#held.push(event);
+    this.#bytes += event.event.body.length;
+    if (this.#bytes <= this.maxBytes) return [];
+    this.#isOverflowed = true;
     this.#savepoints = [];
     return this.#take();
   }
 
-  #statement(text: string): readonly KeptEvent[] {
+  #statement(text: string): readonly BufferedEvent[] {
     const [, isBack, name = ''] = /^(ROLLBACK TO )?(?:SAVEPOINT )?(`.*`)\s*$/is.exec(text) ?? [];
     if (isBack !== undefined) {
-      const at = this.#savepoints.findLastIndex((one) => one.name === name);
+      const at = this.#savepoints.findLastIndex((savepoint) => savepoint.name === name);
       this.#undo(this.#savepoints[at]?.length ?? 0);
       this.#savepoints.length = at + 1;
       return [];
@@ -75,7 +75,7 @@ export class KeptRows {
   }
 
   #undo(length: number): void {
-    if (this.#isCut) {
+    if (this.#isOverflowed) {
       this.warn(
         'A transaction larger than 64 MB rolled back changes, some of which were already written to the topics. The affected rows may differ from the table until they change again.',
       );
@@ -83,15 +83,15 @@ export class KeptRows {
     this.#held.length = Math.min(length, this.#held.length);
   }
 
-  #take(): readonly KeptEvent[] {
+  #take(): readonly BufferedEvent[] {
     const held = this.#held;
     this.#held = [];
     this.#bytes = 0;
     return held;
   }
 
-  #end(): readonly KeptEvent[] {
-    this.#isCut = false;
+  #end(): readonly BufferedEvent[] {
+    this.#isOverflowed = false;
     this.#savepoints = [];
     return this.#take();
   }

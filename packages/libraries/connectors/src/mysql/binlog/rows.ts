@@ -66,7 +66,7 @@ function readRow(
   isLogged: readonly boolean[],
   readJson: ReadJson,
 ): unknown[] {
-  const isNull = bytes.bits(isLogged.filter((one) => one).length);
+  const isNull = bytes.bits(isLogged.filter((item) => item).length);
   let at = 0;
   return columns.map((column, index) => {
     if (isLogged[index] !== true) return undefined;
@@ -133,7 +133,7 @@ function readValue(bytes: Bytes, { type, size, scale, isUnsigned, values }: Logg
     case TYPE.set: {
       const bits = bytes.bits(size * 8);
       const chosen = bits.flatMap((isSet, index) => (isSet ? [values[index] ?? missing('SET')] : []));
-      return Buffer.concat(chosen.flatMap((one, index) => (index === 0 ? [one] : [Buffer.from(','), one])));
+      return Buffer.concat(chosen.flatMap((item, index) => (index === 0 ? [item] : [Buffer.from(','), item])));
     }
     case TYPE.string:
     case TYPE.varchar:

@@ -1,7 +1,7 @@
 /** Streams a server's binary log events by connecting as a replica. */
 import { EventEmitter } from 'node:events';
 import type { ConnectionOptions } from 'mysql2';
-import { Bell } from '../../shared/wait.js';
+import { Notifier } from '../../shared/wait.js';
 import { connect } from '../connection.js';
 import type { Connection } from '../connection.js';
 import { EventReader } from './events.js';
@@ -28,7 +28,7 @@ interface Wire {
 const COMMAND = { dump: 18, dumpGtids: 30 } as const;
 const HEARTBEAT_S = 10;
 /** Reading from the socket pauses while this many bytes are buffered. */
-const MOST_WAITING = 16_000_000;
+const MAX_BUFFERED_BYTES = 16_000_000;
 
 /** A command whose response is an endless stream. */
 class Dump extends EventEmitter {
@@ -78,8 +78,8 @@ export class BinlogStream {
   #waitingBytes = 0;
   #isPaused = false;
   #failure: Error | undefined;
-  #heardMs = performance.now();
-  readonly #bell = new Bell();
+  #lastReceivedMs = performance.now();
+  readonly #notifier = new Notifier();
   readonly #reader = new EventReader();
 
   private constructor(private readonly connection: Connection) {}
@@ -119,19 +119,19 @@ export class BinlogStream {
   }
 
   /** Returns buffered events, or waits for the next ones. Returns none after a timeout. */
-  async next(most: number, signal: AbortSignal): Promise<LoggedEvent[]> {
-    if (this.#waiting.length === 0 && this.#failure === undefined) await this.#bell.wait(signal);
+  async next(max: number, signal: AbortSignal): Promise<LoggedEvent[]> {
+    if (this.#waiting.length === 0 && this.#failure === undefined) await this.#notifier.wait(signal);
     if (this.#waiting.length === 0 && !signal.aborted) {
       if (this.#failure !== undefined) throw this.#failure;
-      if (performance.now() - this.#heardMs > 6 * HEARTBEAT_S * 1_000) {
+      if (performance.now() - this.#lastReceivedMs > 6 * HEARTBEAT_S * 1_000) {
         throw new Error(`Received no data from the server for ${6 * HEARTBEAT_S} s`);
       }
     }
-    const events = this.#waiting.splice(0, most);
+    const events = this.#waiting.splice(0, max);
     for (const { size } of events) this.#waitingBytes -= size;
-    if (this.#isPaused && this.#waitingBytes < MOST_WAITING / 2) {
+    if (this.#isPaused && this.#waitingBytes < MAX_BUFFERED_BYTES / 2) {
       this.#isPaused = false;
-      this.#heardMs = performance.now();
+      this.#lastReceivedMs = performance.now();
       this.connection.driver.resume();
     }
     return events;
@@ -142,28 +142,28 @@ export class BinlogStream {
   }
 
   #receive(bytes: Buffer): void {
-    this.#heardMs = performance.now();
+    this.#lastReceivedMs = performance.now();
     try {
       const logged = this.#reader.read(bytes);
-      for (const one of logged.event.kind === 'transaction' ? logged.event.events : [logged]) {
-        this.#waiting.push(one);
-        this.#waitingBytes += one.size;
+      for (const event of logged.event.kind === 'transaction' ? logged.event.events : [logged]) {
+        this.#waiting.push(event);
+        this.#waitingBytes += event.size;
       }
     } catch (error) {
       this.#fail(error as Error);
       this.connection.abort();
       return;
     }
-    if (!this.#isPaused && this.#waitingBytes >= MOST_WAITING) {
+    if (!this.#isPaused && this.#waitingBytes >= MAX_BUFFERED_BYTES) {
       this.#isPaused = true;
       this.connection.driver.pause();
     }
-    this.#bell.ring();
+    this.#notifier.notify();
   }
 
   #fail(error: Error): void {
     this.#failure ??= error;
-    this.#bell.ring();
+    this.#notifier.notify();
   }
 }
 

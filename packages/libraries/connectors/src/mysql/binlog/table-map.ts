@@ -209,11 +209,11 @@ function all<T>(bytes: Bytes, next: () => T): T[] {
 const numbers = (bytes: Bytes | undefined): number[] => (bytes === undefined ? [] : all(bytes, () => bytes.length()));
 
 /** The collation of each text column: a default with exceptions, or a list. */
-function collations(byDefault: Bytes | undefined, each: Bytes | undefined): (index: number) => number {
-  const list = numbers(each);
+function collations(byDefault: Bytes | undefined, bytes: Bytes | undefined): (index: number) => number {
+  const list = numbers(bytes);
   const [usual = 0, ...pairs] = numbers(byDefault);
   const others = new Map<number, number>();
-  for (let at = 0; at + 1 < pairs.length; at += 2) others.set(pairs[at] ?? 0, pairs[at + 1] ?? 0);
+  for (let index = 0; index + 1 < pairs.length; index += 2) others.set(pairs[index] ?? 0, pairs[index + 1] ?? 0);
   return (index) => list[index] ?? others.get(index) ?? usual;
 }
 

@@ -3,18 +3,18 @@ import type { Bytes } from './bytes.js';
 import { TYPE } from './table-map.js';
 
 /** Nine digits take four bytes, fewer take fewer. */
-const BYTES_OF_DIGITS = [0, 1, 1, 2, 2, 3, 3, 4, 4, 4];
+const BYTES_PER_DIGIT_COUNT = [0, 1, 1, 2, 2, 3, 3, 4, 4, 4];
 
 /** A sign bit, then groups of digits, all inverted when the number is negative. */
 export function decimalText(bytes: Bytes, precision: number, scale: number): string {
   const whole = Math.max(0, precision - scale);
-  const lead = BYTES_OF_DIGITS[whole % 9] ?? 0;
-  const tail = BYTES_OF_DIGITS[scale % 9] ?? 0;
+  const lead = BYTES_PER_DIGIT_COUNT[whole % 9] ?? 0;
+  const tail = BYTES_PER_DIGIT_COUNT[scale % 9] ?? 0;
   const length = lead + Math.floor(whole / 9) * 4 + Math.floor(scale / 9) * 4 + tail;
   const raw = Buffer.from(bytes.take(length));
   const isNegative = ((raw[0] ?? 0x80) & 0x80) === 0;
   if (length > 0) raw[0] = (raw[0] ?? 0) ^ 0x80;
-  if (isNegative) for (let at = 0; at < length; at++) raw[at] = (raw[at] ?? 0) ^ 0xff;
+  if (isNegative) for (let index = 0; index < length; index++) raw[index] = (raw[index] ?? 0) ^ 0xff;
   let at = 0;
   const group = (size: number, digits: number): string => {
     at += size;

@@ -81,7 +81,7 @@ export class Transactions {
         return;
       }
       case 'transaction':
-        for (const one of event.events) this.next(one);
+        for (const loggedEvent of event.events) this.next(loggedEvent);
         return;
       default:
     }

@@ -44,7 +44,7 @@ class FakeLog implements LogReads {
   }
 
   /** With a routed log, a node waits for the next leader. Otherwise its readers get an error. */
-  takeAway(partition: number, name: ErrorName = 'LEADER_NOT_AVAILABLE'): void {
+  makeUnavailable(partition: number, name: ErrorName = 'LEADER_NOT_AVAILABLE'): void {
     const error = new BarnabasError(name, `${name} of ${partition}`);
     this.#outages.set(partition, error);
     for (const reader of [...this.#readers]) {
@@ -67,15 +67,15 @@ class FakeLog implements LogReads {
     this.#changed();
   }
 
-  giveBack(partition: number): void {
+  makeAvailable(partition: number): void {
     this.#outages.delete(partition);
-    for (const ask of this.#waiting.splice(0)) ask();
+    for (const request of this.#waiting.splice(0)) request();
     this.#changed();
   }
 
   open(sink: ReadSink) {
     let credit = 0;
-    const mine = new Set<Reader>();
+    const ownReaders = new Set<Reader>();
     return {
       get credit() {
         return credit;
@@ -85,15 +85,15 @@ class FakeLog implements LogReads {
       },
       drained() {},
       close: () => {
-        for (const reader of mine) this.#readers.delete(reader);
+        for (const reader of ownReaders) this.#readers.delete(reader);
       },
       read: (request: v1.FetchSubscribe) => {
         const outage = this.#outages.get(request.partition);
         if (outage !== undefined && !this.isRouted) throw outage;
         const reader = { sink, request };
-        mine.add(reader);
+        ownReaders.add(reader);
         this.#readers.add(reader);
-        for (let at = request.offset; at < this.#end(request.partition); at++) this.#push(reader, at);
+        for (let index = request.offset; index < this.#end(request.partition); index++) this.#push(reader, index);
         return { close: () => this.#readers.delete(reader) };
       },
     };
@@ -101,9 +101,9 @@ class FakeLog implements LogReads {
 
   async findOffsets(
     { entries }: { readonly entries: readonly v1.ListOffsetsEntry[] },
-    onResult: Answer,
+    onResult: ResultCallback,
   ): Promise<void> {
-    entries.forEach((entry, index) => this.#answer(entry, (result) => onResult(index, result)));
+    entries.forEach((entry, index) => this.#respond(entry, (result) => onResult(index, result)));
   }
 
   topic() {
@@ -130,16 +130,16 @@ class FakeLog implements LogReads {
     throw fault;
   }
 
-  #answer({ partition, spec }: v1.ListOffsetsEntry, tell: (result: v1.ListOffsetsResult) => void): void {
+  #respond({ partition, spec }: v1.ListOffsetsEntry, onResult: (result: v1.ListOffsetsResult) => void): void {
     const outage = this.#outages.get(partition);
     if (outage !== undefined && this.isRouted) {
-      this.#waiting.push(() => this.#answer(v1.ListOffsetsEntry.create({ partition, spec }), tell));
+      this.#waiting.push(() => this.#respond(v1.ListOffsetsEntry.create({ partition, spec }), onResult));
       return;
     }
     const from = spec?.$case === 'timestampMs' ? spec.timestampMs : undefined;
     const later = this.#batches[partition]?.findIndex((batch) => Number(batch.readBigInt64BE(27)) >= (from ?? 0));
     const offset = spec?.$case === 'earliest' ? 0 : from === undefined ? this.#end(partition) : (later ?? -1);
-    tell(v1.ListOffsetsResult.create({ partition, offset, error: outage && errorToProto(outage) }));
+    onResult(v1.ListOffsetsResult.create({ partition, offset, error: outage && errorToProto(outage) }));
   }
 
   #push({ sink, request }: Reader, offset: number): void {
@@ -159,11 +159,11 @@ class FakeLog implements LogReads {
   }
 }
 
-type Answer = (index: number, result: v1.ListOffsetsResult) => void;
+type ResultCallback = (index: number, result: v1.ListOffsetsResult) => void;
 
 /** A client with an open call, and the messages that it has received. */
 class Client {
-  readonly heard: string[] = [];
+  readonly received: string[] = [];
   /** Maintained as log_service.proto specifies for clients. */
   readonly offsets = new Map<number, number>();
   messages = 0;
@@ -181,10 +181,10 @@ class Client {
         this.#reported = positions ?? this.#reported;
         for (const { partition, offset } of positions?.partitions ?? []) this.offsets.set(partition, offset);
         for (const { partition, offset } of records) this.offsets.set(partition, offset + 1);
-        this.heard.push(
+        this.received.push(
           ...records.map(({ partition, value }) => `${partition}:${Buffer.from(value ?? []).toString()}`),
         );
-        for (const { partition, error } of partitions) this.heard.push(`${partition} ${nameOf(error)}`);
+        for (const { partition, error } of partitions) this.received.push(`${partition} ${nameOf(error)}`);
         return true;
       },
       end: (error) => {
@@ -231,44 +231,44 @@ describe.each([
   });
 
   test('reports a partition without a leader, reads the others, and delivers its records later', async () => {
-    log.takeAway(2);
+    log.makeUnavailable(2);
     const client = new Client(log, { start: earliest });
     await settled();
-    expect(client.heard.sort()).toEqual(['0:old', '1:old', '2 LEADER_NOT_AVAILABLE']);
-    log.giveBack(2);
+    expect(client.received.sort()).toEqual(['0:old', '1:old', '2 LEADER_NOT_AVAILABLE']);
+    log.makeAvailable(2);
     await settled();
-    expect(client.heard.slice(3)).toEqual(expect.arrayContaining(['2 is back', '2:old']));
+    expect(client.received.slice(3)).toEqual(expect.arrayContaining(['2 is back', '2:old']));
     expect(client.closed).toBeUndefined();
   });
 
   test('resumes a partition at the same position after it loses its leader', async () => {
     const client = new Client(log, { start: earliest });
     await settled();
-    log.takeAway(1);
+    log.makeUnavailable(1);
     log.write(0, 'beside');
-    log.giveBack(1);
+    log.makeAvailable(1);
     log.write(1, 'new');
     await settled();
-    expect(client.heard.slice(3)).toEqual(['1 LEADER_NOT_AVAILABLE', '0:beside', '1 is back', '1:new']);
+    expect(client.received.slice(3)).toEqual(['1 LEADER_NOT_AVAILABLE', '0:beside', '1 is back', '1:new']);
   });
 
   test('a reader that starts at the end does not miss records written as the leader returns', async () => {
-    log.takeAway(2);
+    log.makeUnavailable(2);
     log.time.advance(5);
     const client = new Client(log, {});
     await settled();
     log.time.advance(5);
     log.write(2, 'first');
-    log.giveBack(2);
+    log.makeAvailable(2);
     await settled();
-    expect(client.heard.sort()).toEqual(['2 LEADER_NOT_AVAILABLE', '2 is back', '2:first']);
+    expect(client.received.sort()).toEqual(['2 LEADER_NOT_AVAILABLE', '2 is back', '2:first']);
   });
 
   test('fails the call instead of reporting the end while a partition stays unreadable', async () => {
-    log.takeAway(2);
+    log.makeUnavailable(2);
     const client = new Client(log, { start: earliest, stopAtEnd: true });
     await settled();
-    expect(client.heard.sort()).toEqual(['0:old', '1:old', '2 LEADER_NOT_AVAILABLE']);
+    expect(client.received.sort()).toEqual(['0:old', '1:old', '2 LEADER_NOT_AVAILABLE']);
     log.time.advance(29_000);
     await settled();
     expect(client.closed).toBeUndefined();
@@ -279,24 +279,24 @@ describe.each([
   });
 
   test('reaches the end if an unreadable partition recovers in time', async () => {
-    log.takeAway(2);
+    log.makeUnavailable(2);
     const client = new Client(log, { start: earliest, stopAtEnd: true });
     await settled();
     log.time.advance(29_000);
-    log.giveBack(2);
+    log.makeAvailable(2);
     await settled();
     expect(client.closed).toBe('OK');
-    expect(client.heard).toContain('2:old');
+    expect(client.received).toContain('2:old');
   });
 
   test('a failed log stops only its partition, and fails a call that reads no other partition', async () => {
-    const [all, one] = [new Client(log, {}), new Client(log, { partitions: [1] })];
+    const [all, client] = [new Client(log, {}), new Client(log, { partitions: [1] })];
     await settled();
-    log.takeAway(1, 'KAFKA_STORAGE_ERROR');
+    log.makeUnavailable(1, 'KAFKA_STORAGE_ERROR');
     log.write(0, 'beside');
     await settled();
-    expect(all.heard).toEqual(['1 KAFKA_STORAGE_ERROR', '0:beside']);
-    expect([all.closed, one.closed]).toEqual([undefined, 'KAFKA_STORAGE_ERROR']);
+    expect(all.received).toEqual(['1 KAFKA_STORAGE_ERROR', '0:beside']);
+    expect([all.closed, client.closed]).toEqual([undefined, 'KAFKA_STORAGE_ERROR']);
   });
 });
 
@@ -304,7 +304,7 @@ test('a broker fails the call if no partition is readable, whereas a gateway wai
   const outcomes = [];
   for (const isRouted of [true, false]) {
     const log = new FakeLog(1, isRouted);
-    log.takeAway(0);
+    log.makeUnavailable(0);
     const client = new Client(log, {});
     await settled();
     outcomes.push(client.closed);
@@ -334,7 +334,7 @@ describe('resuming', () => {
     await settled();
     const positions = first.disconnect();
     for (const partition of [0, 1]) log.write(partition, 'gap');
-    expect((await connect({ positions })).heard).toEqual(['0:gap', '1:gap']);
+    expect((await connect({ positions })).received).toEqual(['0:gap', '1:gap']);
   });
 
   test('combines records of several partitions in one message, and a resume does not skip unsent ones', async () => {
@@ -342,19 +342,19 @@ describe('resuming', () => {
     const before = first.messages;
     for (const partition of [0, 1]) log.write(partition, 'together');
     await settled();
-    expect([first.heard, first.messages - before]).toEqual([['0:together', '1:together'], 1]);
+    expect([first.received, first.messages - before]).toEqual([['0:together', '1:together'], 1]);
     log.write(0, 'unsent');
-    expect((await connect({ positions: first.disconnect() })).heard).toEqual(['0:unsent']);
+    expect((await connect({ positions: first.disconnect() })).received).toEqual(['0:unsent']);
   });
 
   test('resumes a partition that had no leader and no position from the time of the first call', async () => {
-    log.takeAway(1);
+    log.makeUnavailable(1);
     const positions = (await connect({})).disconnect();
-    log.giveBack(1);
+    log.makeAvailable(1);
     log.write(1, 'gap');
     log.time.advance(5);
-    const again = (await connect({ positions: { ...positions, partitions: [] }, partitions: [1] })).heard;
-    expect([again, (await connect({ positions })).heard]).toEqual([['1:gap'], ['1:gap']]);
+    const resumed = (await connect({ positions: { ...positions, partitions: [] }, partitions: [1] })).received;
+    expect([resumed, (await connect({ positions })).received]).toEqual([['1:gap'], ['1:gap']]);
   });
 
   test('reads added partitions from their start, both during a call and after a resume', async () => {
@@ -362,11 +362,11 @@ describe('resuming', () => {
     log.addPartition();
     log.write(2, 'during');
     await settled();
-    expect(first.heard).toEqual(['2:during']);
+    expect(first.received).toEqual(['2:during']);
     const positions = first.disconnect();
     log.addPartition();
     log.write(3, 'after');
-    expect((await connect({ positions })).heard).toEqual(['3:after']);
+    expect((await connect({ positions })).received).toEqual(['3:after']);
   });
 
   test('advances the position past offsets without records', async () => {
@@ -379,9 +379,9 @@ describe('resuming', () => {
   test('max_records and stop_at_end return positions from which the rest can be read', async () => {
     const first = await connect({ start: earliest, maxRecords: 1 });
     // The positions came with the record.
-    expect([first.heard, first.messages, first.closed]).toEqual([['0:old'], 1, 'OK']);
+    expect([first.received, first.messages, first.closed]).toEqual([['0:old'], 1, 'OK']);
     const rest = await connect({ positions: first.disconnect(), stopAtEnd: true });
-    expect([rest.heard.sort(), rest.closed]).toEqual([['0:old', '1:old'], 'OK']);
+    expect([rest.received.sort(), rest.closed]).toEqual([['0:old', '1:old'], 'OK']);
     const none = await connect({ positions: rest.disconnect(), stopAtEnd: true });
     expect([none.messages, none.closed]).toEqual([0, 'OK']);
     expect(Object.fromEntries((await connect({ stopAtEnd: true })).offsets)).toEqual({ 0: 2, 1: 1 });

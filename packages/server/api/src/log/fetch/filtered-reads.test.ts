@@ -29,7 +29,11 @@ function start(valueBytes: number, batches: number) {
     };
     return { read: () => ({ close() {} }), grant, drained, close() {} };
   };
-  const reads = new FilteredReads({ open, timers } as unknown as LogReads, (one) => received.push(one) > 0, undefined);
+  const reads = new FilteredReads(
+    { open, timers } as unknown as LogReads,
+    (response) => received.push(response) > 0,
+    undefined,
+  );
   reads.read(v1.FetchSubscribe.create({ filter: { key: Buffer.from('absent') } }));
   return { timers, state, received, reads };
 }

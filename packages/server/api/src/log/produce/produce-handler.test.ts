@@ -46,7 +46,7 @@ class Rig implements Writer {
     this.receipts.push(receipt);
   }
 
-  answer(...entries: number[]): void {
+  respond(...entries: number[]): void {
     for (const entry of entries) this.receipts[entry]?.answer(APPENDED);
   }
 }
@@ -64,23 +64,23 @@ describe('retaining the request buffer', () => {
     ['does not retain a buffer that consists mostly of other data', '127.0.0.1:5', 5_000, false],
   ])('%s', async (_when, peer, around, isHandedOver) => {
     const rig = new Rig();
-    const answer = rig.handler.produce(request(received(around)), { caller: CALLER, peer });
+    const response = rig.handler.produce(request(received(around)), { caller: CALLER, peer });
     expect(rig.terms.map((terms) => terms.isHandedOver)).toEqual([isHandedOver, isHandedOver]);
-    rig.answer(0, 1);
-    expect((await answer).results).toHaveLength(2);
+    rig.respond(0, 1);
+    expect((await response).results).toHaveLength(2);
   });
 });
 
 describe('produce responses', () => {
   let rig: Rig;
-  let answers: string[];
+  let responses: string[];
 
-  /** Four entries. `answers` lists the entries in the partial responses and in the final response. */
+  /** Four entries. `responses` lists the entries in the partial responses and in the final response. */
   function submit(isEarly: boolean): void {
     rig = new Rig();
-    answers = [];
+    responses = [];
     const note = (kind: string) => (response: v1.ProduceResponse) => {
-      answers.push(`${kind} ${response.results.map(({ entry }) => entry).join(',')}`);
+      responses.push(`${kind} ${response.results.map(({ entry }) => entry).join(',')}`);
     };
     rig.handler.submit(request([0, 1, 2, 3].map(() => batchEntry(Buffer.alloc(1)))), {
       writer: rig,
@@ -94,35 +94,35 @@ describe('produce responses', () => {
 
   it('sends one response, in entry order, when all entries complete quickly', () => {
     submit(true);
-    rig.answer(2, 0);
+    rig.respond(2, 0);
     rig.time.advance(19);
-    rig.answer(3, 1);
+    rig.respond(3, 1);
     rig.time.advance(1_000);
-    expect(answers).toEqual(['last 0,1,2,3']);
+    expect(responses).toEqual(['last 0,1,2,3']);
   });
 
   it('sends partial responses when some entries are slow', () => {
     submit(true);
-    rig.answer(3);
+    rig.respond(3);
     rig.time.advance(19);
-    expect(answers).toEqual([]);
+    expect(responses).toEqual([]);
     rig.time.advance(1);
-    expect(answers).toEqual(['early 3']);
-    rig.answer(2, 0);
+    expect(responses).toEqual(['early 3']);
+    rig.respond(2, 0);
     rig.time.advance(0);
-    expect(answers).toEqual(['early 3', 'early 0,2']);
-    rig.answer(1);
+    expect(responses).toEqual(['early 3', 'early 0,2']);
+    rig.respond(1);
     rig.time.advance(1_000);
-    expect(answers).toEqual(['early 3', 'early 0,2', 'last 1']);
+    expect(responses).toEqual(['early 3', 'early 0,2', 'last 1']);
   });
 
   it('sends one response to a client that does not accept partial responses, however long it takes', () => {
     submit(false);
-    rig.answer(0, 1, 2);
+    rig.respond(0, 1, 2);
     rig.time.advance(1_000);
-    expect(answers).toEqual([]);
-    rig.answer(3);
-    expect(answers).toEqual(['last 0,1,2,3']);
+    expect(responses).toEqual([]);
+    rig.respond(3);
+    expect(responses).toEqual(['last 0,1,2,3']);
   });
 });
 
@@ -132,19 +132,19 @@ describe('memory accounting of entries', () => {
 
   it('releases the memory of an entry with its response', async () => {
     const rig = new Rig();
-    const answer = produce(rig);
+    const response = produce(rig);
     expect(rig.budget.usedBytes).toBe(100);
-    rig.answer(0);
-    await answer;
+    rig.respond(0);
+    await response;
     expect(rig.budget.usedBytes).toBe(0);
   });
 
   it('releases the memory of an entry that outlives its response once it is written', async () => {
     const rig = new Rig();
-    const answer = produce(rig);
+    const response = produce(rig);
     rig.receipts[0]?.appended();
-    rig.answer(0);
-    await answer;
+    rig.respond(0);
+    await response;
     expect(rig.budget.usedBytes).toBe(100);
     rig.receipts[0]?.written();
     expect(rig.budget.usedBytes).toBe(0);
@@ -169,7 +169,7 @@ describe('a request that times out in the queue', () => {
     const late = large(rig);
     rig.time.advance(30_000);
     await expect(late).rejects.toMatchObject({ errorName: 'THROTTLING_QUOTA_EXCEEDED' });
-    rig.answer(0);
+    rig.respond(0);
     await first;
     expect(rig.receipts).toHaveLength(1);
     expect(rig.budget.usedBytes).toBe(0);
@@ -178,7 +178,7 @@ describe('a request that times out in the queue', () => {
   it('does not write a queued request that is admitted just as its timeout expires', async () => {
     const rig = new Rig();
     const first = large(rig);
-    rig.time.after(30_000, () => rig.answer(0));
+    rig.time.after(30_000, () => rig.respond(0));
     const late = large(rig);
     rig.time.advance(30_000);
     await first;
@@ -190,12 +190,12 @@ describe('a request that times out in the queue', () => {
 
 it('rejects entries for internal topics, and writes the other entries', async () => {
   const rig = new Rig();
-  const answer = rig.handler.produce(
+  const response = rig.handler.produce(
     request([{ ...batchEntry(Buffer.alloc(1)), topic: '__consumer_offsets' }, batchEntry(Buffer.alloc(1))]),
     { caller: CALLER, peer: 'local' },
   );
-  rig.answer(0);
-  const { results } = await answer;
+  rig.respond(0);
+  const { results } = await response;
   expect(results.map(({ entry, error }) => [entry, error?.code])).toEqual([
     [0, v1.ErrorCode.INVALID_TOPIC_EXCEPTION],
     [1, undefined],
@@ -209,10 +209,10 @@ it('rejects transactional records that are not sent as batches', async () => {
     partition: 0,
     payload: { $case: 'records' as const, records: { records: [v1.Record.create()] } },
   };
-  const answer = rig.handler.produce(
+  const response = rig.handler.produce(
     { ...request([records]), transactionalId: 'one' },
     { caller: CALLER, peer: 'local' },
   );
-  rig.answer(0);
-  expect((await answer).results.map(({ error }) => error?.code)).toEqual([v1.ErrorCode.INVALID_REQUEST]);
+  rig.respond(0);
+  expect((await response).results.map(({ error }) => error?.code)).toEqual([v1.ErrorCode.INVALID_REQUEST]);
 });

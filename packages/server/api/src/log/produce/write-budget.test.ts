@@ -142,21 +142,21 @@ describe('per-stream limits', () => {
 describe('the total budget', () => {
   it('notifies once when the budget is empty, counting zero-byte requests too', () => {
     const { budget, caller } = thousand();
-    let told = 0;
-    budget.whenEmpty(() => (told += 1));
-    expect(told).toBe(1);
+    let notifications = 0;
+    budget.whenEmpty(() => (notifications += 1));
+    expect(notifications).toBe(1);
     const account = caller();
     const share = account.stream(new Stream());
     share.take(0);
     account.take(10);
-    budget.whenEmpty(() => (told += 1));
+    budget.whenEmpty(() => (notifications += 1));
     account.give(10);
-    expect(told).toBe(1);
+    expect(notifications).toBe(1);
     share.give(0);
-    expect(told).toBe(2);
+    expect(notifications).toBe(2);
     account.take(1);
     account.give(1);
-    expect(told).toBe(2);
+    expect(notifications).toBe(2);
   });
 
   it('does not notify a listener that has unsubscribed', () => {
@@ -197,7 +197,7 @@ describe('the total budget', () => {
         });
         const held: { readonly account: ByteAccount; readonly bytes: number }[] = [];
         const line: Promise<unknown>[] = [];
-        const turns: Turn[] = [];
+        const admissions: Turn[] = [];
         const take = (account: ByteAccount, bytes: number): void => {
           account.take(bytes);
           held.push({ account, bytes });
@@ -207,17 +207,19 @@ describe('the total budget', () => {
           if (kind === 'stream' && !stream.paused) take(share, bytes);
           if (kind === 'call') {
             try {
-              const turn = calls.admit(bytes);
-              if (turn === undefined) take(calls, bytes);
+              const admission = calls.admit(bytes);
+              if (admission === undefined) take(calls, bytes);
               else {
-                turns.push(turn);
-                line.push(turn.comes.then(() => calls.give(bytes)).catch((error: unknown) => expect(error).toBe(left)));
+                admissions.push(admission);
+                line.push(
+                  admission.comes.then(() => calls.give(bytes)).catch((error: unknown) => expect(error).toBe(left)),
+                );
               }
             } catch (error) {
               expect(error).toEqual(throttled);
             }
           }
-          if (kind === 'leave') turns.pop()?.refuse(left);
+          if (kind === 'leave') admissions.pop()?.refuse(left);
           const oldest = kind === 'give' ? held.shift() : undefined;
           oldest?.account.give(oldest.bytes);
           // Each stream may exceed the limit by one message.

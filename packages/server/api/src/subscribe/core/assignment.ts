@@ -35,63 +35,63 @@ export class Assignment {
       const owned = new OwnedPartition(resumed);
       const { offset, leaderEpoch, metadata } = resumed;
       owned.moveTo({ offset, leaderEpoch, metadata });
-      owned.isTold = true;
+      owned.isAnnounced = true;
       owned.reading = 'resumed';
       state.partitions.add(owned);
     }
   }
 
   assigned(partitions: readonly Assigned[]): void {
-    const begun: OwnedPartition[] = [];
+    const started: OwnedPartition[] = [];
     for (const assigned of partitions) {
       const { topicId, committed, rewinds } = assigned;
       const known = this.#stillOwned(assigned);
       const owned = known ?? new OwnedPartition(assigned);
-      if (known === undefined) this.#begin(owned, assigned, begun);
+      if (known === undefined) this.#begin(owned, assigned, started);
       else if (known.reading === 'resumed') {
         this.#state.partitions.identify(known, topicId);
         if (!(committed instanceof BarnabasError)) known.progress.begin(committed);
         // The client had rewound, and its stream broke before the rewind was committed.
         if (known.position < known.progress.committedUntil) known.progress.stepBack();
-        begun.push(known);
+        started.push(known);
       } else continue;
       owned.progress.rewindsBefore = rewinds;
     }
     // Sent even if there are no partitions, because the client needs the epoch to resume.
-    this.#state.send(assignedMessage(this.#state.memberEpoch, begun));
-    this.#commits.begin(begun);
-    for (const owned of begun) this.#reading.begin(owned);
+    this.#state.send(assignedMessage(this.#state.memberEpoch, started));
+    this.#commits.begin(started);
+    for (const owned of started) this.#reading.begin(owned);
   }
 
   revoked(partitions: readonly IdentifiedPartition[], graceMs: number, nowMs: number): void {
-    const told: OwnedPartition[] = [];
+    const announced: OwnedPartition[] = [];
     const clientMs = Math.max(0, Math.floor(graceMs - Math.min(MARGIN_MS, graceMs * MARGIN_SHARE)));
     for (const partition of partitions) {
       const owned = this.#state.partitions.find(partition);
-      if (owned?.isTold !== true) {
+      if (owned?.isAnnounced !== true) {
         if (owned !== undefined) this.#forget(owned);
         this.#state.emit({ kind: 'release', partitions: [partition] });
         continue;
       }
       if (owned.revocation !== undefined) continue;
       this.#revoke(owned, nowMs + clientMs);
-      told.push(owned);
+      announced.push(owned);
     }
-    if (told.length > 0) this.#state.send(revokedMessage(told, clientMs));
-    for (const owned of told) this.#advance(owned);
+    if (announced.length > 0) this.#state.send(revokedMessage(announced, clientMs));
+    for (const owned of announced) this.#advance(owned);
   }
 
   /** The membership has ended, so other members may already own all its partitions. */
   lost(error: BarnabasError): void {
-    this.#commits.forgetOnItsWay(error);
+    this.#commits.abandonInFlight(error);
     this.#reading.forgetSeeks();
-    const told: OwnedPartition[] = [];
+    const announced: OwnedPartition[] = [];
     for (const owned of [...this.#state.partitions]) {
-      if (owned.isTold) told.push(owned);
+      if (owned.isAnnounced) announced.push(owned);
       this.#commits.forget(owned, error);
       this.#forget(owned);
     }
-    this.#state.send(lostMessage(told, error));
+    this.#state.send(lostMessage(announced, error));
   }
 
   /** The client has confirmed the revocation of these partitions. */
@@ -149,7 +149,7 @@ export class Assignment {
     return undefined;
   }
 
-  #begin(owned: OwnedPartition, { committed, isRecreated }: Assigned, begun: OwnedPartition[]): void {
+  #begin(owned: OwnedPartition, { committed, isRecreated }: Assigned, started: OwnedPartition[]): void {
     this.#state.partitions.add(owned);
     if (committed instanceof BarnabasError) {
       // The group's offset is unknown, and starting anywhere else would skip records or repeat them all.
@@ -160,8 +160,8 @@ export class Assignment {
     const { autoOffsetReset } = this.#state.settings;
     if (committed !== undefined) {
       owned.moveTo(committed);
-      owned.isTold = true;
-      begun.push(owned);
+      owned.isAnnounced = true;
+      started.push(owned);
     } else if (autoOffsetReset === 'none') {
       this.#reading.stopWithoutPosition(owned);
     } else {

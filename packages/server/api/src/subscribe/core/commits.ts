@@ -18,7 +18,7 @@ import type { SessionState } from './session-state.js';
 import type { CommitOutcomes, IdentifiedPartition, Position, TopicPartition } from './types.js';
 
 /** A SubscribeCommit, and the results for its positions so far. */
-interface Asked {
+interface CommitRequest {
   readonly correlationId: number;
   readonly partitions: readonly IdentifiedPartition[];
   readonly errors: (BarnabasError | undefined)[];
@@ -28,12 +28,12 @@ interface Asked {
 }
 
 /** Reading from a client pauses while it has more pending commits than this. */
-const MAX_UNANSWERED = 100;
+const MAX_PENDING_COMMITS = 100;
 
 export class Commits {
   readonly #state: SessionState;
   readonly #member: MemberCommits<OwnedPartition>;
-  #unanswered = 0;
+  #pendingCount = 0;
   #nextAutoMs: number;
 
   /** `onSettled` is called when a commit for the partition has succeeded or failed. */
@@ -44,7 +44,7 @@ export class Commits {
   ) {
     this.#state = state;
     this.#member = new MemberCommits((settled, atMs) => {
-      this.#tellRefusal(settled);
+      this.#reportRejection(settled);
       onSettled(settled, atMs);
     });
     this.#nextAutoMs = nowMs + (state.settings.autoCommitIntervalMs ?? Infinity);
@@ -52,7 +52,7 @@ export class Commits {
 
   /** Whether the client has too many pending commits and must wait. */
   get isBusy(): boolean {
-    return this.#unanswered >= MAX_UNANSWERED;
+    return this.#pendingCount >= MAX_PENDING_COMMITS;
   }
 
   /** Whether no commit is pending or in flight. */
@@ -70,31 +70,31 @@ export class Commits {
   }
 
   /** Handles an explicit commit of these positions, or of all acknowledged positions. */
-  ask(correlationId: number, positions: readonly (IdentifiedPartition & { readonly position: Position })[]): void {
+  request(correlationId: number, positions: readonly (IdentifiedPartition & { readonly position: Position })[]): void {
     const partitions = positions.length > 0 ? positions : this.#acknowledged();
-    const asked: Asked = {
+    const requested: CommitRequest = {
       correlationId,
       partitions,
       errors: partitions.map(() => undefined),
       open: partitions.length,
       failure: undefined,
     };
-    this.#unanswered += 1;
+    this.#pendingCount += 1;
     // An explicit position below the previous one is a rewind, not a late commit. With at-most-once delivery it is
     // always lower, because the node commits ahead of the client.
-    const mayGoBack = positions.length > 0 && !this.#state.isAtMostOnce;
-    partitions.forEach((each, index) => {
-      const owned = this.#state.partitions.find(each);
-      const { offset } = each.position;
-      const answer = this.#answerer(asked, index);
-      if (owned?.isTold !== true || offset < 0) {
-        answer(offset < 0 ? illegalOffset(each, offset) : notYours(each), false);
+    const mayRewind = positions.length > 0 && !this.#state.isAtMostOnce;
+    partitions.forEach((partition, index) => {
+      const owned = this.#state.partitions.find(partition);
+      const { offset } = partition.position;
+      const respond = this.#responder(requested, index);
+      if (owned?.isAnnounced !== true || offset < 0) {
+        respond(offset < 0 ? illegalOffset(partition, offset) : notYours(partition), false);
         return;
       }
-      if (mayGoBack && offset < owned.progress.committedUntil) owned.progress.stepBack();
-      this.#member.ask(owned, each.position, answer);
+      if (mayRewind && offset < owned.progress.committedUntil) owned.progress.stepBack();
+      this.#member.ask(owned, partition.position, respond);
     });
-    if (partitions.length === 0) this.#finish(asked);
+    if (partitions.length === 0) this.#finish(requested);
   }
 
   /**
@@ -112,7 +112,7 @@ export class Commits {
   }
 
   /** With at-most-once delivery: commits the position after the held records. */
-  ahead(owned: OwnedPartition, position: Position): void {
+  commitAhead(owned: OwnedPartition, position: Position): void {
     this.#member.want(owned, position);
   }
 
@@ -122,8 +122,8 @@ export class Commits {
    */
   takeBack(owned: OwnedPartition): void {
     this.#state.dropHeld(owned, () => true);
-    if (!owned.isAhead) return;
-    owned.isAhead = false;
+    if (!owned.isCommittingAhead) return;
+    owned.isCommittingAhead = false;
     owned.progress.stepBack();
     this.#member.want(owned, { offset: owned.pushedUntil, leaderEpoch: -1, metadata: '' });
   }
@@ -132,7 +132,7 @@ export class Commits {
   flow(nowMs: number): void {
     if (this.#member.isOnItsWay) return;
     if (this.#state.autoCommits && nowMs >= this.#nextAutoMs) {
-      for (const owned of this.#state.partitions) if (owned.isTold) this.finish(owned);
+      for (const owned of this.#state.partitions) if (owned.isAnnounced) this.finish(owned);
       if (!this.#member.isIdle) this.#nextAutoMs = nowMs + (this.#state.settings.autoCommitIntervalMs ?? Infinity);
     }
     const planned = this.#member.next(nowMs);
@@ -154,7 +154,7 @@ export class Commits {
   }
 
   /** The membership is lost, so a late response belongs to the previous membership. */
-  forgetOnItsWay(error: BarnabasError): void {
+  abandonInFlight(error: BarnabasError): void {
     this.#member.forgetOnItsWay(error);
   }
 
@@ -163,24 +163,24 @@ export class Commits {
     this.#member.abandon(error);
   }
 
-  #tellRefusal({ partition: owned, position, error }: SettledPosition<OwnedPartition>): void {
+  #reportRejection({ partition: owned, position, error }: SettledPosition<OwnedPartition>): void {
     const { acknowledged } = owned;
     if (error?.action !== 'fix-request' || acknowledged?.offset !== position.offset) return;
     owned.progress.refuse(acknowledged);
     this.#state.send(partitionErrorMessage(owned, error));
   }
 
-  #answerer(asked: Asked, index: number): CommitAsker {
-    return (error, isOfAll) => {
-      if (isOfAll) asked.failure ??= error;
-      asked.errors[index] = error;
-      asked.open -= 1;
-      if (asked.open === 0) this.#finish(asked);
+  #responder(requested: CommitRequest, index: number): CommitAsker {
+    return (error, isWholeCommit) => {
+      if (isWholeCommit) requested.failure ??= error;
+      requested.errors[index] = error;
+      requested.open -= 1;
+      if (requested.open === 0) this.#finish(requested);
     };
   }
 
-  #finish({ correlationId, partitions, errors, failure }: Asked): void {
-    this.#unanswered -= 1;
+  #finish({ correlationId, partitions, errors, failure }: CommitRequest): void {
+    this.#pendingCount -= 1;
     const results = partitions.map((partition, index): v1.CommittedOffsetResult => {
       const error = errors[index];
       return { partition: partitionMessage(partition), error: error && errorToProto(error) };
@@ -191,8 +191,8 @@ export class Commits {
   #acknowledged(): (IdentifiedPartition & { readonly position: Position })[] {
     const found = [];
     for (const owned of this.#state.partitions) {
-      const { topic, topicId, partition, acknowledged, isTold } = owned;
-      if (isTold && acknowledged !== undefined && owned.isDirty)
+      const { topic, topicId, partition, acknowledged, isAnnounced } = owned;
+      if (isAnnounced && acknowledged !== undefined && owned.isDirty)
         found.push({ topic, topicId, partition, position: acknowledged });
     }
     return found;
@@ -200,7 +200,7 @@ export class Commits {
 
   #anyDirty(): boolean {
     if (!this.#state.autoCommits) return false;
-    for (const owned of this.#state.partitions) if (owned.isTold && owned.isDirty) return true;
+    for (const owned of this.#state.partitions) if (owned.isAnnounced && owned.isDirty) return true;
     return false;
   }
 }

@@ -8,7 +8,7 @@
 import { PartitionProgress } from '@barnabas/client/member';
 import { Unacknowledged } from './unacknowledged.js';
 import { keyOf } from './types.js';
-import type { FetchedRecords, IdentifiedPartition, Parcel, Position } from './types.js';
+import type { FetchedRecords, IdentifiedPartition, RecordChunk, Position } from './types.js';
 import type { BarnabasError } from '@barnabas/protocol';
 
 /**
@@ -21,9 +21,9 @@ import type { BarnabasError } from '@barnabas/protocol';
  */
 export type ReadingState = 'resumed' | 'locating' | 'reading' | 'ended' | 'stopped';
 
-/** With at-most-once delivery, a parcel that is waiting for its commit. */
-export interface HeldParcel {
-  readonly parcel: Parcel;
+/** With at-most-once delivery, a chunk that is waiting for its commit. */
+export interface HeldChunk {
+  readonly chunk: RecordChunk;
   isCommitted: boolean;
 }
 
@@ -42,7 +42,7 @@ export class OwnedPartition implements IdentifiedPartition {
   readonly partition: number;
   readonly key: string;
   /** The client has been notified of the assignment. */
-  isTold = false;
+  isAnnounced = false;
   /** Identifies the current fetch or lookup; 0 if there is none. */
   generation = 0;
   reading: ReadingState = 'locating';
@@ -55,15 +55,15 @@ export class OwnedPartition implements IdentifiedPartition {
   pushedUntil = -1;
   acknowledged: Position | undefined;
   fetched: FetchedRecords[] = [];
-  held: HeldParcel[] = [];
+  held: HeldChunk[] = [];
   /** Held records were dropped, so the committed or in-flight offset may be ahead of the pushed records. */
-  isAhead = false;
+  isCommittingAhead = false;
   readonly unacknowledged = new Unacknowledged();
   /** Why the fetch ended. */
   end: BarnabasError | undefined;
   retryAtMs = Infinity;
   /** The partition is unavailable, and the client has been notified. */
-  isOut = false;
+  isUnavailable = false;
   revocation: Revocation | undefined;
   /** The partition is in the queue of those that have records to push. */
   isInLine = false;
@@ -90,7 +90,7 @@ export class OwnedPartition implements IdentifiedPartition {
 
   get heldBytes(): number {
     let bytes = 0;
-    for (const { parcel } of this.held) bytes += parcel.bytes;
+    for (const { chunk } of this.held) bytes += chunk.bytes;
     return bytes;
   }
 }

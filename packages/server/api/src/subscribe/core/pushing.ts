@@ -1,7 +1,7 @@
 /**
- * Splits fetched records into parcels (one message each) while there is credit, serving partitions round-robin.
+ * Splits fetched records into chunks (one message each) while there is credit, serving partitions round-robin.
  *
- * With at-most-once delivery, a parcel consumes its credit and is held until the position after it is committed. Only
+ * With at-most-once delivery, a chunk consumes its credit and is held until the position after it is committed. Only
  * then is it pushed. The amount held is bounded regardless of the credit.
  *
  * Invariants:
@@ -12,12 +12,12 @@
 import { toBarnabasError } from '@barnabas/protocol';
 import type { OwnedPartition } from './owned-partition.js';
 import type { SessionState } from './session-state.js';
-import type { FetchedRecords, Parcel, Push } from './types.js';
+import type { FetchedRecords, RecordChunk, Push } from './types.js';
 import type { BarnabasError } from '@barnabas/protocol';
 
 /** The limit on bytes that wait for a commit at one time. */
 const MAX_HELD_BYTES = 1024 * 1024;
-const MAX_HELD_PARCELS = 256;
+const MAX_HELD_CHUNKS = 256;
 
 export interface PushingPorts {
   /** A batch is unreadable, so the partition delivers no more records. */
@@ -55,29 +55,29 @@ export class Pushing {
     owned.fetched = [];
   }
 
-  /** The next parcel to write, if there is one now. */
+  /** The next chunk to write, if there is one now. */
   next(nowMs: number): Push | undefined {
     if (this.#state.isAtMostOnce) return this.#nextHeld(nowMs);
     for (;;) {
-      const owned = this.#turn();
+      const owned = this.#nextPartition();
       if (owned === undefined) return undefined;
-      const parcel = this.#take(owned);
-      if (parcel === undefined) continue;
-      return this.#push(owned, parcel, nowMs);
+      const chunk = this.#take(owned);
+      if (chunk === undefined) continue;
+      return this.#push(owned, chunk, nowMs);
     }
   }
 
   /** With at-most-once delivery: holds the next records whose position can be committed. */
   hold(): void {
-    let { bytes, parcels } = this.#heldInAll();
-    while (bytes < MAX_HELD_BYTES && parcels < MAX_HELD_PARCELS) {
-      const owned = this.#turn();
+    let { bytes, chunks } = this.#heldInAll();
+    while (bytes < MAX_HELD_BYTES && chunks < MAX_HELD_CHUNKS) {
+      const owned = this.#nextPartition();
       if (owned === undefined) return;
-      const parcel = this.#take(owned);
-      if (parcel === undefined) continue;
-      owned.held.push({ parcel, isCommitted: false });
-      bytes += parcel.bytes;
-      parcels += 1;
+      const chunk = this.#take(owned);
+      if (chunk === undefined) continue;
+      owned.held.push({ chunk: chunk, isCommitted: false });
+      bytes += chunk.bytes;
+      chunks += 1;
     }
   }
 
@@ -86,19 +86,19 @@ export class Pushing {
       const [held] = owned.held;
       if (held?.isCommitted !== true || !mayPush(owned)) continue;
       owned.held.shift();
-      return this.#push(owned, held.parcel, nowMs);
+      return this.#push(owned, held.chunk, nowMs);
     }
     return undefined;
   }
 
-  #push(owned: OwnedPartition, parcel: Parcel, nowMs: number): Push {
-    this.#state.pushed(owned, parcel, nowMs);
+  #push(owned: OwnedPartition, chunk: RecordChunk, nowMs: number): Push {
+    this.#state.pushed(owned, chunk, nowMs);
     if (owned.fetched.length === 0 && owned.held.length === 0) this.#ports.onDrained(owned, nowMs);
-    return { partition: owned, parcel };
+    return { partition: owned, chunk: chunk };
   }
 
   /** The next partition to serve; undefined while there is no credit. */
-  #turn(): OwnedPartition | undefined {
+  #nextPartition(): OwnedPartition | undefined {
     while (this.#state.credits.isOpen && !this.#state.isClosing) {
       const owned = this.#line.shift();
       if (owned === undefined) return undefined;
@@ -108,42 +108,42 @@ export class Pushing {
     return undefined;
   }
 
-  #take(owned: OwnedPartition): Parcel | undefined {
+  #take(owned: OwnedPartition): RecordChunk | undefined {
     const records = owned.fetched[0] as FetchedRecords;
-    let parcel: Parcel | undefined;
+    let chunk: RecordChunk | undefined;
     try {
-      parcel = records.take(this.#state.credits.limits);
+      chunk = records.take(this.#state.credits.limits);
     } catch (error) {
       // Invariant violations propagate. A named error comes from the log.
-      const refusal = namedError(error);
+      const rejection = namedError(error);
       this.discard(owned);
-      this.#ports.onUnreadable(owned, refusal);
+      this.#ports.onUnreadable(owned, rejection);
       return undefined;
     }
-    this.#state.credits.take(parcel);
-    owned.position = parcel.nextOffset;
-    owned.positionEpoch = parcel.leaderEpoch;
+    this.#state.credits.take(chunk);
+    owned.position = chunk.nextOffset;
+    owned.positionEpoch = chunk.leaderEpoch;
     if (records.isDone) {
       owned.fetched.shift();
       this.#state.emit({ kind: 'drop', records });
     }
     this.enter(owned);
-    return parcel;
+    return chunk;
   }
 
-  #heldInAll(): { bytes: number; parcels: number } {
+  #heldInAll(): { bytes: number; chunks: number } {
     let bytes = 0;
-    let parcels = 0;
+    let chunks = 0;
     for (const owned of this.#state.partitions) {
       bytes += owned.heldBytes;
-      parcels += owned.held.length;
+      chunks += owned.held.length;
     }
-    return { bytes, parcels };
+    return { bytes, chunks };
   }
 }
 
 function mayPush(owned: OwnedPartition): boolean {
-  return owned.isTold && !owned.isPaused && owned.revocation === undefined;
+  return owned.isAnnounced && !owned.isPaused && owned.revocation === undefined;
 }
 
 function namedError(error: unknown): BarnabasError {

@@ -25,7 +25,7 @@ export const REFETCH_AFTER_MS = 5_000;
 const LOG_START = -2;
 const LOG_END = -1;
 /** The correlation id of a `sought` that the client did not request. */
-const BY_ITSELF = 0;
+const NO_CORRELATION_ID = 0;
 
 /** Position changes that are reported to the client together. */
 interface Seek {
@@ -91,7 +91,7 @@ export class Reading {
     if (owned.held.every(({ isCommitted }) => isCommitted)) return;
     this.halt(owned);
     this.#state.dropHeld(owned, ({ isCommitted }) => !isCommitted);
-    const last = owned.held.at(-1)?.parcel;
+    const last = owned.held.at(-1)?.chunk;
     owned.position = last?.nextOffset ?? owned.pushedUntil;
     owned.positionEpoch = last?.leaderEpoch ?? -1;
     // Reading may have been stopped for another reason.
@@ -101,12 +101,12 @@ export class Reading {
   }
 
   /** Reports each unavailable partition once. Its fetch or lookup waits, and resumes automatically. */
-  tellOutages(outageOf: (partition: TopicPartition) => BarnabasError | undefined): void {
+  reportOutages(outageOf: (partition: TopicPartition) => BarnabasError | undefined): void {
     for (const owned of this.#state.partitions) {
       if (owned.revocation !== undefined) continue;
       const outage = outageOf(owned);
-      if (outage !== undefined && !owned.isOut) this.#state.send(partitionErrorMessage(owned, outage));
-      owned.isOut = outage !== undefined;
+      if (outage !== undefined && !owned.isUnavailable) this.#state.send(partitionErrorMessage(owned, outage));
+      owned.isUnavailable = outage !== undefined;
     }
   }
 
@@ -135,7 +135,7 @@ export class Reading {
 
   /** Handles the results of one batch of offset lookups. Returns the partitions whose reading starts there. */
   located(found: readonly Located[]): readonly OwnedPartition[] {
-    const begun: OwnedPartition[] = [];
+    const started: OwnedPartition[] = [];
     for (const { generation, offset } of found) {
       const owned = this.#state.byGeneration.get(generation);
       if (owned === undefined) continue;
@@ -147,20 +147,20 @@ export class Reading {
         this.leaveSeek(owned);
         this.stop(owned, offset);
       } else if (this.#seeks.has(owned)) this.#arrive(owned, offset);
-      else if (owned.isTold) this.#moveByItself(owned, offset);
+      else if (owned.isAnnounced) this.#resetPosition(owned, offset);
       else {
         owned.moveTo({ offset, leaderEpoch: -1, metadata: '' });
-        owned.isTold = true;
-        begun.push(owned);
+        owned.isAnnounced = true;
+        started.push(owned);
       }
     }
-    if (begun.length > 0) this.#state.send(assignedMessage(this.#state.memberEpoch, begun));
-    for (const owned of begun) this.begin(owned);
-    return begun;
+    if (started.length > 0) this.#state.send(assignedMessage(this.#state.memberEpoch, started));
+    for (const owned of started) this.begin(owned);
+    return started;
   }
 
   seek({ correlationId, positions }: v1.SubscribeSeek): void {
-    if (correlationId === BY_ITSELF) {
+    if (correlationId === NO_CORRELATION_ID) {
       throw new BarnabasError(
         'INVALID_REQUEST',
         'The correlation_id of a seek must be at least 1. The value 0 is reserved for position changes that the node initiates.',
@@ -179,12 +179,12 @@ export class Reading {
     const targets = new Map<OwnedPartition, v1.SubscribePosition>();
     for (const position of positions) {
       const owned = this.#state.partitions.find(position);
-      if (owned?.isTold === true && owned.revocation === undefined && owned.reading !== 'resumed')
+      if (owned?.isAnnounced === true && owned.revocation === undefined && owned.reading !== 'resumed')
         targets.set(owned, position);
     }
     // Register all targets first, so that one which resolves immediately does not complete the seek alone.
     for (const owned of targets.keys()) {
-      this.#breakOff(owned);
+      this.#interrupt(owned);
       this.#seeks.set(owned, seek);
       seek.open += 1;
     }
@@ -234,7 +234,7 @@ export class Reading {
   }
 
   /** Invalidates everything that was fetched or pushed. */
-  #breakOff(owned: OwnedPartition): void {
+  #interrupt(owned: OwnedPartition): void {
     this.halt(owned);
     this.#state.forgetPushed(owned);
     this.leaveSeek(owned);
@@ -243,9 +243,9 @@ export class Reading {
   }
 
   /** The log no longer contains the client's position. Notifies the client of where reading continues. */
-  #moveByItself(owned: OwnedPartition, offset: number): void {
-    this.#breakOff(owned);
-    this.#seeks.set(owned, { correlationId: BY_ITSELF, arrived: new Map(), open: 1 });
+  #resetPosition(owned: OwnedPartition, offset: number): void {
+    this.#interrupt(owned);
+    this.#seeks.set(owned, { correlationId: NO_CORRELATION_ID, arrived: new Map(), open: 1 });
     this.#arrive(owned, offset);
   }
 
@@ -286,13 +286,13 @@ export class Reading {
     owned.end = undefined;
     if (end.errorName !== 'OFFSET_OUT_OF_RANGE') {
       this.stop(owned, end);
-      if (mayPass(end)) owned.retryAtMs = nowMs + REFETCH_AFTER_MS;
+      if (isRetriable(end)) owned.retryAtMs = nowMs + REFETCH_AFTER_MS;
       return;
     }
     const divergingOffset = end.facts?.['divergingOffset'];
     const { autoOffsetReset } = this.#state.settings;
     if (autoOffsetReset === 'none') this.stop(owned, end);
-    else if (typeof divergingOffset === 'number') this.#moveByItself(owned, Math.min(owned.position, divergingOffset));
+    else if (typeof divergingOffset === 'number') this.#resetPosition(owned, Math.min(owned.position, divergingOffset));
     else if (autoOffsetReset === 'nearest') this.#locateNearest(owned);
     else this.locate(owned, autoOffsetReset);
   }
@@ -309,8 +309,8 @@ export class Reading {
   stop(owned: OwnedPartition, error: BarnabasError): void {
     this.#endFetch(owned);
     owned.reading = 'stopped';
-    if (!owned.isTold) {
-      owned.isTold = true;
+    if (!owned.isAnnounced) {
+      owned.isAnnounced = true;
       this.#state.send(assignedMessage(this.#state.memberEpoch, [owned]));
     }
     this.#state.send(partitionErrorMessage(owned, error));
@@ -331,7 +331,7 @@ export class Reading {
 }
 
 /** Whether a new leader or a retry may succeed. */
-function mayPass({ retriable, action }: BarnabasError): boolean {
+function isRetriable({ retriable, action }: BarnabasError): boolean {
   if (action === 'retry-briefly') return false;
   return retriable || action === 'refresh-metadata' || action === 'retry-elsewhere' || action === 'back-off';
 }

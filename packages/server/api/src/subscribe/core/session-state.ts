@@ -6,7 +6,7 @@
 import { Credits } from './credits.js';
 import type { OwnedPartition } from './owned-partition.js';
 import { OwnedPartitions } from './owned-partitions.js';
-import type { Effect, Parcel, ServerMessage, SubscriptionSettings } from './types.js';
+import type { Effect, RecordChunk, ServerMessage, SubscriptionSettings } from './types.js';
 
 export class SessionState {
   readonly partitions = new OwnedPartitions();
@@ -69,12 +69,12 @@ export class SessionState {
     owned.generation = 0;
   }
 
-  /** Records that the parcel was sent and its credit consumed. */
-  pushed(owned: OwnedPartition, parcel: Parcel, nowMs: number): void {
+  /** Records that the chunk was sent and its credit consumed. */
+  pushed(owned: OwnedPartition, chunk: RecordChunk, nowMs: number): void {
     if (this.#unacknowledgedRecords === 0) this.lastSignMs = nowMs;
-    owned.pushedUntil = parcel.nextOffset;
-    owned.unacknowledged.add(parcel, parcel.nextOffset);
-    this.#unacknowledgedRecords += parcel.records;
+    owned.pushedUntil = chunk.nextOffset;
+    owned.unacknowledged.add(chunk, chunk.nextOffset);
+    this.#unacknowledgedRecords += chunk.records;
   }
 
   acknowledge(owned: OwnedPartition, offset: number): void {
@@ -91,15 +91,15 @@ export class SessionState {
   dropHeld(owned: OwnedPartition, isDropped: (held: { readonly isCommitted: boolean }) => boolean): void {
     for (const held of owned.held) {
       if (!isDropped(held)) continue;
-      this.credits.give(held.parcel);
-      owned.isAhead = true;
+      this.credits.grant(held.chunk);
+      owned.isCommittingAhead = true;
     }
     owned.held = owned.held.filter((held) => !isDropped(held));
   }
 
   #settle(amount: { readonly records: number; readonly bytes: number }): void {
     this.#unacknowledgedRecords -= amount.records;
-    if (this.settings.creditMode === 'by-ack') this.credits.give(amount);
+    if (this.settings.creditMode === 'by-ack') this.credits.grant(amount);
   }
 }
 

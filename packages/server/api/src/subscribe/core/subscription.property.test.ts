@@ -57,7 +57,7 @@ interface Action {
 }
 
 /** Long enough for partitions to be read, moved and given up several times. */
-function lives(length: number): fc.Arbitrary<Action[]> {
+function actionSequences(length: number): fc.Arbitrary<Action[]> {
   return fc.array(action, { maxLength: length, size: 'max' });
 }
 
@@ -74,13 +74,13 @@ function step(client: ModelClient, { kind, on, amount }: Action): void {
       if (client.owned.has(keyOf(partition))) client.revoke([partition], 1 + amount * 1_000);
       return;
     case 'overdue':
-      if (held?.isRevoked === true && client.owned.has(keyOf(partition))) client.giveUpOverdue(partition);
+      if (held?.isRevoked === true && client.owned.has(keyOf(partition))) client.releaseOverdue(partition);
       return;
     case 'lose':
       if (amount < 3) client.lose();
       return;
     case 'released':
-      client.say({ $case: 'released', released: { partitions: [{ ...partition, topicId: '' }] } });
+      client.send({ $case: 'released', released: { partitions: [{ ...partition, topicId: '' }] } });
       return;
     case 'deliver':
       if (fetch !== undefined) client.deliver(fetch.generation, amount, on * 7);
@@ -95,16 +95,16 @@ function step(client: ModelClient, { kind, on, amount }: Action): void {
       }
       return;
     case 'commit':
-      client.say({ $case: 'commit', commit: { correlationId: amount, positions: [] } });
+      client.send({ $case: 'commit', commit: { correlationId: amount, positions: [] } });
       return;
     case 'answer':
-      client.answerCommit();
+      client.completeCommit();
       return;
     case 'refuse':
-      client.answerCommit('refused');
+      client.completeCommit('refused');
       return;
     case 'fail':
-      client.answerCommit('failed');
+      client.completeCommit('failed');
       return;
     case 'late':
       client.arriveLate(amount % 2 === 0);
@@ -112,8 +112,8 @@ function step(client: ModelClient, { kind, on, amount }: Action): void {
     case 'seek': {
       const offset = amount < 3 ? -1 - (amount % 2) : LOG.start + amount * 5;
       const others = PARTITIONS.slice(0, 1 + (amount % 3));
-      const positions = others.map((each) => v1.SubscribePosition.create({ ...each, offset }));
-      client.say({ $case: 'seek', seek: { correlationId: 1 + amount, positions } });
+      const positions = others.map((partition) => v1.SubscribePosition.create({ ...partition, offset }));
+      client.send({ $case: 'seek', seek: { correlationId: 1 + amount, positions } });
       return;
     }
     case 'pause':
@@ -121,11 +121,11 @@ function step(client: ModelClient, { kind, on, amount }: Action): void {
       const named = [{ ...partition, topicId: '' }];
       const paused = kind === 'pause' ? named : [];
       const resumed = kind === 'resume' ? named : [];
-      client.say({ $case: 'pause', pause: { paused, resumed } });
+      client.send({ $case: 'pause', pause: { paused, resumed } });
       return;
     }
     case 'credit':
-      client.say({ $case: 'credit', credit: { records: amount, bytes: amount * 20 } });
+      client.send({ $case: 'credit', credit: { records: amount, bytes: amount * 20 } });
       return;
     case 'locate':
       client.locate();
@@ -148,7 +148,7 @@ function step(client: ModelClient, { kind, on, amount }: Action): void {
 function settle(client: ModelClient): void {
   for (let round = 0; round < 200; round += 1) {
     client.locate();
-    client.answerCommit();
+    client.completeCommit();
     if (client.lookups.length === 0 && client.commits.length === 0) return;
   }
 }
@@ -156,16 +156,16 @@ function settle(client: ModelClient): void {
 test('under random events, pushes only permitted records and commits partitions before releasing them', () => {
   // ModelClient checks PU1 to PU3, AS1 to AS3, SU1 and SU2 at every step.
   fc.assert(
-    fc.property(settings, lives(250), (given, actions) => {
+    fc.property(settings, actionSequences(250), (given, actions) => {
       const client = new ModelClient(given);
       client.join();
-      for (const each of actions) step(client, each);
+      for (const action of actions) step(client, action);
       settle(client);
       client.close();
       settle(client);
       client.advance(10_000);
       expect(client.left).toBeDefined();
-      expect(client.fetchedAndKept).toBe(0);
+      expect(client.bufferedBatches).toBe(0);
     }),
     { numRuns: 300 },
   );
@@ -173,10 +173,10 @@ test('under random events, pushes only permitted records and commits partitions 
 
 test('commits acknowledged records in time', () => {
   fc.assert(
-    fc.property(lives(150), (actions) => {
+    fc.property(actionSequences(150), (actions) => {
       const client = new ModelClient({ autoOffsetReset: 'earliest', autoCommitIntervalMs: 1_000 });
       client.join();
-      for (const each of actions) step(client, each);
+      for (const action of actions) step(client, action);
       settle(client);
       client.advance(3_000);
       settle(client);
@@ -193,14 +193,14 @@ test('commits acknowledged records in time', () => {
 
 test('eventually pushes all available records, given enough credit', () => {
   fc.assert(
-    fc.property(settings, lives(150), (given, actions) => {
+    fc.property(settings, actionSequences(150), (given, actions) => {
       const client = new ModelClient({ ...given, autoOffsetReset: 'earliest' });
       client.join();
-      for (const each of actions) step(client, each);
+      for (const action of actions) step(client, action);
       settle(client);
       const resumed = PARTITIONS.map((partition) => ({ ...partition, topicId: '' }));
-      client.say({ $case: 'pause', pause: { paused: [], resumed } });
-      client.say({ $case: 'credit', credit: { records: 10_000, bytes: 10_000_000 } });
+      client.send({ $case: 'pause', pause: { paused: [], resumed } });
+      client.send({ $case: 'credit', credit: { records: 10_000, bytes: 10_000_000 } });
       for (let round = 0; round < 20; round += 1) {
         client.advance(2_000);
         settle(client);

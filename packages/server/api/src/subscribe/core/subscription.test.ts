@@ -12,7 +12,7 @@ function at(partition: NamedPartition, offset: number): v1.SubscribePosition {
 
 function seek(client: ModelClient, offset: number, correlationId = 1): void {
   const positions = [at(P, offset)];
-  client.say({ $case: 'seek', seek: { correlationId, positions } });
+  client.send({ $case: 'seek', seek: { correlationId, positions } });
 }
 
 function atMostOnce(): ModelClient {
@@ -30,10 +30,10 @@ describe('seeks and concurrent commits', () => {
     client.deliverTo(P, 2);
     expect(client.commits).toMatchObject([{ offsets: [{ offset: 42, rewinds: 1 }] }]);
     // The client's position is 40, since nothing has been pushed yet.
-    client.say({ $case: 'commit', commit: { correlationId: 1, positions: [] } });
-    client.answerCommit();
+    client.send({ $case: 'commit', commit: { correlationId: 1, positions: [] } });
+    client.completeCommit();
     expect(client.commits).toMatchObject([{ offsets: [{ offset: 40, rewinds: 1 }] }]);
-    client.answerCommit();
+    client.completeCommit();
     expect(client.committed.get('t-0')).toBe(42);
   });
 
@@ -43,12 +43,12 @@ describe('seeks and concurrent commits', () => {
     expect(client.commits).toMatchObject([{ offsets: [{ offset: 24, rewinds: 0 }] }]);
     seek(client, 10);
     client.deliverTo(P, 4);
-    client.answerCommit();
+    client.completeCommit();
     // Offset 24 is committed, but that does not allow pushing offsets 10 to 13.
     expect(client.pushes).toEqual([]);
     expect(client.commits).toMatchObject([{ offsets: [{ offset: 14, rewinds: 1 }] }]);
-    client.answerCommit();
-    expect(client.pushes.map(({ parcel }) => parcel.nextOffset)).toEqual([14]);
+    client.completeCommit();
+    expect(client.pushes.map(({ chunk }) => chunk.nextOffset)).toEqual([14]);
     expect(client.committed.get('t-0')).toBe(14);
   });
 
@@ -60,10 +60,10 @@ describe('seeks and concurrent commits', () => {
     client.deliverTo(P, 4);
     client.acknowledge(P, 22);
     seek(client, -2);
-    client.say({ $case: 'commit', commit: { correlationId: 2, positions: [] } });
+    client.send({ $case: 'commit', commit: { correlationId: 2, positions: [] } });
     expect(client.commits).toMatchObject([{ offsets: [{ offset: 22, rewinds: 0 }] }]);
     client.locate();
-    client.answerCommit();
+    client.completeCommit();
     client.advance(1_000);
     expect(client.commits).toMatchObject([{ offsets: [{ offset: 20, rewinds: 1 }] }]);
   });
@@ -76,12 +76,12 @@ describe('seeks and concurrent commits', () => {
     seek(client, 5);
     client.advance(1_000);
     expect(client.commits).toMatchObject([{ offsets: [{ offset: 5, rewinds: 1 }] }]);
-    client.answerCommit('failed');
+    client.completeCommit('failed');
     client.deliverTo(P, 4);
     client.acknowledge(P, 9);
     client.advance(1_000);
     expect(client.commits).toMatchObject([{ offsets: [{ offset: 9, rewinds: 1 }] }]);
-    client.answerCommit();
+    client.completeCommit();
     client.arriveLate(true);
     expect(client.committed.get('t-0')).toBe(9);
   });
@@ -92,33 +92,33 @@ describe('seeks and concurrent commits', () => {
     client.committed.set('t-0', 20);
     client.assign([P]);
     const commit = (offset: number) =>
-      client.say({ $case: 'commit', commit: { correlationId: offset, positions: [at(P, offset)] } });
+      client.send({ $case: 'commit', commit: { correlationId: offset, positions: [at(P, offset)] } });
     commit(30);
     // Two more commits while that one is in flight. The later of the two wins.
     commit(28);
     commit(25);
-    client.answerCommit('failed');
+    client.completeCommit('failed');
     expect(client.commits).toMatchObject([{ offsets: [{ offset: 25, rewinds: 2 }] }]);
-    client.answerCommit();
+    client.completeCommit();
     client.arriveLate(true);
     expect(client.committed.get('t-0')).toBe(25);
     commit(27);
     expect(client.commits).toMatchObject([{ offsets: [{ offset: 27, rewinds: 2 }] }]);
-    client.answerCommit();
+    client.completeCommit();
     // This also works below the offset that the group committed before the client joined.
     commit(10);
-    client.answerCommit();
+    client.completeCommit();
     expect(client.committed.get('t-0')).toBe(10);
-    expect(client.heard('committed')).toHaveLength(5);
+    expect(client.takeMessages('committed')).toHaveLength(5);
   });
 
   test('with at-most-once delivery, a client commit does not undo a higher automatic commit', () => {
     const client = atMostOnce();
     client.deliverTo(P, 4);
-    client.answerCommit();
+    client.completeCommit();
     client.acknowledge(P, 22);
-    client.say({ $case: 'commit', commit: { correlationId: 1, positions: [at(P, 22)] } });
-    client.answerCommit();
+    client.send({ $case: 'commit', commit: { correlationId: 1, positions: [at(P, 22)] } });
+    client.completeCommit();
     expect(client.committed.get('t-0')).toBe(24);
   });
 
@@ -132,7 +132,7 @@ describe('seeks and concurrent commits', () => {
     client.acknowledge(P, 8);
     client.close();
     expect(client.commits).toMatchObject([{ offsets: [{ offset: 8, rewinds: 1 }] }]);
-    client.answerCommit();
+    client.completeCommit();
     expect(client.committed.get('t-0')).toBe(8);
   });
 
@@ -144,12 +144,12 @@ describe('seeks and concurrent commits', () => {
     client.deliverTo(P, 4);
     client.acknowledge(P, 22);
     const positions = [at(P, 5), at(Q, -1)];
-    client.say({ $case: 'seek', seek: { correlationId: 1, positions } });
-    client.say({ $case: 'commit', commit: { correlationId: 2, positions: [] } });
+    client.send({ $case: 'seek', seek: { correlationId: 1, positions } });
+    client.send({ $case: 'commit', commit: { correlationId: 2, positions: [] } });
     expect(client.commits).toMatchObject([{ offsets: [{ offset: 22, rewinds: 0 }] }]);
-    client.answerCommit();
+    client.completeCommit();
     client.locate();
-    const [sought] = client.heard('sought');
+    const [sought] = client.takeMessages('sought');
     expect(sought).toMatchObject({ sought: { positions: [{ offset: 5 }, { offset: 80 }] } });
   });
 });
@@ -159,12 +159,12 @@ test('with at-most-once delivery, a revocation rewinds the commit for records th
   client.deliverTo(P, 3);
   expect(client.commits).toMatchObject([{ offsets: [{ offset: 23 }] }]);
   client.revoke([P]);
-  expect(client.heard('revoked')).toHaveLength(1);
-  client.say({ $case: 'released', released: { partitions: [{ ...P, topicId: '' }] } });
+  expect(client.takeMessages('revoked')).toHaveLength(1);
+  client.send({ $case: 'released', released: { partitions: [{ ...P, topicId: '' }] } });
   expect(client.released).toEqual([]);
-  client.answerCommit();
+  client.completeCommit();
   expect(client.commits).toMatchObject([{ offsets: [{ offset: 20, rewinds: 1 }] }]);
-  client.answerCommit();
+  client.completeCommit();
   expect(client.released).toEqual(['t-0']);
   expect(client.committed.get('t-0')).toBe(20);
   expect(client.pushes).toEqual([]);
@@ -178,16 +178,16 @@ test('rereads from the committed offset a partition that is reassigned while its
   client.deliverTo(P, 4);
   client.acknowledge(P, 22);
   client.revoke([P]);
-  client.say({ $case: 'released', released: { partitions: [{ ...P, topicId: '' }] } });
+  client.send({ $case: 'released', released: { partitions: [{ ...P, topicId: '' }] } });
   expect(client.commits).toMatchObject([{ offsets: [{ offset: 22 }] }]);
   // The commit outlasts the grace period, so the partition was released without it. No other member got it.
-  client.giveUpOverdue(P);
+  client.releaseOverdue(P);
   client.assign([P]);
   expect(client.fetchOf(P)?.next).toBe(20);
-  client.answerCommit();
+  client.completeCommit();
   expect(client.released).toEqual([]);
   client.deliverTo(P, 4);
-  expect(client.heard('assigned')).toHaveLength(2);
+  expect(client.takeMessages('assigned')).toHaveLength(2);
 });
 
 test('identifies a partition by topic id, not by a topic with the same name', () => {
@@ -196,8 +196,8 @@ test('identifies a partition by topic id, not by a topic with the same name', ()
   client.committed.set('t-0', 20);
   client.assign([P]);
   const paused = (topic: string, topicId: string) => {
-    client.say({ $case: 'pause', pause: { paused: [{ topic, topicId, partition: 0 }], resumed: [] } });
-    return client.subscription.partitions.some((one) => 'isPaused' in one && one.isPaused === true);
+    client.send({ $case: 'pause', pause: { paused: [{ topic, topicId, partition: 0 }], resumed: [] } });
+    return client.subscription.partitions.some((partition) => 'isPaused' in partition && partition.isPaused === true);
   };
   expect(paused('t', 'another')).toBe(false);
   expect(paused('', 'another')).toBe(false);
@@ -207,12 +207,12 @@ test('identifies a partition by topic id, not by a topic with the same name', ()
 test('backs off before retrying a commit for a topic that the coordinator does not know', () => {
   const client = atMostOnce();
   client.deliverTo(P, 3);
-  client.answerCommit('unknown');
+  client.completeCommit('unknown');
   expect(client.commits).toEqual([]);
   client.advance(1_000);
   expect(client.commits).toMatchObject([{ offsets: [{ offset: 23 }] }]);
-  client.answerCommit();
-  expect(client.pushes.map(({ parcel }) => parcel.nextOffset)).toEqual([23]);
+  client.completeCommit();
+  expect(client.pushes.map(({ chunk }) => chunk.nextOffset)).toEqual([23]);
 });
 
 test('a lost membership ends a seek that is waiting for another partition', () => {
@@ -220,10 +220,10 @@ test('a lost membership ends a seek that is waiting for another partition', () =
   client.join();
   for (const key of ['t-0', 't-1']) client.committed.set(key, 20);
   client.assign([P, Q]);
-  client.say({ $case: 'seek', seek: { correlationId: 1, positions: [at(P, 30), at(Q, -1)] } });
+  client.send({ $case: 'seek', seek: { correlationId: 1, positions: [at(P, 30), at(Q, -1)] } });
   expect(client.fetches.size).toBe(0);
   client.lose();
-  expect(client.heard('sought')).toEqual([]);
+  expect(client.takeMessages('sought')).toEqual([]);
   expect(client.fetches.size).toBe(0);
 });
 
@@ -234,7 +234,7 @@ test('pushes partitions in round-robin order', () => {
   client.assign([P, Q]);
   client.deliverTo(P, 8);
   client.deliverTo(Q, 8);
-  client.say({ $case: 'credit', credit: { records: 16, bytes: 10_000 } });
+  client.send({ $case: 'credit', credit: { records: 16, bytes: 10_000 } });
   expect(client.pushes.map(({ partition }) => partition.partition)).toEqual([0, 1, 0, 1]);
 });
 
@@ -245,11 +245,11 @@ test('does not treat a client as silent while its stream is paused for pending c
   client.assign([P]);
   client.deliverTo(P, 4);
   for (let correlationId = 1; !client.subscription.isBusy; correlationId += 1) {
-    client.say({ $case: 'commit', commit: { correlationId, positions: [at(P, 20)] } });
+    client.send({ $case: 'commit', commit: { correlationId, positions: [at(P, 20)] } });
   }
   client.advance(10_000);
-  client.answerCommit();
-  client.answerCommit();
+  client.completeCommit();
+  client.completeCommit();
   client.advance(1_999);
   expect(client.left).toBeUndefined();
   client.advance(1);
@@ -262,9 +262,9 @@ test('rejects only the invalid position of a commit, and commits the others', ()
   client.committed.set('t-1', 20);
   client.assign([P, Q]);
   // P was assigned at -1: it has no committed offset and no position yet.
-  client.say({ $case: 'commit', commit: { correlationId: 1, positions: [at(P, -1), at(Q, 21)] } });
-  client.answerCommit();
-  expect(client.heard('committed')).toMatchObject([
+  client.send({ $case: 'commit', commit: { correlationId: 1, positions: [at(P, -1), at(Q, 21)] } });
+  client.completeCommit();
+  expect(client.takeMessages('committed')).toMatchObject([
     { committed: { results: [{ error: { code: 42 } }, { error: undefined }] } },
   ]);
   expect(client.committed.get('t-1')).toBe(21);
@@ -278,13 +278,13 @@ test('a leaving client gets responses to its commits even if the coordinator doe
   client.committed.set('t-0', 20);
   client.assign([P]);
   for (const correlationId of [1, 2]) {
-    client.say({ $case: 'commit', commit: { correlationId, positions: [at(P, 20 + correlationId)] } });
+    client.send({ $case: 'commit', commit: { correlationId, positions: [at(P, 20 + correlationId)] } });
   }
   client.close();
   client.advance(4_999);
-  expect(client.heard('committed')).toEqual([]);
+  expect(client.takeMessages('committed')).toEqual([]);
   client.advance(1);
-  expect(client.heard('committed')).toMatchObject([
+  expect(client.takeMessages('committed')).toMatchObject([
     { committed: { correlationId: 1, results: [{ error: { code: 7 } }] } },
     { committed: { correlationId: 2, results: [{ error: { code: 7 } }] } },
   ]);
@@ -297,13 +297,15 @@ test('responds to a commit once, with a result for each position, even if the me
   client.committed.set('t-0', 20);
   client.assign([P]);
   const position = at(P, 21);
-  client.say({ $case: 'commit', commit: { correlationId: 1, positions: [position] } });
-  client.say({ $case: 'commit', commit: { correlationId: 2, positions: [position, { ...position, partition: 7 }] } });
+  client.send({ $case: 'commit', commit: { correlationId: 1, positions: [position] } });
+  client.send({ $case: 'commit', commit: { correlationId: 2, positions: [position, { ...position, partition: 7 }] } });
   client.lose();
-  const answers = client
-    .heard('committed')
+  const responses = client
+    .takeMessages('committed')
     .map((message) => (message?.$case === 'committed' ? message.committed : undefined));
-  expect(answers.map((answer) => [answer?.correlationId, answer?.results.map(({ error }) => error?.code)])).toEqual([
+  expect(
+    responses.map((response) => [response?.correlationId, response?.results.map(({ error }) => error?.code)]),
+  ).toEqual([
     [1, [110]],
     [2, [110, 113]],
   ]);

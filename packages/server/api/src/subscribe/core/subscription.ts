@@ -2,7 +2,7 @@
  * The server-side state machine of one Subscribe stream. Its inputs are client requests, membership changes and fetched
  * data, and its outputs are effects. It does no I/O and reads no clock.
  *
- * After each input, the driver executes the effects from `takeEffects` in order, writes the parcels from `nextPush` for
+ * After each input, the driver executes the effects from `takeEffects` in order, writes the chunks from `nextPush` for
  * as long as the stream accepts them, and calls `tick` at `deadlineMs`. Each step may produce new effects, which must
  * be executed before the next push.
  *
@@ -65,11 +65,11 @@ export class Subscription {
     return this.#state.hasEffects;
   }
 
-  /** The next parcel to write, if there is one and credit for it. */
+  /** The next chunk to write, if there is one and credit for it. */
   nextPush(nowMs: number): Push | undefined {
     if (this.#state.isClosing) return undefined;
     const push = this.#reading.next(nowMs);
-    if (this.#state.isAtMostOnce) this.#goAhead(nowMs);
+    if (this.#state.isAtMostOnce) this.#advanceAll(nowMs);
     return push;
   }
 
@@ -115,7 +115,7 @@ export class Subscription {
   }
 
   /** A subscription change was rejected. The group keeps the client's previous subscription. */
-  changeRefused({ errorName, message, facts }: BarnabasError): void {
+  changeRejected({ errorName, message, facts }: BarnabasError): void {
     const what = `The change was rejected, and the subscription is unchanged: ${message}`;
     this.#state.send(partitionErrorMessage(undefined, new BarnabasError(errorName, what, facts)));
   }
@@ -151,8 +151,8 @@ export class Subscription {
   }
 
   /** Notifies the client of unavailable partitions, after a leader change or a new assignment. */
-  tellOutages(outageOf: (partition: TopicPartition) => BarnabasError | undefined): void {
-    if (!this.#hasLeft) this.#reading.tellOutages(outageOf);
+  reportOutages(outageOf: (partition: TopicPartition) => BarnabasError | undefined): void {
+    if (!this.#hasLeft) this.#reading.reportOutages(outageOf);
   }
 
   fetched(generation: number, records: FetchedRecords): void {
@@ -255,7 +255,7 @@ export class Subscription {
 
   #acknowledge(given: v1.SubscribePosition): void {
     const owned = this.#state.partitions.find(given);
-    if (owned?.isTold !== true || this.#reading.isSeeking(owned)) return;
+    if (owned?.isAnnounced !== true || this.#reading.isSeeking(owned)) return;
     const position = positionOf(given);
     const problem = this.#problemOf(owned, position);
     if (problem === undefined) this.#advance(owned, position);
@@ -263,16 +263,16 @@ export class Subscription {
   }
 
   #commit({ correlationId, positions }: v1.SubscribeCommit): void {
-    const asked = positions.map((given) => {
+    const requested = positions.map((given) => {
       const { topic, topicId, partition } = given;
       const position = positionOf(given);
       const owned = this.#state.partitions.find(given);
       // A commit also acknowledges the records, as far as they were pushed.
       const isPushed = position.offset >= 0 && position.offset <= (owned?.pushedUntil ?? -1);
-      if (owned?.isTold === true && !this.#reading.isSeeking(owned) && isPushed) this.#advance(owned, position);
+      if (owned?.isAnnounced === true && !this.#reading.isSeeking(owned) && isPushed) this.#advance(owned, position);
       return { topic, topicId, partition, position };
     });
-    this.#commits.ask(correlationId, asked);
+    this.#commits.request(correlationId, requested);
   }
 
   #advance(owned: OwnedPartition, position: Position): void {
@@ -304,13 +304,13 @@ export class Subscription {
   #owned(partitions: readonly NamedPartition[]): OwnedPartition[] {
     return partitions.flatMap((partition) => {
       const owned = this.#state.partitions.find(partition);
-      return owned?.isTold === true && owned.revocation === undefined ? [owned] : [];
+      return owned?.isAnnounced === true && owned.revocation === undefined ? [owned] : [];
     });
   }
 
   #onSettled({ partition: owned, position, isCurrent, error }: SettledPosition<OwnedPartition>, nowMs: number): void {
     const upTo = error === undefined && isCurrent ? position.offset : -1;
-    for (const held of owned.held) held.isCommitted ||= held.parcel.nextOffset <= upTo;
+    for (const held of owned.held) held.isCommitted ||= held.chunk.nextOffset <= upTo;
     this.#assignment.settled(owned, error);
     if (error === undefined || owned.held.length === 0) return;
     // If the outcome is unknown, commit again. If the commit was rejected, the held records will not be pushed, so
@@ -320,20 +320,20 @@ export class Subscription {
   }
 
   /** With at-most-once delivery: commits the position of the next records before they are pushed. */
-  #goAhead(nowMs: number): void {
+  #advanceAll(nowMs: number): void {
     this.#reading.hold();
     for (const owned of this.#state.partitions) {
       const last = owned.held.at(-1);
       if (last === undefined || last.isCommitted || this.#commits.isCommitting(owned)) continue;
-      const { nextOffset: offset, leaderEpoch } = last.parcel;
-      this.#commits.ahead(owned, { offset, leaderEpoch, metadata: '' });
+      const { nextOffset: offset, leaderEpoch } = last.chunk;
+      this.#commits.commitAhead(owned, { offset, leaderEpoch, metadata: '' });
     }
     this.#commits.flow(nowMs);
   }
 
   #proceed(nowMs: number): void {
     if (this.#hasLeft) return;
-    if (this.#state.isAtMostOnce && !this.#state.isClosing) this.#goAhead(nowMs);
+    if (this.#state.isAtMostOnce && !this.#state.isClosing) this.#advanceAll(nowMs);
     this.#commits.flow(nowMs);
     if (this.#state.isClosing && (this.#commits.isIdle || nowMs >= this.#leaveAtMs)) this.#leave(undefined);
   }

@@ -63,19 +63,19 @@ export interface TakeLimits {
 }
 
 /** The records for one message to the client. Empty if only the position advances. */
-export interface Parcel extends CreditAmount {
+export interface RecordChunk extends CreditAmount {
   readonly nextOffset: number;
   readonly leaderEpoch: number;
   /** The message to write to the stream. */
   readonly payload: unknown;
 }
 
-/** Data fetched for a partition, which is split into parcels as credit allows. */
+/** Data fetched for a partition, which is split into chunks as credit allows. */
 export interface FetchedRecords {
   /** Everything has been taken. */
   readonly isDone: boolean;
   /** Throws if a batch is invalid. */
-  take(limits: TakeLimits): Parcel;
+  take(limits: TakeLimits): RecordChunk;
 }
 
 /** The result of an offset lookup. */
@@ -128,7 +128,7 @@ export type Effect =
 
 export interface Push {
   readonly partition: TopicPartition;
-  readonly parcel: Parcel;
+  readonly chunk: RecordChunk;
 }
 
 export function keyOf({ topic, partition }: TopicPartition): string {

@@ -116,9 +116,9 @@ export class FollowedView implements ClusterView, MetadataPublisher {
 
   doubtLeader(name: string, partition: number): void {
     const image = this.#parts.source.image.topics.named(name);
-    const told = image && withoutLearned(this.#metadataOf(image), topicMetadata(image), partition);
-    if (image === undefined || told === undefined) return;
-    this.#topics.set(image, told);
+    const known = image && withoutLearned(this.#metadataOf(image), topicMetadata(image), partition);
+    if (image === undefined || known === undefined) return;
+    this.#topics.set(image, known);
     for (const listener of [...this.#listeners]) listener();
   }
 
@@ -131,12 +131,12 @@ export class FollowedView implements ClusterView, MetadataPublisher {
   #create(name: string, timeoutMs: number): Promise<void> {
     const running = this.#creating.get(name);
     if (running !== undefined) return running;
-    const creation = this.#askToCreate(name, timeoutMs).finally(() => this.#creating.delete(name));
+    const creation = this.#requestCreation(name, timeoutMs).finally(() => this.#creating.delete(name));
     this.#creating.set(name, creation);
     return creation;
   }
 
-  async #askToCreate(name: string, timeoutMs: number): Promise<void> {
+  async #requestCreation(name: string, timeoutMs: number): Promise<void> {
     const { controller, source } = this.#parts;
     const { results, metadataOffset } = await controller.autoCreateTopics({ names: [name] }, { timeoutMs });
     const [result] = results;

@@ -2,7 +2,7 @@
  * Divides the memory for fetched but unsent data among client streams. The first streams get a full-size buffer each.
  * Once much of the memory is allocated, new streams get less, so that many stalled clients cannot starve the others.
  *
- * Invariant: all buffers together use at most `totalBytes`, plus LEAST_BYTES for each stream beyond that limit.
+ * Invariant: all buffers together use at most `totalBytes`, plus MIN_BYTES for each stream beyond that limit.
  */
 export interface ReadBufferLimits {
   /** The largest buffer of a stream. */
@@ -11,7 +11,7 @@ export interface ReadBufferLimits {
 }
 
 /** Enough for a stream to make progress, one message at a time. */
-export const LEAST_BYTES = 65_536;
+export const MIN_BYTES = 65_536;
 /** A stream gets at most this fraction of the free memory. */
 const PART = 1 / 16;
 
@@ -24,13 +24,13 @@ export class ReadBuffers {
   take(): number {
     const { streamBytes, totalBytes } = this.limits;
     const part = Math.floor((totalBytes - this.#takenBytes) * PART);
-    const bytes = Math.min(streamBytes, Math.max(LEAST_BYTES, part));
+    const bytes = Math.min(streamBytes, Math.max(MIN_BYTES, part));
     this.#takenBytes += bytes;
     return bytes;
   }
 
   /** Releases the buffer of a stream that has ended. */
-  give(bytes: number): void {
+  release(bytes: number): void {
     this.#takenBytes -= bytes;
   }
 }

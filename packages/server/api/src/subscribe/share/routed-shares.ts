@@ -28,7 +28,7 @@ const TIME_SHARE = 0.8;
 
 export class RoutedShares {
   readonly #relays = new Set<ShareRelay>();
-  #refusal: BarnabasError | undefined;
+  #rejection: BarnabasError | undefined;
 
   constructor(private readonly parts: RoutedSharesParts) {}
 
@@ -39,7 +39,7 @@ export class RoutedShares {
         local.shareConsume(stream, context);
         return;
       }
-      if (this.#refusal !== undefined) throw this.#refusal;
+      if (this.#rejection !== undefined) throw this.#rejection;
       const relay = new ShareRelay(stream, context, this.parts.router, () => this.#relays.delete(relay));
       this.#relays.add(relay);
     },
@@ -49,25 +49,29 @@ export class RoutedShares {
       this.#localFor(context)?.describeShareGroups(request, context) ?? this.#describe(request, context),
     alterShareGroupOffsets: (request, context) =>
       this.#localFor(context)?.alterShareGroupOffsets(request, context) ??
-      this.#ask(request.groupId, context, (stub, options) => stub.alterShareGroupOffsets(request, options)),
+      this.#request(request.groupId, context, (stub, options) => stub.alterShareGroupOffsets(request, options)),
     alterShareGroupConfig: (request, context) =>
       this.#localFor(context)?.alterShareGroupConfig(request, context) ??
-      this.#ask(request.groupId, context, (stub, options) => stub.alterShareGroupConfig(request, options)),
+      this.#request(request.groupId, context, (stub, options) => stub.alterShareGroupConfig(request, options)),
     deleteShareGroups: (request, context) =>
       this.#localFor(context)?.deleteShareGroups(request, context) ?? this.#delete(request, context),
     readShareGroupState: async (request, context) =>
       this.#localFor(context)?.readShareGroupState(request, context) ?? {
         state: undefined,
-        ...(await this.#ask(request.groupId, context, (stub, options) => stub.readShareGroupState(request, options))),
+        ...(await this.#request(request.groupId, context, (stub, options) =>
+          stub.readShareGroupState(request, options),
+        )),
       },
     writeShareGroupState: (request, context) =>
       this.#localFor(context)?.writeShareGroupState(request, context) ??
-      this.#ask(request.state?.groupId ?? '', context, (stub, options) => stub.writeShareGroupState(request, options)),
+      this.#request(request.state?.groupId ?? '', context, (stub, options) =>
+        stub.writeShareGroupState(request, options),
+      ),
   };
 
   /** Ends all streams. Their clients resume on another node. */
   stop(error: BarnabasError): void {
-    this.#refusal = error;
+    this.#rejection = error;
     for (const relay of [...this.#relays]) relay.stop(error);
   }
 
@@ -78,7 +82,7 @@ export class RoutedShares {
   }
 
   /** Calls the coordinator of one group. An error is returned as a response. */
-  async #ask<T extends { readonly error: v1.Error | undefined }>(
+  async #request<T extends { readonly error: v1.Error | undefined }>(
     groupId: string,
     context: CallContext,
     send: (stub: Stub, options: CallOptions) => Promise<T>,
@@ -101,7 +105,7 @@ export class RoutedShares {
     checkCount(groupIds);
     const describe = async (groupId: string): Promise<v1.DescribedShareGroup> => {
       const nothing = v1.DescribedShareGroup.create({ groupId, coordinatorId: -1 });
-      const found = await this.#ask(groupId, context, async (stub, options) => {
+      const found = await this.#request(groupId, context, async (stub, options) => {
         const { groups } = await stub.describeShareGroups({ groupIds: [groupId] }, options);
         return groups[0] ?? nothing;
       });
@@ -116,7 +120,7 @@ export class RoutedShares {
   ): Promise<v1.DeleteShareGroupsResponse> {
     checkCount(groupIds);
     const remove = async (groupId: string): Promise<v1.DeletedShareGroup> => {
-      const { error } = await this.#ask(groupId, context, async (stub, options) => {
+      const { error } = await this.#request(groupId, context, async (stub, options) => {
         const { groups } = await stub.deleteShareGroups({ groupIds: [groupId] }, options);
         return { error: groups[0]?.error };
       });
@@ -130,7 +134,7 @@ export class RoutedShares {
     const { router } = this.parts;
     const brokers = [...router.view.brokers.values()].filter(({ fenced }) => !fenced);
     const options = { timeoutMs: timeToTry(context), headers: FORWARDED_HEADERS, onBehalfOf: context.caller };
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       brokers.map(async ({ address }): Promise<v1.ListShareGroupsResponse> => {
         try {
           return await router.channel(address).client(v1.ShareServiceDefinition).listShareGroups({}, options);
@@ -139,10 +143,10 @@ export class RoutedShares {
         }
       }),
     );
-    const found = new Map(answers.flatMap(({ groups }) => groups).map((group) => [group.groupId, group]));
+    const found = new Map(responses.flatMap(({ groups }) => groups).map((group) => [group.groupId, group]));
     return {
       groups: [...found.values()].sort((one, other) => (one.groupId < other.groupId ? -1 : 1)),
-      errors: answers.flatMap(({ errors }) => errors),
+      errors: responses.flatMap(({ errors }) => errors),
     };
   }
 }

@@ -19,7 +19,7 @@ export class ShareRelay {
   #start: v1.ShareConsumeRequest | undefined;
   #coordinator: Coordinator | undefined;
   #isStarted = false;
-  #isOver = false;
+  #isEnded = false;
   #hasClientEnded = false;
   #deadlineMs = 0;
 
@@ -69,7 +69,7 @@ export class ShareRelay {
 
   async #connect(start: v1.ShareConsumeRequest, groupId: string): Promise<void> {
     const endpoint = await this.#find(groupId);
-    if (this.#isOver) return;
+    if (this.#isEnded) return;
     const options = { headers: FORWARDED_HEADERS, onBehalfOf: this.context.caller };
     const stream = this.router.channel(endpoint.address).client(v1.ShareServiceDefinition).shareConsume(options);
     this.#coordinator = stream;
@@ -94,7 +94,7 @@ export class ShareRelay {
       const endpoint = topic === undefined ? undefined : router.leader(SHARE_GROUP_STATE_TOPIC, partition);
       if (endpoint !== undefined) return endpoint;
       const leftMs = this.#deadlineMs - this.#now();
-      if (leftMs <= 0 || this.#isOver) {
+      if (leftMs <= 0 || this.#isEnded) {
         throw new BarnabasError(
           'COORDINATOR_NOT_AVAILABLE',
           `Cannot find the coordinator of share group ${groupId}. Retry the call.`,
@@ -127,7 +127,7 @@ export class ShareRelay {
     groupId: string,
     error: BarnabasError | undefined,
   ): void {
-    if (this.#isOver || this.#coordinator !== stream) return;
+    if (this.#isEnded || this.#coordinator !== stream) return;
     const start = this.#start;
     if (error !== undefined) {
       const topic = this.router.view.topic(SHARE_GROUP_STATE_TOPIC);
@@ -143,7 +143,7 @@ export class ShareRelay {
     }
     this.#coordinator = undefined;
     this.#pause()
-      .then(() => (this.#isOver ? undefined : this.#connect(start, groupId)))
+      .then(() => (this.#isEnded ? undefined : this.#connect(start, groupId)))
       .catch((failure: BarnabasError) => this.#end(failure));
   }
 
@@ -156,14 +156,14 @@ export class ShareRelay {
   }
 
   #end(error: BarnabasError | undefined): void {
-    if (this.#isOver) return;
+    if (this.#isEnded) return;
     this.#close();
     this.client.end(error);
   }
 
   #close(): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#isEnded) return;
+    this.#isEnded = true;
     this.#coordinator?.cancel();
     this.onOver();
   }

@@ -70,11 +70,11 @@ export class Nodes {
   /** Ends the clients' streams gracefully. */
   async leave(...members: readonly TestMember[]): Promise<void> {
     for (const { stream } of members) stream.end();
-    await this.until(() => members.every(({ isOver }) => isOver));
+    await this.until(() => members.every(({ isEnded }) => isEnded));
   }
 
-  until(isSo: () => boolean, limitMs?: number): Promise<number> {
-    return this.harness.until(isSo, limitMs);
+  until(condition: () => boolean, limitMs?: number): Promise<number> {
+    return this.harness.until(condition, limitMs);
   }
 
   pass(ms: number): Promise<void> {
@@ -129,14 +129,14 @@ type Response = NonNullable<v1.SubscribeResponse['response']>;
 
 /** A client that records the messages it receives. */
 export class TestMember {
-  readonly heard: Response[] = [];
+  readonly received: Response[] = [];
   /** Record values in order of arrival. */
   readonly values: string[] = [];
   /** The position of each owned partition, as reported by the nodes. */
   readonly positions = new Map<number, v1.SubscribePosition>();
   joined: v1.SubscribeJoined | undefined;
   epoch = 0;
-  isOver = false;
+  isEnded = false;
   error: BarnabasError | undefined;
   /** Acknowledges each message at once. */
   acknowledges = false;
@@ -148,29 +148,29 @@ export class TestMember {
     start: Partial<v1.SubscribeStart>,
   ) {
     stream.handle({
-      onMessage: ({ response }) => this.#hear(response),
+      onMessage: ({ response }) => this.#receive(response),
       onClose: (error) => {
-        this.isOver = true;
+        this.isEnded = true;
         this.error = error;
       },
     });
-    this.say({ $case: 'start', start: v1.SubscribeStart.create({ ...DEFAULTS, ...start }) });
+    this.send({ $case: 'start', start: v1.SubscribeStart.create({ ...DEFAULTS, ...start }) });
   }
 
-  say(request: v1.SubscribeRequest['request']): void {
+  send(request: v1.SubscribeRequest['request']): void {
     this.stream.write({ request });
   }
 
   ack(partition: number, offset: number, metadata = ''): void {
-    this.say({ $case: 'ack', ack: { positions: [positionOf(partition, offset, metadata)] } });
+    this.send({ $case: 'ack', ack: { positions: [positionOf(partition, offset, metadata)] } });
   }
 
   release(...partitions: number[]): void {
-    this.say({ $case: 'released', released: { partitions: partitions.map(named) } });
+    this.send({ $case: 'released', released: { partitions: partitions.map(named) } });
   }
 
   seek(correlationId: number, partition: number, offset: number): void {
-    this.say({ $case: 'seek', seek: { correlationId, positions: [positionOf(partition, offset)] } });
+    this.send({ $case: 'seek', seek: { correlationId, positions: [positionOf(partition, offset)] } });
   }
 
   /** Returns the state needed to resume on another node, for the given attempt. */
@@ -185,12 +185,12 @@ export class TestMember {
   }
 
   of<K extends Response['$case']>(kind: K): Extract<Response, { $case: K }>[] {
-    return this.heard.filter((message): message is Extract<Response, { $case: K }> => message.$case === kind);
+    return this.received.filter((message): message is Extract<Response, { $case: K }> => message.$case === kind);
   }
 
-  #hear(response: v1.SubscribeResponse['response']): void {
+  #receive(response: v1.SubscribeResponse['response']): void {
     if (response === undefined) throw new Error('an answer says something');
-    this.heard.push(response);
+    this.received.push(response);
     switch (response.$case) {
       case 'joined':
         this.joined = response.joined;
@@ -201,7 +201,7 @@ export class TestMember {
         for (const position of response.assigned.positions) this.positions.set(position.partition, position);
         return;
       case 'revoked':
-        if (this.releases) this.say({ $case: 'released', released: { partitions: response.revoked.partitions } });
+        if (this.releases) this.send({ $case: 'released', released: { partitions: response.revoked.partitions } });
         for (const { partition } of response.revoked.partitions) this.positions.delete(partition);
         return;
       case 'lost':
@@ -212,7 +212,7 @@ export class TestMember {
         for (const { value } of records) this.values.push(value?.toString() ?? '');
         if (position === undefined) throw new Error('a message says where it ends');
         this.positions.set(partition, position);
-        if (this.acknowledges) this.say({ $case: 'ack', ack: { positions: [position] } });
+        if (this.acknowledges) this.send({ $case: 'ack', ack: { positions: [position] } });
         return;
       }
       case 'committed':

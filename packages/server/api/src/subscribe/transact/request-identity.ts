@@ -60,7 +60,7 @@ export class RequestIdentity {
         'request_id cannot be combined with prepare. Omit it: CompleteTransaction is safe to retry.',
       );
     }
-    this.#hasMemberOffsets ||= message.offsets.some((one) => one.memberId !== '' && one.positions.length > 0);
+    this.#hasMemberOffsets ||= message.offsets.some((offset) => offset.memberId !== '' && offset.positions.length > 0);
     const isLast = message.commit || message.prepare;
     const isIdentified = this.#hasMemberOffsets && !message.prepare;
     // Skips the cost of hashing for a whole call that has no offsets.
@@ -98,8 +98,8 @@ export class RequestIdentity {
    */
   isAmong(committed: Uint8Array): boolean {
     const first = this.#isExplicit ? 0 : Math.max(0, committed.length - DIGEST_BYTES);
-    for (let at = first; at < committed.length; at += DIGEST_BYTES) {
-      const stored = committed.subarray(at, at + DIGEST_BYTES);
+    for (let index = first; index < committed.length; index += DIGEST_BYTES) {
+      const stored = committed.subarray(index, index + DIGEST_BYTES);
       if (this.#digest?.equals(stored) === true || this.#unscoped?.equals(stored) === true) return true;
       if (this.#unscoped === undefined || this.#digest?.compare(stored, 0, ID_BYTES, 0, ID_BYTES) !== 0) continue;
       if (!this.#hasContent) return true;

@@ -143,7 +143,7 @@ export class ThinTransaction {
         sent.catch(() => undefined);
       }
     }
-    for (const one of offsets) await commitOffsets(producer, one);
+    for (const offset of offsets) await commitOffsets(producer, offset);
     if (prepare) return { committed: false, preparedState: await transaction.prepare() };
     if (!commit) return undefined;
     await producer.commitTransaction({ requestDigest });

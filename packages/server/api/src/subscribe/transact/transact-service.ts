@@ -23,7 +23,7 @@ export class TransactService {
   /** Unary calls in flight, by request id and transactional id. */
   readonly #inFlight = new Map<string, Promise<v1.TransactResponse>>();
   /** The error for new calls, once the node stops. */
-  #refusal: BarnabasError | undefined;
+  #rejection: BarnabasError | undefined;
 
   constructor(parts: TransactParts) {
     this.#parts = parts;
@@ -56,7 +56,7 @@ export class TransactService {
 
   /** Aborts open streams. Their clients retry at another node. */
   stop(error: BarnabasError): void {
-    this.#refusal = error;
+    this.#rejection = error;
     for (const session of [...this.#sessions]) session.stop(error);
     this.#idle.close();
   }
@@ -79,7 +79,7 @@ export class TransactService {
   }
 
   #begin({ caller }: CallContext, idle?: IdleProducers): ThinTransaction {
-    if (this.#refusal !== undefined) throw this.#refusal;
+    if (this.#rejection !== undefined) throw this.#rejection;
     const { router } = this.#parts;
     return new ThinTransaction(router, idle, requestScope(caller.principal, router.view));
   }

@@ -21,8 +21,8 @@ export interface TransactSessionParts {
 export class TransactSession {
   readonly #stream: TransactStream;
   readonly #parts: TransactSessionParts;
-  #turn: Promise<void> = Promise.resolve();
-  #isOver = false;
+  #queueTail: Promise<void> = Promise.resolve();
+  #isEnded = false;
 
   constructor(stream: TransactStream, parts: TransactSessionParts) {
     this.#stream = stream;
@@ -33,7 +33,7 @@ export class TransactSession {
         this.#next(async () => {
           const ended = await parts.transaction.take(message);
           if (ended === undefined) stream.resume();
-          else this.#answer(ended);
+          else this.#respond(ended);
         });
       },
       onEnd: () =>
@@ -49,27 +49,27 @@ export class TransactSession {
 
   /** Aborts the open transaction. */
   stop(error: BarnabasError): void {
-    if (!this.#isOver) this.#end(error);
+    if (!this.#isEnded) this.#end(error);
   }
 
-  #answer(ended: v1.TransactResponse): void {
+  #respond(ended: v1.TransactResponse): void {
     this.#stream.write(ended);
     this.#end(undefined);
   }
 
   #end(error: BarnabasError | undefined): void {
-    this.#isOver = true;
+    this.#isEnded = true;
     this.#stream.end(error);
     // A commit that is in progress continues.
-    void this.#turn.then(async () => {
+    void this.#queueTail.then(async () => {
       await this.#parts.transaction.close();
       this.#parts.onClosed();
     });
   }
 
   #next(step: () => Promise<void>): void {
-    this.#turn = this.#turn.then(async () => {
-      if (this.#isOver) return;
+    this.#queueTail = this.#queueTail.then(async () => {
+      if (this.#isEnded) return;
       try {
         await step();
       } catch (thrown) {

@@ -12,7 +12,7 @@ import type {
   IdentifiedPartition,
   NamedPartition,
   OffsetToCommit,
-  Parcel,
+  RecordChunk,
   Push,
   SubscriptionSettings,
   TakeLimits,
@@ -33,8 +33,8 @@ export const SETTINGS: SubscriptionSettings = {
 export const LOG = { start: 20, end: 80 } as const;
 /** Maximum number of ticks for one advance of time. */
 const MAX_TICKS = 1_000;
-/** Maximum number of records in one parcel. */
-const PARCEL_RECORDS = 4;
+/** Maximum number of records in one chunk. */
+const CHUNK_RECORDS = 4;
 
 export class ModelRecords implements FetchedRecords {
   constructor(
@@ -42,17 +42,17 @@ export class ModelRecords implements FetchedRecords {
     private from: number,
     private readonly until: number,
     private readonly recordBytes: number,
-    private readonly isRotten = false,
+    private readonly isCorrupt = false,
   ) {}
 
   get isDone(): boolean {
     return this.from >= this.until;
   }
 
-  take({ maxRecords, maxBytes }: TakeLimits): Parcel {
-    if (this.isRotten) throw new BarnabasError('CORRUPT_MESSAGE', 'a rotten batch');
-    const fitting = this.recordBytes === 0 ? PARCEL_RECORDS : Math.ceil(maxBytes / this.recordBytes);
-    const records = Math.min(maxRecords, fitting, PARCEL_RECORDS, this.until - this.from);
+  take({ maxRecords, maxBytes }: TakeLimits): RecordChunk {
+    if (this.isCorrupt) throw new BarnabasError('CORRUPT_MESSAGE', 'a rotten batch');
+    const fitting = this.recordBytes === 0 ? CHUNK_RECORDS : Math.ceil(maxBytes / this.recordBytes);
+    const records = Math.min(maxRecords, fitting, CHUNK_RECORDS, this.until - this.from);
     this.from += records;
     return {
       records,
@@ -84,10 +84,10 @@ interface Fetch {
 }
 
 /** An offset to commit, with the period of ownership in which it was requested. */
-type CommittedInTenure = OffsetToCommit & { readonly tenure: number };
+type OwnedCommit = OffsetToCommit & { readonly ownershipPeriod: number };
 interface Commit {
   readonly commitId: number;
-  readonly offsets: readonly CommittedInTenure[];
+  readonly offsets: readonly OwnedCommit[];
 }
 type Locate = Effect & { readonly kind: 'locate' };
 
@@ -107,8 +107,8 @@ export class ModelClient {
   /** How many times the group has rewound each committed offset. */
   readonly rewinds = new Map<string, number>();
   /** Commits that got no response and may still arrive. They are rejected once the partition is assigned again. */
-  readonly #late: CommittedInTenure[] = [];
-  readonly #tenures = new Map<string, number>();
+  readonly #late: OwnedCommit[] = [];
+  readonly #ownershipPeriods = new Map<string, number>();
   /** The partitions that the member owns according to its coordinator. */
   readonly owned = new Set<string>();
   /** Partitions that the membership released when the grace period expired, but that the subscription still holds. */
@@ -137,7 +137,7 @@ export class ModelClient {
   }
 
   /** Number of batches that were fetched and not yet released. */
-  get fetchedAndKept(): number {
+  get bufferedBatches(): number {
     return this.#delivered - this.#dropped;
   }
 
@@ -161,8 +161,8 @@ export class ModelClient {
     for (const partition of partitions) {
       this.owned.add(keyOf(partition));
       // A partition that is reassigned during its revocation counts as new.
-      if (this.#overdue.delete(keyOf(partition))) this.#give(keyOf(partition));
-      this.#tenures.set(keyOf(partition), this.#tenureOf(partition) + 1);
+      if (this.#overdue.delete(keyOf(partition))) this.#releasePartition(keyOf(partition));
+      this.#ownershipPeriods.set(keyOf(partition), this.#ownershipPeriodOf(partition) + 1);
     }
     const assigned = partitions.map((partition) => {
       const offset = this.committed.get(keyOf(partition));
@@ -179,7 +179,7 @@ export class ModelClient {
   }
 
   /** Expires the grace period: the member releases the partition, regardless of the subscription's state. */
-  giveUpOverdue(partition: TopicPartition): void {
+  releaseOverdue(partition: TopicPartition): void {
     assert(this.held.get(keyOf(partition))?.isRevoked === true, 'it was to be given up');
     this.owned.delete(keyOf(partition));
     this.#overdue.add(keyOf(partition));
@@ -192,7 +192,7 @@ export class ModelClient {
     this.run();
   }
 
-  say(request: v1.SubscribeRequest['request']): void {
+  send(request: v1.SubscribeRequest['request']): void {
     if (request?.$case === 'credit') {
       this.#records += request.credit.records;
       this.#bytes += request.credit.bytes;
@@ -206,8 +206,8 @@ export class ModelClient {
       }
     }
     if (request?.$case === 'pause') {
-      for (const each of request.pause.paused) this.#pause(each, true);
-      for (const each of request.pause.resumed) this.#pause(each, false);
+      for (const partition of request.pause.paused) this.#pause(partition, true);
+      for (const partition of request.pause.resumed) this.#pause(partition, false);
     }
     this.subscription.request({ request }, this.nowMs);
     this.run();
@@ -216,7 +216,7 @@ export class ModelClient {
   acknowledge(partition: NamedPartition, offset: number): void {
     const held = this.held.get(keyOf(partition));
     if (held !== undefined) this.#acknowledged(keyOf(partition), held, offset);
-    this.say({ $case: 'ack', ack: { positions: [v1.SubscribePosition.create({ ...partition, offset })] } });
+    this.send({ $case: 'ack', ack: { positions: [v1.SubscribePosition.create({ ...partition, offset })] } });
   }
 
   /** Delivers records to a fetch. */
@@ -257,21 +257,21 @@ export class ModelClient {
    * Completes the in-flight commit: the coordinator accepts it, rejects it, does not know the topic, or does not
    * respond.
    */
-  answerCommit(how: 'taken' | 'refused' | 'unknown' | 'failed' = 'taken'): void {
+  completeCommit(outcome: 'taken' | 'refused' | 'unknown' | 'failed' = 'taken'): void {
     const commit = this.commits.shift();
     if (commit === undefined) return;
-    const refusal = new BarnabasError(how === 'unknown' ? 'UNKNOWN_TOPIC_ID' : 'STALE_MEMBER_EPOCH', 'not so');
+    const rejection = new BarnabasError(outcome === 'unknown' ? 'UNKNOWN_TOPIC_ID' : 'STALE_MEMBER_EPOCH', 'not so');
     const errors = commit.offsets.map((offset) => {
-      if (how === 'failed') this.#late.push(offset);
+      if (outcome === 'failed') this.#late.push(offset);
       // A commit belongs to the period of ownership in which it was requested, even if the partition was reassigned
       // since.
-      const isTaken = how === 'taken' && offset.tenure === this.#tenureOf(offset);
+      const isTaken = outcome === 'taken' && offset.ownershipPeriod === this.#ownershipPeriodOf(offset);
       if (isTaken) this.#take(offset);
       if (isTaken) this.failed.delete(keyOf(offset));
-      else if (offset.tenure === this.#tenureOf(offset)) this.failed.add(keyOf(offset));
-      return isTaken ? undefined : refusal;
+      else if (offset.ownershipPeriod === this.#ownershipPeriodOf(offset)) this.failed.add(keyOf(offset));
+      return isTaken ? undefined : rejection;
     });
-    const outcomes = how === 'failed' ? new BarnabasError('REQUEST_TIMED_OUT', 'no answer') : errors;
+    const outcomes = outcome === 'failed' ? new BarnabasError('REQUEST_TIMED_OUT', 'no answer') : errors;
     this.subscription.committed(commit.commitId, outcomes, this.nowMs);
     this.run();
   }
@@ -279,7 +279,8 @@ export class ModelClient {
   /** Delivers the newest or the oldest unanswered commit to the coordinator late. */
   arriveLate(isNewest: boolean): void {
     const late = isNewest ? this.#late.pop() : this.#late.shift();
-    if (late === undefined || !this.owned.has(keyOf(late)) || late.tenure !== this.#tenureOf(late)) return;
+    if (late === undefined || !this.owned.has(keyOf(late)) || late.ownershipPeriod !== this.#ownershipPeriodOf(late))
+      return;
     this.#take(late);
   }
 
@@ -293,8 +294,8 @@ export class ModelClient {
     this.rewinds.set(key, rewinds);
   }
 
-  #tenureOf(partition: TopicPartition): number {
-    return this.#tenures.get(keyOf(partition)) ?? 0;
+  #ownershipPeriodOf(partition: TopicPartition): number {
+    return this.#ownershipPeriods.get(keyOf(partition)) ?? 0;
   }
 
   advance(ms: number): void {
@@ -315,7 +316,7 @@ export class ModelClient {
   }
 
   /** Removes and returns the received messages of one kind. */
-  heard(kind: string): v1.SubscribeResponse['response'][] {
+  takeMessages(kind: string): v1.SubscribeResponse['response'][] {
     const found = this.messages.filter((message) => message?.$case === kind);
     this.messages.splice(0, this.messages.length, ...this.messages.filter((message) => message?.$case !== kind));
     return found;
@@ -331,7 +332,7 @@ export class ModelClient {
     );
     switch (effect.kind) {
       case 'send':
-        this.#hear(effect.message);
+        this.#onMessage(effect.message);
         return;
       case 'fetch':
         assert(this.owned.has(keyOf(effect.partition)), 'only what is owned is fetched');
@@ -351,7 +352,7 @@ export class ModelClient {
         assert(this.commits.length === 0, 'one commit at a time');
         this.commits.push({
           commitId: effect.commitId,
-          offsets: effect.offsets.map((offset) => ({ ...offset, tenure: this.#tenureOf(offset) })),
+          offsets: effect.offsets.map((offset) => ({ ...offset, ownershipPeriod: this.#ownershipPeriodOf(offset) })),
         });
         return;
       case 'release':
@@ -365,7 +366,7 @@ export class ModelClient {
     }
   }
 
-  #hear(message: v1.SubscribeResponse['response']): void {
+  #onMessage(message: v1.SubscribeResponse['response']): void {
     this.messages.push(message);
     switch (message?.$case) {
       case 'joined':
@@ -385,7 +386,7 @@ export class ModelClient {
         }
         return;
       case 'lost':
-        for (const partition of message.lost.partitions) this.#give(keyOf(partition));
+        for (const partition of message.lost.partitions) this.#releasePartition(keyOf(partition));
         assert(this.held.size === 0, 'AS3: all of it is lost');
         // A commit of an ended membership gets no response.
         this.commits.length = 0;
@@ -403,21 +404,21 @@ export class ModelClient {
     }
   }
 
-  #receive({ partition, parcel }: Push): void {
+  #receive({ partition, chunk }: Push): void {
     const key = keyOf(partition);
     const held = this.held.get(key);
     assert(held !== undefined && !held.isRevoked, 'AS1: only what the client has is pushed', { key });
     assert(!held.isPaused && !held.isSeeking, 'PU2: nothing of what is paused or sought', { key });
-    assert(parcel.nextOffset - parcel.records === held.next, 'PU1: in order, each once', { key, next: held.next });
-    held.next = parcel.nextOffset;
+    assert(chunk.nextOffset - chunk.records === held.next, 'PU1: in order, each once', { key, next: held.next });
+    held.next = chunk.nextOffset;
     held.highest = Math.max(held.highest, held.next);
-    this.#records -= parcel.records;
-    this.#bytes -= parcel.bytes;
-    this.bytesOf.set(key, [...(this.bytesOf.get(key) ?? []), ...sizes(parcel)]);
+    this.#records -= chunk.records;
+    this.#bytes -= chunk.bytes;
+    this.bytesOf.set(key, [...(this.bytesOf.get(key) ?? []), ...sizes(chunk)]);
     if (this.settings.delivery === 'at-most-once') {
-      assert((this.committed.get(key) ?? -1) >= parcel.nextOffset, 'PU3: committed before it is pushed', { key });
+      assert((this.committed.get(key) ?? -1) >= chunk.nextOffset, 'PU3: committed before it is pushed', { key });
     }
-    this.pushes.push({ partition, parcel });
+    this.pushes.push({ partition, chunk });
   }
 
   /** Sizes of the records pushed and not acknowledged, by partition. */
@@ -428,14 +429,14 @@ export class ModelClient {
     const count = Math.max(0, Math.min(offset, held.next) - held.acknowledged);
     if (offset > held.next) return;
     held.acknowledged = Math.max(held.acknowledged, offset);
-    this.#giveBack(unacknowledged.splice(0, count));
+    this.#returnCredit(unacknowledged.splice(0, count));
   }
 
   #void(key: string): void {
-    this.#giveBack(this.bytesOf.get(key)?.splice(0) ?? []);
+    this.#returnCredit(this.bytesOf.get(key)?.splice(0) ?? []);
   }
 
-  #giveBack(records: readonly number[]): void {
+  #returnCredit(records: readonly number[]): void {
     if (this.settings.creditMode === 'explicit') return;
     this.#records += records.length;
     this.#bytes += records.reduce((sum, bytes) => sum + bytes, 0);
@@ -452,7 +453,7 @@ export class ModelClient {
     });
   }
 
-  #give(key: string): void {
+  #releasePartition(key: string): void {
     const held = this.held.get(key);
     if (held === undefined) return;
     this.#void(key);
@@ -465,9 +466,9 @@ export class ModelClient {
     const held = this.held.get(key);
     if (held !== undefined && held.acknowledged >= 0 && this.settings.autoCommitIntervalMs !== undefined) {
       const committed = this.committed.get(key) ?? -1;
-      const isThere =
+      const isCommitted =
         this.settings.delivery === 'at-most-once' ? committed >= held.acknowledged : committed === held.acknowledged;
-      assert(isThere || this.failed.has(key), 'AS2: committed before it is released', { key, committed });
+      assert(isCommitted || this.failed.has(key), 'AS2: committed before it is released', { key, committed });
     }
     if (held !== undefined && this.settings.delivery === 'at-most-once' && !this.failed.has(key)) {
       const committed = this.committed.get(key) ?? -1;
@@ -476,7 +477,7 @@ export class ModelClient {
         committed,
       });
     }
-    this.#give(key);
+    this.#releasePartition(key);
     this.released.push(key);
   }
 
@@ -495,9 +496,9 @@ export class ModelClient {
     let heldRecords = 0;
     let heldBytes = 0;
     for (const owned of this.subscription.state.partitions) {
-      for (const { parcel } of owned.held) {
-        heldRecords += parcel.records;
-        heldBytes += parcel.bytes;
+      for (const { chunk } of owned.held) {
+        heldRecords += chunk.records;
+        heldBytes += chunk.bytes;
       }
     }
     assert(
@@ -519,6 +520,6 @@ function identified({ topic, topicId = `id of ${topic}`, partition }: NamedParti
   return { topic, topicId, partition };
 }
 
-function sizes({ records, bytes }: Parcel): number[] {
+function sizes({ records, bytes }: RecordChunk): number[] {
   return Array.from({ length: records }, () => bytes / records);
 }
