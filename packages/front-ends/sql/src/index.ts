@@ -1,5 +1,5 @@
 /** SQL over topics, for use by nodes. See docs/sql.md for the supported features. */
-export type { Answer } from './engine/answer.js';
+export type { Answer } from './engine/statement-result.js';
 export type { Caller } from './engine/caller.js';
 export { constantQuery } from './engine/constant-query.js';
 export { SqlEngine } from './engine/engine.js';
@@ -13,6 +13,6 @@ export type { NamedType, SqlType } from './values/types.js';
 export type { Relation } from './planning/relation.js';
 export type { ConnectionInfo } from './catalog/connection.js';
 export type { ConstantQuery } from './engine/constant-query.js';
-export { numbersOf, SCALAR_TYPES } from './catalog/type-numbers.js';
-export type { PostgresTypeNumbers } from './catalog/type-numbers.js';
+export { numbersOf, SCALAR_TYPES } from './catalog/type-oids.js';
+export type { PostgresTypeNumbers } from './catalog/type-oids.js';
 export type { Ownership } from './engine/ownership.js';

@@ -5,7 +5,7 @@ import * as fc from 'fast-check';
 import { SqlError, toCallerError } from './errors.js';
 import type { Row } from './expressions/scope.js';
 import type { Relation } from './planning/relation.js';
-import { fixedKey } from './running/fixed-key.js';
+import { fixedKey } from './running/key-lookup.js';
 import type { InputRecord } from './rows/rows.js';
 import { MemoryQuery } from './running/memory-query.js';
 import { rowsOf } from './test-kit/memory-topics.js';

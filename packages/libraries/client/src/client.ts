@@ -10,7 +10,7 @@ import { countdown } from './cluster/backoff.js';
 import { ClusterRouter } from './cluster/cluster-router.js';
 import { MetadataCache } from './cluster/metadata-cache.js';
 import { NodePool } from './cluster/node-pool.js';
-import { Waits } from './cluster/waits.js';
+import { Waits } from './cluster/wait-warnings.js';
 import { Consumer } from './consumer/consumer.js';
 import { keyHistory } from './consumer/key-history.js';
 import type { HistoryOptions } from './consumer/key-history.js';

@@ -5,7 +5,7 @@ import type { Compiled } from '../expressions/scope.js';
 import { BIGINT, BOOLEAN, CAST_TYPES, INTEGER, TIMESTAMP, VARCHAR, variantOf } from '../values/types.js';
 import type { SqlType } from '../values/types.js';
 import type { Connection } from './connection.js';
-import { typeName, typeNamed } from './type-numbers.js';
+import { typeName, typeNamed } from './type-oids.js';
 
 interface ConnectionFunction {
   readonly type: SqlType;

@@ -5,7 +5,7 @@
 import { BOOLEAN as BOOL, CAST_TYPES, DOUBLE, INTEGER as INT4, VARCHAR as TEXT } from '../values/types.js';
 import type { NamedType, SqlType } from '../values/types.js';
 import type { Catalog } from './catalog.js';
-import { elementOf, numbersOf, POSTGRES_TYPES, shownName } from './type-numbers.js';
+import { elementOf, numbersOf, POSTGRES_TYPES, shownName } from './type-oids.js';
 
 const { OID, NAME, CHAR, INT2, REGPROC } = CAST_TYPES as Readonly<
   Record<'OID' | 'NAME' | 'CHAR' | 'INT2' | 'REGPROC', SqlType>

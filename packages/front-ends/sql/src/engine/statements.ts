@@ -11,12 +11,12 @@ import { creatorOf } from './caller.js';
 import type { Caller } from './caller.js';
 import { keyOf, recordOf } from './definitions.js';
 import type { Definition, Definitions } from './definitions.js';
-import { queried } from './kept-queries.js';
+import { queried } from './persistent-queries.js';
 import { assertMayUseName, mayUseName } from './ownership.js';
 import { WithProperties } from './properties.js';
 import { sampleColumns } from './sampling.js';
-import { find, missing, assertAllowed, assertUnchanged, assertUnused, replicasOf } from './statement-parts.js';
-import type { Of, StatementParts } from './statement-parts.js';
+import { find, missing, assertAllowed, assertUnchanged, assertUnused, replicasOf } from './statement-context.js';
+import type { Of, StatementParts } from './statement-context.js';
 import { encoderOf, versionFor } from './value-schemas.js';
 
 export async function create(statement: Of<'create'>, parts: StatementParts): Promise<string> {

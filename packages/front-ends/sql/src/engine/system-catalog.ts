@@ -13,7 +13,7 @@ import type { SqlType } from '../values/types.js';
 import type { Caller } from './caller.js';
 import { catalogOf } from './catalog.js';
 import type { Definition } from './definitions.js';
-import { wantedTables } from './wanted-tables.js';
+import { wantedTables } from './catalog-pruning.js';
 
 const SAMPLING_CONCURRENCY = 8;
 /** How long inferred columns are cached, because client programs request them repeatedly. */

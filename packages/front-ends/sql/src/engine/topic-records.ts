@@ -3,8 +3,8 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { Relation } from '../planning/relation.js';
 import type { QueryContext, InputRecord } from '../rows/rows.js';
-import { tooLarge } from '../rows/memory.js';
-import { inputOf, partitionsOf } from '../running/feed.js';
+import { tooLarge } from '../rows/resource-limits.js';
+import { inputOf, partitionsOf } from '../running/feed-records.js';
 import { inOrder } from '../running/partition-records.js';
 import type { Caller } from './caller.js';
 

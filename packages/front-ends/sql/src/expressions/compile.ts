@@ -8,7 +8,7 @@ import { SqlError } from '../errors.js';
 import type { Expression, Query } from '../language/ast.js';
 import { cast, isObject, memberOf, parsed, roundTo } from '../values/convert.js';
 import { BIGINT, BOOLEAN, inZone, JSON_TYPE, NULL, typeText, VARCHAR, variantOf } from '../values/types.js';
-import { calculate, negative } from './calculate.js';
+import { calculate, negative } from './arithmetic.js';
 import { compare, isAmong, isComparison, quoted } from './compare.js';
 import { functionNamed } from './functions.js';
 import { compileLike } from './like.js';

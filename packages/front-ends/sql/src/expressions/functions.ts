@@ -1,11 +1,11 @@
 /** The table of functions available in expressions, which SHOW FUNCTIONS lists. */
 import { SqlError } from '../errors.js';
 import { ARRAY_OPERATORS, ARRAYS } from './functions/arrays.js';
-import type { FunctionDefinition, Make } from './functions/make.js';
+import type { FunctionDefinition, Make } from './functions/function-helpers.js';
 import { NUMBER_OPERATORS, NUMBERS } from './functions/numbers.js';
-import { CATALOG_SETS, SETS } from './functions/sets.js';
-import { TEXT_OPERATORS, TEXTS } from './functions/texts.js';
-import { TIME_FORMS, TIMES } from './functions/times.js';
+import { CATALOG_SETS, SETS } from './functions/set-returning.js';
+import { TEXT_OPERATORS, TEXTS } from './functions/strings.js';
+import { TIME_FORMS, TIMES } from './functions/date-time.js';
 
 export const FUNCTIONS: readonly FunctionDefinition[] = [...TEXTS, ...NUMBERS, ...TIMES, ...ARRAYS, ...SETS];
 

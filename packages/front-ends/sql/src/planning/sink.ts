@@ -7,7 +7,7 @@ import type { RelationKind } from '../language/ast.js';
 import { commonType, NULL, typeText, VARCHAR } from '../values/types.js';
 import { keySerde, valueSerde } from './formats.js';
 import type { KeyValues, RowEncoder } from './formats.js';
-import { NewestRows } from './newest-rows.js';
+import { NewestRows } from './latest-row-buffer.js';
 import type { Planned } from './plan.js';
 import type { Relation, RelationColumn } from './relation.js';
 

@@ -8,10 +8,10 @@ import { commonType, NULL, typeText, VARCHAR } from '../values/types.js';
 import type { SqlType } from '../values/types.js';
 import { PASSED_KEY } from './formats.js';
 import type { KeyValues } from './formats.js';
-import type { PlannedColumn } from './items.js';
+import type { PlannedColumn } from './select-list.js';
 import { planSelect } from './plan.js';
 import type { Planned, PlanParts } from './plan.js';
-import { withUnreadColumns } from './read-columns.js';
+import { withUnreadColumns } from './column-pruning.js';
 import { Sources } from './sources.js';
 
 export function plan(query: Query, parts: PlanParts): Planned {

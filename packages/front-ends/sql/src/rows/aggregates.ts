@@ -15,9 +15,9 @@ import { valueOf } from '../planning/groups.js';
 import type { ReadAggregate } from '../planning/groups.js';
 import { BIGINT, JSON_TYPE } from '../values/types.js';
 import type { SqlType } from '../values/types.js';
-import { sizeOf } from './memory.js';
-import type { Memory } from './memory.js';
-import { orderRows } from './sorted.js';
+import { sizeOf } from './resource-limits.js';
+import type { Memory } from './resource-limits.js';
+import { orderRows } from './sort.js';
 
 export const readAggregate =
   (memory: Memory): ReadAggregate =>

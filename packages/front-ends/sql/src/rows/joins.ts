@@ -7,7 +7,7 @@ import type { Column, Compiled, Row, Scope } from '../expressions/scope.js';
 import type { Expression, Join } from '../language/ast.js';
 import { partsOf, columnIndexOf } from '../planning/groups.js';
 import { BOOLEAN } from '../values/types.js';
-import type { Yielder } from './memory.js';
+import type { Yielder } from './resource-limits.js';
 import { listOf } from './rows.js';
 import type { Rows } from './rows.js';
 

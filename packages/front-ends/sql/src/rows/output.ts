@@ -11,17 +11,17 @@ import type { Compiled, Row, Scope } from '../expressions/scope.js';
 import type { Expression, Select } from '../language/ast.js';
 import { aggregatesIn, graceOf, groupingOf, partsOf, columnIndexOf, windowsOf } from '../planning/groups.js';
 import type { Grouping } from '../planning/groups.js';
-import { columnsOf, expressionsOf, named, resolved } from '../planning/items.js';
-import type { Item, Naming, PlannedColumn, Written } from '../planning/items.js';
+import { columnsOf, expressionsOf, named, resolved } from '../planning/select-list.js';
+import type { Item, Naming, PlannedColumn, Written } from '../planning/select-list.js';
 import { MemoryGroups } from '../planning/memory-groups.js';
 import type { MemoryGroup } from '../planning/memory-groups.js';
 import { BOOLEAN } from '../values/types.js';
 import { readAggregate } from './aggregates.js';
-import { Doubles } from './memory.js';
-import type { Memory } from './memory.js';
-import { WindowFunctions } from './over.js';
+import { Doubles } from './resource-limits.js';
+import type { Memory } from './resource-limits.js';
+import { WindowFunctions } from './window-functions.js';
 import { SessionGroups } from './session-groups.js';
-import { Sorted } from './sorted.js';
+import { Sorted } from './sort.js';
 
 const NOTHING: readonly Row[] = [];
 

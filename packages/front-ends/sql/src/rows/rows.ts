@@ -6,10 +6,10 @@ import type { Connection } from '../catalog/connection.js';
 import type { Column, Compiled, Row } from '../expressions/scope.js';
 import type { Expression, Query } from '../language/ast.js';
 import type { SchemaDecoder } from '../planning/formats.js';
-import type { Naming } from '../planning/items.js';
+import type { Naming } from '../planning/select-list.js';
 import type { Catalog, Relation } from '../planning/relation.js';
-import { sizeOf } from './memory.js';
-import type { Memory, Yielder } from './memory.js';
+import { sizeOf } from './resource-limits.js';
+import type { Memory, Yielder } from './resource-limits.js';
 
 export interface Rows {
   readonly columns: readonly Column[];

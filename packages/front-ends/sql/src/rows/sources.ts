@@ -8,7 +8,7 @@ import type { Call, Expression, Source } from '../language/ast.js';
 import { unionColumns } from '../planning/union.js';
 import { kept } from './rows.js';
 import type { Outer, QueryContext, Rows } from './rows.js';
-import { ElementRows, RecursiveRows, ValuesRows } from './small-rows.js';
+import { ElementRows, RecursiveRows, ValuesRows } from './generated-rows.js';
 import { TopicRows } from './topic-rows.js';
 
 /** `outer` holds the preceding sources, which a subquery or function may reference. */

@@ -6,14 +6,14 @@ import { SqlError } from '../errors.js';
 import { compile } from '../expressions/compile.js';
 import type { Column, Compiled, Row } from '../expressions/scope.js';
 import type { Expression, Union } from '../language/ast.js';
-import type { PlannedColumn } from '../planning/items.js';
+import type { PlannedColumn } from '../planning/select-list.js';
 import { unionColumns } from '../planning/union.js';
 import { nameOf } from '../planning/memory-groups.js';
-import { Doubles } from './memory.js';
-import type { Memory } from './memory.js';
+import { Doubles } from './resource-limits.js';
+import type { Memory } from './resource-limits.js';
 import { kept } from './rows.js';
 import type { Outer, QueryContext, Rows } from './rows.js';
-import { Sorted } from './sorted.js';
+import { Sorted } from './sort.js';
 
 export class UnionRows implements Rows {
   readonly columns: readonly Column[];

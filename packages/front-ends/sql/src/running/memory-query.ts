@@ -9,7 +9,7 @@ import { rowSerde } from '../planning/formats.js';
 import type { KeyValues } from '../planning/formats.js';
 import type { Planned, PlanParts } from '../planning/plan.js';
 import { plan } from '../planning/union.js';
-import { tooLarge } from '../rows/memory.js';
+import { tooLarge } from '../rows/resource-limits.js';
 import type { InputRecord } from '../rows/rows.js';
 
 /** An updated row, or the deletion of a key's row. */

@@ -14,7 +14,7 @@ import { BrokerEndpoints } from './broker-endpoints.js';
 import type { Endpoint } from './broker-endpoints.js';
 import type { ClusterView } from './cluster-view.js';
 import type { NodeCallOptions, NodePool } from './node-pool.js';
-import type { Waits } from './waits.js';
+import type { Waits } from './wait-warnings.js';
 
 export interface ClusterRouterParts {
   readonly view: ClusterView;

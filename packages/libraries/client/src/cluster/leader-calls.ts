@@ -12,8 +12,8 @@ import type { Endpoint } from './broker-endpoints.js';
 import type { ClusterRouter } from './cluster-router.js';
 import { isUnreachable } from './node-pool.js';
 import { waitForMetadataUpdate } from './metadata-updates.js';
-import { ReportLimit } from './report-limit.js';
-import { leaderNotice, waitsOf } from './waits.js';
+import { ReportLimit } from './retry-limit.js';
+import { leaderNotice, waitsOf } from './wait-warnings.js';
 
 /** The wire result for one entry. */
 interface EntryResult {

@@ -20,8 +20,8 @@ import type { BrokerNode, ClusterView, EnsureTopicOptions, TopicMetadata, TopicR
 import { Listeners } from './listeners.js';
 import { isUnreachable } from './node-pool.js';
 import type { NodePool } from './node-pool.js';
-import { noSuchTopic, waitsOf } from './waits.js';
-import type { WaitNotice } from './waits.js';
+import { noSuchTopic, waitsOf } from './wait-warnings.js';
+import type { WaitNotice } from './wait-warnings.js';
 import { fromWireBroker } from './wire-broker.js';
 
 export interface MetadataCacheParts {

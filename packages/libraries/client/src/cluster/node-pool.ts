@@ -9,8 +9,8 @@ import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { CallOptions, Channel, Connector, Environment } from '@barnabas/rpc';
 import type { ConnectionOptions } from '../options/connection-options.js';
 import { backoffMs, sleep } from './backoff.js';
-import { waitsOf } from './waits.js';
-import type { WaitNotice, Waits } from './waits.js';
+import { waitsOf } from './wait-warnings.js';
+import type { WaitNotice, Waits } from './wait-warnings.js';
 
 export interface NodePoolParts {
   /** `host:port` addresses. Empty for a gateway, which learns brokers from the metadata log and so has no detours. */

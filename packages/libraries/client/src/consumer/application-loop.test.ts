@@ -2,7 +2,7 @@
 import { BatchBuilder } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { ConsumerRecord } from '../records.js';
-import { append, appendToAll, committed, consumer, harness, start, texts } from './test-kit/group-reading.js';
+import { append, appendToAll, committed, consumer, harness, start, texts } from './test-kit/group-consumers.js';
 
 afterEach(() => harness.close());
 

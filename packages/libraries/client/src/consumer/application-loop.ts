@@ -20,7 +20,7 @@ import type { RecordBatchOptions } from './batch-collector.js';
 import { ConsumerIterator } from './consumer-iterator.js';
 import { HandlerRun } from './handler-run.js';
 import type { Activity } from './poll-timer.js';
-import type { Reading } from './reading.js';
+import type { Reading } from './partition-reading.js';
 import type { ResolvedRunOptions } from './run-options.js';
 
 export interface ApplicationLoopParts {

@@ -14,7 +14,7 @@ import {
   start,
   take,
   takeBatches,
-} from './test-kit/assigned-reading.js';
+} from './test-kit/assigned-consumer.js';
 
 afterEach(() => harness.close());
 

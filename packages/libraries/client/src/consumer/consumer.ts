@@ -25,7 +25,7 @@ import type { ConsumerBatch } from './consumer-batch.js';
 import { GroupConsumer, forApplication } from './group-consumer.js';
 import { listOffsets } from './list-offsets.js';
 import type { FoundOffset, OffsetQuery } from './list-offsets.js';
-import { Reading } from './reading.js';
+import { Reading } from './partition-reading.js';
 import { resolveRunOptions } from './run-options.js';
 import type { RunOptions } from './run-options.js';
 import { findStarts } from './start-positions.js';

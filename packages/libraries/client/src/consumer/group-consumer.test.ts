@@ -17,7 +17,7 @@ import {
   start,
   texts,
   until,
-} from './test-kit/group-reading.js';
+} from './test-kit/group-consumers.js';
 
 afterEach(() => harness.close());
 

@@ -27,7 +27,7 @@ import type { Commits } from './commits.js';
 import { MissingTopics } from './missing-topics.js';
 import { PollTimer } from './poll-timer.js';
 import type { Activity } from './poll-timer.js';
-import type { Reading } from './reading.js';
+import type { Reading } from './partition-reading.js';
 import { NO_SUBSCRIPTION } from './subscription.js';
 import type { RebalancePartition, RebalanceListener, Subscription } from './subscription.js';
 

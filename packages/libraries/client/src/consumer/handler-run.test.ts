@@ -7,7 +7,7 @@ import type { ConsumerRecord } from '../records.js';
 import type { Consumer } from './consumer.js';
 import { OffsetTracker } from './offset-tracker.js';
 import type { RunOptions } from './run-options.js';
-import { committed, harness, pass, start as startWith, until } from './test-kit/group-reading.js';
+import { committed, harness, pass, start as startWith, until } from './test-kit/group-consumers.js';
 
 afterEach(async () => {
   await harness?.close();

@@ -22,7 +22,7 @@ import type { AssignedBatch } from './record-delivery.js';
 import { PartitionWork, WHOLE_PARTITION } from './partition-work.js';
 import type { Queue } from './partition-work.js';
 import type { Activity } from './poll-timer.js';
-import type { Reading } from './reading.js';
+import type { Reading } from './partition-reading.js';
 import type { ResolvedRunOptions } from './run-options.js';
 
 export interface HandlerRunParts {

@@ -5,7 +5,7 @@
 import type { Timer } from '@barnabas/common';
 import { ERRORS, v1 } from '@barnabas/protocol';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
-import { noSuchTopic, waitsOf } from '../cluster/waits.js';
+import { noSuchTopic, waitsOf } from '../cluster/wait-warnings.js';
 
 const FIRST_CHECK_MS = 3_000;
 const CHECK_INTERVAL_MS = 60_000;

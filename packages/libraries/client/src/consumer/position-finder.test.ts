@@ -13,7 +13,7 @@ import {
   offsets,
   start,
   take,
-} from './test-kit/assigned-reading.js';
+} from './test-kit/assigned-consumer.js';
 
 afterEach(() => harness.close());
 

@@ -14,7 +14,7 @@ import {
   range,
   start,
   take,
-} from './test-kit/assigned-reading.js';
+} from './test-kit/assigned-consumer.js';
 
 afterEach(() => harness.close());
 

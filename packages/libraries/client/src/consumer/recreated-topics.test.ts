@@ -1,6 +1,6 @@
 /** Group members whose topics are deleted and recreated with the same name. */
 import { FAKE_INTERVAL_MS, onMethod } from '../testing/index.js';
-import { append, committed, consumer, harness, pass, Reader, start, until } from './test-kit/group-reading.js';
+import { append, committed, consumer, harness, pass, Reader, start, until } from './test-kit/group-consumers.js';
 
 afterEach(() => harness.close());
 

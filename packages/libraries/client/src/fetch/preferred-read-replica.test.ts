@@ -2,7 +2,7 @@
 import type { ErrorName, v1 } from '@barnabas/protocol';
 import { settle } from '../testing/index.js';
 import type { Consumer } from '../consumer/consumer.js';
-import { append, from, harness, offsets, start, take } from '../consumer/test-kit/assigned-reading.js';
+import { append, from, harness, offsets, start, take } from '../consumer/test-kit/assigned-consumer.js';
 
 afterEach(() => harness.close());
 

@@ -18,8 +18,8 @@ import { backoffMs, sleep } from '../cluster/backoff.js';
 import type { ClusterRouter, LeaderEndpoint } from '../cluster/cluster-router.js';
 import { coordinatorTopic } from '../cluster/coordinator-topic.js';
 import { isUnreachable } from '../cluster/node-pool.js';
-import { waitsOf } from '../cluster/waits.js';
-import type { WaitNotice } from '../cluster/waits.js';
+import { waitsOf } from '../cluster/wait-warnings.js';
+import type { WaitNotice } from '../cluster/wait-warnings.js';
 import type { TopicPartition } from '../records.js';
 
 export type WholeGroupClient = ServiceClient<typeof v1.GroupServiceDefinition>;

@@ -8,7 +8,7 @@ import type { BarnabasError } from '@barnabas/protocol';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { toQueueRecord } from './queue-records.js';
 import type { QueueRecord } from './queue-records.js';
-import { ShareLink } from './share-link.js';
+import { ShareLink } from './share-stream.js';
 
 /**
  * ACCEPT marks the record as processed. RELEASE redelivers it after a backoff. REJECT never delivers it again. RENEW

@@ -6,7 +6,7 @@ import { meantName } from '@barnabas/common/config';
 import type { ConnectorConfig } from '../api.js';
 import { isObject } from '../data/schema.js';
 import { badRequest } from '../errors.js';
-import type { TargetState } from '../worker/model.js';
+import type { TargetState } from '../worker/stored-state.js';
 
 /** A parsed connector definition, with the state in which the connector starts. */
 export interface NewConnector {

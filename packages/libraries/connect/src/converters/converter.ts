@@ -20,7 +20,7 @@ export interface Converter {
  * succeeds or reports the record's error. `arrived` rejects if the registry does not respond.
  */
 export class SchemaPending extends Error {
-  override readonly name = 'SchemaOnItsWay';
+  override readonly name = 'SchemaPending';
   constructor(readonly arrived: Promise<void>) {
     super('The schema is still being fetched');
   }

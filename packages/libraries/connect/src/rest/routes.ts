@@ -7,7 +7,7 @@ import { CONVERTERS } from '../converters/index.js';
 import { PREDICATES, TRANSFORMS } from '../transforms/index.js';
 import type { Operations } from '../worker/operations.js';
 import { LEVELS } from '../worker/loggers.js';
-import { definitionsOf, toOffsets, validationOf } from './shapes.js';
+import { definitionsOf, toOffsets, validationOf } from './json-formats.js';
 
 export interface RestRequest {
   readonly method: string;

@@ -15,7 +15,7 @@ import type { Access } from './access.js';
 import type { RestEvent } from './audit.js';
 import type { Listener, ServerCertificates } from './listener.js';
 import type { RestRequest, RestResponse, Route } from './routes.js';
-import { errorBody } from './shapes.js';
+import { errorBody } from './json-formats.js';
 
 const REQUEST_TIMEOUT_MS = 30_000;
 /** A configuration is stored as one record in the connector topic, which limits its size. */

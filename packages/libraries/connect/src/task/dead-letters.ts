@@ -8,9 +8,9 @@ import { ConfigReader } from '../config/keys.js';
 import { traceOf } from '../errors.js';
 import { createIfMissing } from '../storage/topics.js';
 import { producerOptions } from '../config/client-options.js';
-import type { Count } from './counts.js';
+import type { Count } from './task-counters.js';
 import type { StageError } from './error-policy.js';
-import type { TaskSpec } from './spec.js';
+import type { TaskSpec } from './task-spec.js';
 
 export class DeadLetters {
   readonly #topic: string;

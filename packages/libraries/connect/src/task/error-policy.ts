@@ -7,8 +7,8 @@ import { ConfigReader } from '../config/keys.js';
 import { SchemaPending } from '../converters/converter.js';
 import { isRetriable, toError } from '../errors.js';
 import { newBackoff } from '../backoff.js';
-import { sleep } from './pace.js';
-import type { TaskRun } from './spec.js';
+import { sleep } from './task-waits.js';
+import type { TaskRun } from './task-spec.js';
 
 export type Stage =
   | 'TASK_POLL'

@@ -19,8 +19,8 @@ import { DeadLetters } from './dead-letters.js';
 import { watchMissingTopics } from './missing-topics.js';
 import { ErrorPolicy, inStage, StageError } from './error-policy.js';
 import { newBackoff } from '../backoff.js';
-import { sleep } from './pace.js';
-import type { TaskRun } from './spec.js';
+import { sleep } from './task-waits.js';
+import type { TaskRun } from './task-spec.js';
 
 const POLL_MS = 500;
 const FIRST_RETRY_MS = 100;

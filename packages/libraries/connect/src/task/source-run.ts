@@ -16,11 +16,11 @@ import type { Transform } from '../transforms/index.js';
 import { producerOptions } from '../config/client-options.js';
 import { ErrorPolicy, inStage, StageError } from './error-policy.js';
 import { newBackoff } from '../backoff.js';
-import { orAborted, sleep } from './pace.js';
+import { orAborted, sleep } from './task-waits.js';
 import { RecordSizes } from './record-sizes.js';
 import { SourceWriter } from './source-writer.js';
 import type { WrittenRecord } from './source-writer.js';
-import type { TaskRun } from './spec.js';
+import type { TaskRun } from './task-spec.js';
 
 const FIRST_RETRY_MS = 100;
 const MAX_RETRY_MS = 10_000;

@@ -13,7 +13,7 @@
 import type { Producer, ProducerRecord } from '@barnabas/client';
 import type { SourceRecord } from '../api.js';
 import { toError } from '../errors.js';
-import type { Count } from './counts.js';
+import type { Count } from './task-counters.js';
 import { offsetRecord, partitionId } from '../storage/source-offsets.js';
 
 /** Maximum records queued while the previous transaction completes. */

@@ -7,12 +7,12 @@ import { withDefaults } from '../config/keys.js';
 import { redactor, referencesIn, resolveSecrets } from '../config/secrets.js';
 import { workerSettings } from '../config/worker-keys.js';
 import { rewordError, toError } from '../errors.js';
-import { TaskCounter } from './counts.js';
-import { Gate } from './pace.js';
-import { Retrying } from './retrying.js';
+import { TaskCounter } from './task-counters.js';
+import { Gate } from './task-waits.js';
+import { Retrying } from './retry-status.js';
 import { SinkRun } from './sink-run.js';
 import { SourceRun } from './source-run.js';
-import type { RunningTask, TaskListener, TaskRun, TaskSpec } from './spec.js';
+import type { RunningTask, TaskListener, TaskRun, TaskSpec } from './task-spec.js';
 
 const STOP_HINT_MS = 1_000;
 const CLOSE_MS = 1_000;

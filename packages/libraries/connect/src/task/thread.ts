@@ -4,8 +4,8 @@
  */
 import path from 'node:path';
 import { Worker } from 'node:worker_threads';
-import type { Counts } from './counts.js';
-import type { RunningTask, TaskListener, TaskSpec } from './spec.js';
+import type { Counts } from './task-counters.js';
+import type { RunningTask, TaskListener, TaskSpec } from './task-spec.js';
 
 export interface ThreadData {
   readonly spec: TaskSpec;

@@ -16,9 +16,9 @@ import { toError, traceOf } from '../errors.js';
 import { newBackoff } from '../backoff.js';
 import { transactionalIdOf } from '../task/source-run.js';
 import type { Members } from './members.js';
-import { KEYS } from './model.js';
-import type { ConnectorTable, StatusTable, StoredConnector, StoredPlan, StoredTasks } from './model.js';
-import { makePlan, taskId } from './plan.js';
+import { KEYS } from './stored-state.js';
+import type { ConnectorTable, StatusTable, StoredConnector, StoredPlan, StoredTasks } from './stored-state.js';
+import { makePlan, taskId } from './task-assignment.js';
 import type { Plugins } from './plugins.js';
 import { unusedKeys } from './validation.js';
 

@@ -7,9 +7,9 @@
 import type { Backoff } from '@barnabas/common';
 import { traceOf, toError } from '../errors.js';
 import { newBackoff } from '../backoff.js';
-import { sleep } from '../task/pace.js';
-import type { RunningTask, TaskListener, TaskSpec } from '../task/spec.js';
-import type { StoredStatus } from './model.js';
+import { sleep } from '../task/task-waits.js';
+import type { RunningTask, TaskListener, TaskSpec } from '../task/task-spec.js';
+import type { StoredStatus } from './stored-state.js';
 
 /** The desired state of a task. The task restarts when `id` changes. */
 export interface WantedTask {

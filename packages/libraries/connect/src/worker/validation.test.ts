@@ -1,7 +1,7 @@
 /** Validation results for transforms, in the format that Kafka Connect UIs expect. */
 import type { ConnectorConfig } from '../api.js';
 import { workerSettings } from '../config/worker-keys.js';
-import { validationOf } from '../rest/shapes.js';
+import { validationOf } from '../rest/json-formats.js';
 import type { Plugin } from './plugins.js';
 import { validate } from './validation.js';
 

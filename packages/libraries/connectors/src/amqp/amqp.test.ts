@@ -5,7 +5,7 @@ import { Deliveries } from './deliveries';
 import { headersIn } from './frames';
 import { amqpSink, checkSizes, publicationOf } from './sink';
 import { amqpSource, recordOf } from './source';
-import { headerValue } from './tables';
+import { headerValue } from './field-tables';
 
 const message = {
   content: Buffer.from('{"job":7}'),

@@ -3,7 +3,7 @@
  * headers. Both come from internals of its connection object, which are checked for instead of assumed.
  */
 import type { ChannelModel } from 'amqplib';
-import { readTable } from './tables.js';
+import { readTable } from './field-tables.js';
 
 interface Frame {
   readonly id?: number;

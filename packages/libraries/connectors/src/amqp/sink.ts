@@ -12,7 +12,7 @@ import { Settings, sameForAll } from '../shared/settings.js';
 import { PROPERTIES, connectionKeys } from './connection.js';
 import { AmqpPublisher } from './publisher.js';
 import type { Publication } from './publisher.js';
-import { headerValue, sizeOfHeader } from './tables.js';
+import { headerValue, sizeOfHeader } from './field-tables.js';
 
 const keys: readonly ConfigKey[] = [
   ...connectionKeys,

@@ -7,7 +7,7 @@
 import { timeOfField } from '@barnabas/connect';
 import type { SinkRecord } from '@barnabas/connect';
 import { toJson } from '../shared/json.js';
-import { splitIntoChunks } from '../shared/portions.js';
+import { splitIntoChunks } from '../shared/chunks.js';
 import { isStruct } from '../shared/struct.js';
 import { fill } from '../shared/messages.js';
 import type { Settings } from '../shared/settings.js';

@@ -32,9 +32,9 @@ export class FileText {
   /** Decodes whole characters, skipping a leading byte order mark. */
   decode(bytes: Buffer): Decoded {
     if (this.encoding === 'utf-8') {
-      const isDamaged = !isUtf8(bytes);
-      const text = isDamaged ? mixedText(bytes) : bytes.toString('utf8');
-      return { text: text.startsWith('\uFEFF') ? text.slice(1) : text, isMalformed: isDamaged };
+      const isMalformed = !isUtf8(bytes);
+      const text = isMalformed ? mixedText(bytes) : bytes.toString('utf8');
+      return { text: text.startsWith('\uFEFF') ? text.slice(1) : text, isMalformed };
     }
     try {
       return { text: decoded(this.#strict, bytes), isMalformed: false };

@@ -5,7 +5,7 @@
 import fs from 'node:fs/promises';
 import path from 'node:path';
 import { absent } from './find.js';
-import { logsOf } from './generations.js';
+import { logsOf } from './rotated-files.js';
 
 interface Listing {
   /** The directory's identity and modification time. */

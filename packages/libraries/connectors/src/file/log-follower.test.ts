@@ -3,7 +3,7 @@ import os from 'node:os';
 import path from 'node:path';
 import fc from 'fast-check';
 import { Folders } from './folders';
-import { logsOf } from './generations';
+import { logsOf } from './rotated-files';
 import { LogFollower } from './log-follower';
 import type { FollowOptions } from './log-follower';
 

@@ -21,8 +21,8 @@ import type { DataFormat } from './data-records.js';
 import { absent } from './find.js';
 import { tickMs } from './folders.js';
 import type { Folders } from './folders.js';
-import { Fingerprints, HEAD_BYTES, fingerprint, fingerprintLengths, planReading } from './generations.js';
-import type { FileOffset, Generation } from './generations.js';
+import { Fingerprints, HEAD_BYTES, fingerprint, fingerprintLengths, planReading } from './rotated-files.js';
+import type { FileOffset, Generation } from './rotated-files.js';
 import { RecordReader, TAIL_BYTES } from './record-reader.js';
 import type { FileReader, RecordOptions, TextRecord } from './record-reader.js';
 

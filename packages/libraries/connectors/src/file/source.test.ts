@@ -3,7 +3,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { gzipSync } from 'node:zlib';
 import type { SourceTaskContext } from '@barnabas/connect';
-import { logsOf, planReading } from './generations';
+import { logsOf, planReading } from './rotated-files';
 import { fileSource, fileStreamSource, isShareOf, liveFiles } from './source';
 
 let folder: string;

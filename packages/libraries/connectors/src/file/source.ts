@@ -22,11 +22,11 @@ import { wait } from '../shared/wait.js';
 import { dataFormatOf, dataKeys } from './data-keys.js';
 import { absent, findFiles, nameMatcher } from './find.js';
 import { Folders } from './folders.js';
-import { logsOf } from './generations.js';
-import type { FileOffset } from './generations.js';
+import { logsOf } from './rotated-files.js';
+import type { FileOffset } from './rotated-files.js';
 import { LogFollower } from './log-follower.js';
 import type { FollowedRecord, FollowOptions } from './log-follower.js';
-import { LogScheduler } from './turns.js';
+import { LogScheduler } from './log-scheduler.js';
 
 const topic: ConfigKey = {
   name: 'topic',

@@ -17,7 +17,7 @@ import { requestKeys, send } from './client.js';
 import type { HttpResponse } from './client.js';
 import { at, markOf, newRecords, recordsAt } from './pages.js';
 import type { PageOffset } from './pages.js';
-import { nextLink, validatorsOf } from './validators.js';
+import { nextLink, validatorsOf } from './response-headers.js';
 
 const keys: readonly ConfigKey[] = [
   ...requestKeys.map((key) =>

@@ -10,7 +10,7 @@
  */
 import type { SinkRecord } from '@barnabas/connect';
 import { newBackoff } from '@barnabas/connect/backoff';
-import { sizeOf } from '../objects/cuts.js';
+import { sizeOf } from '../objects/file-rotation.js';
 import { FinalError } from '../shared/retry.js';
 import type { RetryOptions } from '../shared/retry.js';
 import { wait } from '../shared/wait.js';

@@ -17,7 +17,7 @@ export interface Table {
 
 export interface CatalogColumn extends TableColumn {
   readonly isKey: boolean;
-  /** Whether the column holds the end of a row's validity. See history.ts. */
+  /** Whether the column holds the end of a row's validity. See system-versioning.ts. */
   readonly isRowEnd: boolean;
 }
 

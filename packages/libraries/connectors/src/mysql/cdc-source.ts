@@ -24,14 +24,14 @@ import type {
 } from '@barnabas/connect';
 import { Settings } from '../shared/settings.js';
 import { Schedule } from '../shared/wait.js';
-import { SuspendedTables } from '../tables/aside.js';
+import { SuspendedTables } from '../tables/suspended-tables.js';
 import { TableEvents } from '../tables/events.js';
 import type { Event, EventColumn, EventFormat, Origin } from '../tables/events.js';
 import { followKeys } from '../tables/keys.js';
 import { topicOf } from '../tables/topics.js';
 import type { BinlogEvent, LoggedEvent } from './binlog/events.js';
-import { BufferedRows } from './binlog/kept-rows.js';
-import type { BufferedEvent } from './binlog/kept-rows.js';
+import { BufferedRows } from './binlog/buffered-rows.js';
+import type { BufferedEvent } from './binlog/buffered-rows.js';
 import { readRows } from './binlog/rows.js';
 import type { LoggedRow } from './binlog/rows.js';
 import { BinlogStream } from './binlog/stream.js';
@@ -50,13 +50,13 @@ import {
   withPrivilegeHint,
 } from './connection.js';
 import type { Connection } from './connection.js';
-import { historyOf, rowOfNow } from './history.js';
-import type { History } from './history.js';
-import { FIRST_STEP, isDone, offsetOf, resumePointOf, positionOf } from './place.js';
-import type { ResumePoint } from './place.js';
+import { historyOf, rowOfNow } from './system-versioning.js';
+import type { History } from './system-versioning.js';
+import { FIRST_STEP, isDone, offsetOf, resumePointOf, positionOf } from './resume-point.js';
+import type { ResumePoint } from './resume-point.js';
 import { TableInUse, beginSnapshot, readTable } from './snapshot.js';
 import { quoteName } from './sql.js';
-import { unloggedChange } from './unlogged.js';
+import { unloggedChange } from './unlogged-changes.js';
 import { SOURCE_FIELDS, loggedColumn, readColumn } from './values.js';
 import type { OnNumber } from './values.js';
 

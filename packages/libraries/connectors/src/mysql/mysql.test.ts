@@ -1,10 +1,10 @@
 import { createTable, deleteRows, insertRows } from '../tables/sql';
 import { matches, plainType, tableOf } from './catalog';
 import { connectionKeys, databaseOf, tlsOptions } from './connection';
-import { historyOf, rowOfNow } from './history';
-import { isDone, offsetOf, resumePointOf } from './place';
+import { historyOf, rowOfNow } from './system-versioning';
+import { isDone, offsetOf, resumePointOf } from './resume-point';
 import { columnType, mysql, quoteName, valueFor } from './sql';
-import { unloggedChange } from './unlogged';
+import { unloggedChange } from './unlogged-changes';
 import { decode } from './values';
 
 test('generates MySQL statements with quoted identifiers', () => {

@@ -7,7 +7,7 @@ import type { Schema, SinkRecord, SinkTaskContext, TopicPartitionOffset } from '
 import fc from 'fast-check';
 import { parseJsonExactly } from '@barnabas/protocol';
 import { toJson } from '../shared/json';
-import { PartitionRotation } from './cuts';
+import { PartitionRotation } from './file-rotation';
 import { jsonLines, parquet } from './formats';
 import { timeFolders } from './names';
 import { S3Store } from './s3';

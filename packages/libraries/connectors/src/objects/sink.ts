@@ -2,7 +2,7 @@
  * Writes records exactly once to files in a directory or a bucket.
  *
  * An object `_offsets/TOPIC+PARTITION.json` tracks the progress of each partition:
- *   1. `next` is the offset after the last complete cut (see cuts.ts).
+ *   1. `next` is the offset after the last complete file range (see file-rotation.ts).
  *   2. Before a cut is written, `end` is set to its end offset. Afterwards, `next` advances to that offset.
  *   3. A task that takes over a partition resumes from `next`. If `end` is set, it repeats that cut with the same
  *      bounds, so existing files are overwritten with identical content.
@@ -13,8 +13,8 @@
 import { randomUUID } from 'node:crypto';
 import { timeOfField } from '@barnabas/connect';
 import type { GivenPartition, SinkRecord, SinkTask, SinkTaskContext, TopicPartitionOffset } from '@barnabas/connect';
-import { PartitionRotation } from './cuts.js';
-import type { FileRange, RotationRules } from './cuts.js';
+import { PartitionRotation } from './file-rotation.js';
+import type { FileRange, RotationRules } from './file-rotation.js';
 import type { Content, Format } from './formats.js';
 import { fileName } from './names.js';
 import type { RetryContext } from '../shared/retry.js';

@@ -23,7 +23,7 @@ import type {
 import { retried, retrySignals } from '../shared/retry.js';
 import { Settings } from '../shared/settings.js';
 import { Schedule } from '../shared/wait.js';
-import { SuspendedTables } from '../tables/aside.js';
+import { SuspendedTables } from '../tables/suspended-tables.js';
 import { TableEvents } from '../tables/events.js';
 import type { Event, EventFormat, Row } from '../tables/events.js';
 import { followKeys } from '../tables/keys.js';
@@ -40,9 +40,9 @@ import { Publication } from './publication.js';
 import { Replication } from './replication.js';
 import { beginSnapshot, snapshot, transactionsSeen } from './snapshot.js';
 import type { SnapshotTable, TransactionFilter } from './snapshot.js';
-import { findUncaptured } from './unseen.js';
-import { UpcomingRows, completed } from './unchanged.js';
-import type { Lookahead } from './unchanged.js';
+import { findUncaptured } from './uncaptured-tables.js';
+import { UpcomingRows, completed } from './toast-values.js';
+import type { Lookahead } from './toast-values.js';
 import { SOURCE_FIELDS, eventColumn, originOf } from './values.js';
 import type { LogOrigin } from './values.js';
 

@@ -17,7 +17,7 @@ import type {
 } from '@barnabas/connect';
 import { Settings, atLeast, oneOf, TASK_KEYS } from '../shared/settings.js';
 import { Schedule, wait } from '../shared/wait.js';
-import { SuspendedTables } from '../tables/aside.js';
+import { SuspendedTables } from '../tables/suspended-tables.js';
 import { topicOf } from '../tables/topics.js';
 import { columnsOf, findTables, typesOf, unreadable } from './catalog.js';
 import type { TableColumn } from './catalog.js';

@@ -1,7 +1,7 @@
 import type { Schema, SinkRecord } from '@barnabas/connect';
 import { isListed } from './catalog';
-import { uncapturedWarnings } from './unseen';
-import type { Relation } from './unseen';
+import { uncapturedWarnings } from './uncaptured-tables';
+import type { Relation } from './uncaptured-tables';
 import { Confirmations } from './confirmations';
 import { withRemedy } from './connection';
 import { formatLsn, parseLsn, readLogicalMessage, readStreamMessage, statusUpdate } from './pgoutput';
@@ -9,13 +9,13 @@ import type { LogicalMessage, StreamMessage } from './pgoutput';
 import { slotOf } from './logical-source';
 import { pollStatement } from './polling';
 import { TableEvents } from '../tables/events';
-import { identityOf } from '../tables/identity';
+import { identityOf } from '../tables/row-identity';
 import { groups, lastOfEach, rowOf } from '../tables/rows';
 import { createTable, insertRows, parseTableName } from '../tables/sql';
 import { topicOf } from '../tables/topics';
 import { seenBy } from './snapshot';
 import { columnType, postgres, quoteName, quoteTable, quoteText } from './sql';
-import { UpcomingRows } from './unchanged';
+import { UpcomingRows } from './toast-values';
 import { SOURCE_FIELDS, eventColumn, originOf, valueOf } from './values';
 
 test('quotes PostgreSQL identifiers and strings, and rejects invalid table names', () => {

@@ -28,7 +28,7 @@ async function open(settings: Settings): Promise<SinkDatabase> {
     transaction: (action) => inTransaction(client, action),
     checkConstraintsImmediately: async () => void (await client.query('SET CONSTRAINTS ALL IMMEDIATE')),
     columnsOf: (table) => columnsOf(client, table),
-    isDataError: isDataError,
+    isDataError,
     end: () => client.end(),
   };
 }

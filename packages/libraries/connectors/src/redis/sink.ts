@@ -18,7 +18,7 @@ import type {
   SinkTaskContext,
   TopicPartition,
 } from '@barnabas/connect';
-import { splitIntoChunks } from '../shared/portions.js';
+import { splitIntoChunks } from '../shared/chunks.js';
 import { Settings, sameForAll } from '../shared/settings.js';
 import { commandsOf, dataKeys } from './commands.js';
 import { RedisConnection, connectionKeys } from './connection.js';

@@ -17,7 +17,7 @@ function start(publish: (value: number) => Promise<void>) {
   const sender = new RecordSender(context);
   const put = (maxInFlight = 3): Promise<string> => {
     const sending = {
-      maxInFlight: maxInFlight,
+      maxInFlight,
       prepare: ({ value }: SinkRecord) => Number(value),
       publish: (value: number) => {
         sent.push(value);

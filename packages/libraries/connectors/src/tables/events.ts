@@ -1,6 +1,6 @@
 /** Builds records from a table's rows and change events. Performs no I/O. */
 import type { Schema, SchemaField, SourceRecord } from '@barnabas/connect';
-import { identityOf } from './identity.js';
+import { identityOf } from './row-identity.js';
 
 /**
  * `rows` emits the current row, or a tombstone for a deleted one. `changes` emits change events in Debezium's format.

@@ -1,7 +1,7 @@
 /** Maps a sink's records to rows and determines the order in which the rows are written. Pure. */
 import type { Schema, SinkRecord } from '@barnabas/connect';
 import { isStruct } from '../shared/struct.js';
-import { identityOf } from './identity.js';
+import { identityOf } from './row-identity.js';
 import { guessSchema } from './sql.js';
 
 export type KeyMode = 'none' | 'kafka' | 'record_key' | 'record_value';

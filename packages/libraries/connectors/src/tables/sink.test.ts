@@ -33,7 +33,7 @@ function fakeDatabase(written: string[]): SinkDatabase {
   return {
     dialect: postgres,
     change,
-    isDataError: isDataError,
+    isDataError,
     failure: () => undefined,
     query: () => Promise.resolve([]),
     define: () => Promise.resolve(),

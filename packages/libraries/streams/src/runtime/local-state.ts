@@ -12,7 +12,7 @@ import type { GroupView, Instances } from './instances.js';
 import { DiskState } from './disk-state.js';
 import { describeChangelog, changelogName, sourceTopics, taskCount } from './internal-topics.js';
 import type { PartitionCounts, TopicNames } from './internal-topics.js';
-import { MovedState } from './moved-state.js';
+import { MovedState } from './state-cleanup.js';
 import type { CopyPosition, RestoreProgress, StreamsOptions } from './options.js';
 import type { Changelogs } from './restore.js';
 import { storeLocation } from './running-task.js';

@@ -2,10 +2,10 @@
 import type { GroupDescription } from '@barnabas/client';
 import { silentLogger } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
-import { DeletedInputs } from './gone-inputs.js';
+import { DeletedInputs } from './deleted-inputs.js';
 import { noticesOf, reportFailure } from './notices.js';
-import { OtherPrograms } from './other-programs.js';
-import { waitForCluster } from './reach-cluster.js';
+import { OtherPrograms } from './application-id-conflicts.js';
+import { waitForCluster } from './wait-for-cluster.js';
 
 const logged: string[] = [];
 const notices = { warn: (text: string) => void logged.push(text), error: (text: string) => void logged.push(text) };

@@ -1,6 +1,6 @@
 /** Start offsets for partitions without a committed offset, when their source overrides the application's setting. */
 import type { Consumer, TopicPartition } from '@barnabas/client';
-import { committedOffsets } from './member-life.js';
+import { committedOffsets } from './membership.js';
 
 export type OffsetReset = 'earliest' | 'latest';
 

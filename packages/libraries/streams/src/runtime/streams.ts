@@ -21,7 +21,7 @@ import type { SubTopology } from '../topology/nodes.js';
 import type { FailedRecord, OutputRecord } from '../topology/task.js';
 import { CacheMemory } from '../topology/update-cache.js';
 import { GlobalStores } from './global-stores.js';
-import { DeletedInputs } from './gone-inputs.js';
+import { DeletedInputs } from './deleted-inputs.js';
 import { IdleInputs } from './idle-inputs.js';
 import { deleteState, instanceId } from './instance-id.js';
 import { Instances, clientIdOf } from './instances.js';
@@ -35,14 +35,14 @@ import type {
   StreamsOptions,
   StreamsState,
 } from './options.js';
-import { committedOffsets, isMembershipError } from './member-life.js';
+import { committedOffsets, isMembershipError } from './membership.js';
 import { noticesOf, reportFailure } from './notices.js';
 import type { Notices } from './notices.js';
-import { OtherPrograms } from './other-programs.js';
+import { OtherPrograms } from './application-id-conflicts.js';
 import { Outputs, RecordsRejectedError } from './outputs.js';
 import type { Offsets } from './outputs.js';
 import { Queries } from './queries.js';
-import { waitForCluster } from './reach-cluster.js';
+import { waitForCluster } from './wait-for-cluster.js';
 import { RunningTask } from './running-task.js';
 import { seekToStart } from './start-offsets.js';
 import { Counts } from './streams-metrics.js';

@@ -8,7 +8,7 @@ import type { SubTopology } from '../topology/nodes.js';
 import type { IdleInputs } from './idle-inputs.js';
 import { sourceTopics } from './internal-topics.js';
 import type { TopicNames } from './internal-topics.js';
-import { committedOffsets, membershipOf } from './member-life.js';
+import { committedOffsets, membershipOf } from './membership.js';
 import type { Offsets, Outputs } from './outputs.js';
 import type { RunningTask } from './running-task.js';
 import { heldBy } from './start-offsets.js';

@@ -3,7 +3,7 @@ import type { Sample } from '@barnabas/common';
 import { noMetrics } from '@barnabas/common';
 import { internal, v1 } from '@barnabas/protocol';
 import { smallCluster, TestNetwork } from '@barnabas/metadata/testing';
-import { ClientValues, MAX_VALUES } from './client-values.js';
+import { ClientValues, MAX_VALUES } from './client-metrics.js';
 import { telemetry } from './telemetry.js';
 
 let network: TestNetwork;

@@ -11,7 +11,7 @@ import { service } from '@barnabas/rpc';
 import type { ServiceRegistration } from '@barnabas/rpc';
 import type { MetadataSource } from '@barnabas/metadata';
 import { isWanted, mergeSubscriptions } from '@barnabas/metadata';
-import { ClientValues } from './client-values.js';
+import { ClientValues } from './client-metrics.js';
 import { assertLoaded } from '../metadata/views.js';
 
 export interface TelemetryOptions {

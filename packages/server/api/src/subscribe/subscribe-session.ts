@@ -33,8 +33,8 @@ import { FetchedBatches, encodeHeader } from './fetched-batches.js';
 import type { SubscribeMetrics } from './metrics.js';
 import { lookUp } from './offset-lookup.js';
 import type { OffsetLookupEntry } from './offset-lookup.js';
-import { checkStart, checkSubscription } from './start-check.js';
-import type { CheckedStart } from './start-check.js';
+import { checkStart, checkSubscription } from './start-validation.js';
+import type { CheckedStart } from './start-validation.js';
 import { bundled } from './wire.js';
 import type { EncodedResponse, SubscribeOutput } from './wire.js';
 

@@ -6,8 +6,8 @@ import { BIGINT, BOOLEAN, commonType, JSON_TYPE, typeText, VARCHAR } from '../..
 import type { SqlType } from '../../values/types.js';
 import { as, orderOf, placed, strict } from '../operands.js';
 import type { Compiled } from '../scope.js';
-import { checkCount, define, fixed } from './make.js';
-import type { FunctionDefinition, Make } from './make.js';
+import { checkCount, define, fixed } from './function-helpers.js';
+import type { FunctionDefinition, Make } from './function-helpers.js';
 
 const arrayOf = ({ type }: Compiled, at: number): SqlType => {
   if (type.kind === 'ARRAY') return type.element;

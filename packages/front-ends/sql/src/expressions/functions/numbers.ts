@@ -1,11 +1,11 @@
 /** Numeric functions, and conditional functions that choose between values of any type. */
 import { roundAway, roundEven, roundTo } from '../../values/convert.js';
 import { BIGINT, DOUBLE, isNumeric, NUMERIC, variantOf, VARCHAR } from '../../values/types.js';
-import { calculate } from '../calculate.js';
+import { calculate } from '../arithmetic.js';
 import { as, orderOf, strict, unified } from '../operands.js';
 import type { Compiled } from '../scope.js';
-import { checkCount, define, double, fixed, numeric } from './make.js';
-import type { FunctionDefinition, Make } from './make.js';
+import { checkCount, define, double, fixed, numeric } from './function-helpers.js';
+import type { FunctionDefinition, Make } from './function-helpers.js';
 
 /** Doubles round half to even. Exact numbers, such as literals, round half away from zero. */
 const rounded: Make = (given, at) => {

@@ -18,7 +18,7 @@ import { partitionName } from '../../records.js';
 import { leaderName } from '../../cluster/cluster-router.js';
 import type { ClusterRouter, LeaderEndpoint } from '../../cluster/cluster-router.js';
 import { isUnreachable } from '../../cluster/node-pool.js';
-import { waitsOf } from '../../cluster/waits.js';
+import { waitsOf } from '../../cluster/wait-warnings.js';
 import { LeaderProduceStream } from './leader-produce-stream.js';
 import { mayHaveBeenAppended } from './outbound.js';
 import type { AppendResult, OutboundBatch } from './outbound.js';

@@ -39,7 +39,7 @@ export class Credits {
     this.#bytes -= bytes;
   }
 
-  grant({ records, bytes }: CreditAmount): void {
+  add({ records, bytes }: CreditAmount): void {
     this.#records += records;
     this.#bytes += bytes;
   }
@@ -56,6 +56,6 @@ export class Credits {
         { records, bytes },
       );
     }
-    this.grant({ records, bytes });
+    this.add({ records, bytes });
   }
 }

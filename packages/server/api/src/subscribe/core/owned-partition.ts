@@ -6,7 +6,7 @@
  *   OPN2  only data fetched under the current generation is retained
  */
 import { PartitionProgress } from '@barnabas/client/member';
-import { Unacknowledged } from './unacknowledged.js';
+import { Unacknowledged } from './unacknowledged-records.js';
 import { keyOf } from './types.js';
 import type { FetchedRecords, IdentifiedPartition, RecordChunk, Position } from './types.js';
 import type { BarnabasError } from '@barnabas/protocol';

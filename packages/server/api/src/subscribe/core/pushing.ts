@@ -75,7 +75,7 @@ export class Pushing {
       if (owned === undefined) return;
       const chunk = this.#take(owned);
       if (chunk === undefined) continue;
-      owned.held.push({ chunk: chunk, isCommitted: false });
+      owned.held.push({ chunk, isCommitted: false });
       bytes += chunk.bytes;
       chunks += 1;
     }
@@ -94,7 +94,7 @@ export class Pushing {
   #push(owned: OwnedPartition, chunk: RecordChunk, nowMs: number): Push {
     this.#state.pushed(owned, chunk, nowMs);
     if (owned.fetched.length === 0 && owned.held.length === 0) this.#ports.onDrained(owned, nowMs);
-    return { partition: owned, chunk: chunk };
+    return { partition: owned, chunk };
   }
 
   /** The next partition to serve; undefined while there is no credit. */

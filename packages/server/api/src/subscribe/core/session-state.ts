@@ -91,7 +91,7 @@ export class SessionState {
   dropHeld(owned: OwnedPartition, isDropped: (held: { readonly isCommitted: boolean }) => boolean): void {
     for (const held of owned.held) {
       if (!isDropped(held)) continue;
-      this.credits.grant(held.chunk);
+      this.credits.add(held.chunk);
       owned.isCommittingAhead = true;
     }
     owned.held = owned.held.filter((held) => !isDropped(held));
@@ -99,7 +99,7 @@ export class SessionState {
 
   #settle(amount: { readonly records: number; readonly bytes: number }): void {
     this.#unacknowledgedRecords -= amount.records;
-    if (this.settings.creditMode === 'by-ack') this.credits.grant(amount);
+    if (this.settings.creditMode === 'by-ack') this.credits.add(amount);
   }
 }
 

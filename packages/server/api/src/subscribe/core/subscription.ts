@@ -69,7 +69,7 @@ export class Subscription {
   nextPush(nowMs: number): Push | undefined {
     if (this.#state.isClosing) return undefined;
     const push = this.#reading.next(nowMs);
-    if (this.#state.isAtMostOnce) this.#advanceAll(nowMs);
+    if (this.#state.isAtMostOnce) this.#commitAhead(nowMs);
     return push;
   }
 
@@ -320,7 +320,7 @@ export class Subscription {
   }
 
   /** With at-most-once delivery: commits the position of the next records before they are pushed. */
-  #advanceAll(nowMs: number): void {
+  #commitAhead(nowMs: number): void {
     this.#reading.hold();
     for (const owned of this.#state.partitions) {
       const last = owned.held.at(-1);
@@ -333,7 +333,7 @@ export class Subscription {
 
   #proceed(nowMs: number): void {
     if (this.#hasLeft) return;
-    if (this.#state.isAtMostOnce && !this.#state.isClosing) this.#advanceAll(nowMs);
+    if (this.#state.isAtMostOnce && !this.#state.isClosing) this.#commitAhead(nowMs);
     this.#commits.flow(nowMs);
     if (this.#state.isClosing && (this.#commits.isIdle || nowMs >= this.#leaveAtMs)) this.#leave(undefined);
   }

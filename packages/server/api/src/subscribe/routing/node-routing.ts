@@ -6,8 +6,8 @@ import { CONNECTION_OPTIONS } from '@barnabas/client';
 import { ClusterRouter, NodePool } from '@barnabas/client/internals';
 import type { ConnectionOptions } from '@barnabas/client';
 import type { Connector, Environment } from '@barnabas/rpc';
-import { FollowedView } from './followed-view.js';
-import type { FollowedViewParts } from './followed-view.js';
+import { FollowedView } from './metadata-log-view.js';
+import type { FollowedViewParts } from './metadata-log-view.js';
 
 export interface NodeRoutingParts extends FollowedViewParts {
   readonly connector: Connector;

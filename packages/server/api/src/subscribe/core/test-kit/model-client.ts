@@ -220,12 +220,12 @@ export class ModelClient {
   }
 
   /** Delivers records to a fetch. */
-  deliver(generation: number, records: number, recordBytes = 10, isRotten = false): void {
+  deliver(generation: number, records: number, recordBytes = 10, isCorrupt = false): void {
     const fetch = present(this.fetches.get(generation), 'the fetch');
     const from = fetch.next;
     fetch.next += records;
     this.#delivered += 1;
-    this.subscription.fetched(generation, new ModelRecords(generation, from, fetch.next, recordBytes, isRotten));
+    this.subscription.fetched(generation, new ModelRecords(generation, from, fetch.next, recordBytes, isCorrupt));
     this.run();
   }
 

@@ -2,8 +2,8 @@
 import { orderOf } from '../expressions/operands.js';
 import type { Row } from '../expressions/scope.js';
 import type { Order } from '../language/ast.js';
-import { sizeOf } from './memory.js';
-import type { Memory } from './memory.js';
+import { sizeOf } from './resource-limits.js';
+import type { Memory } from './resource-limits.js';
 
 /** As in PostgreSQL, NULL sorts after all other values. */
 function nullsLast(a: unknown, b: unknown): number {

@@ -1,6 +1,6 @@
 import { SeededRandom } from '@barnabas/common';
-import { makePlan } from './plan.js';
-import type { Owners } from './plan.js';
+import { makePlan } from './task-assignment.js';
+import type { Owners } from './task-assignment.js';
 
 const names = (prefix: string, count: number) => Array.from({ length: count }, (_, index) => `${prefix}${index}`);
 

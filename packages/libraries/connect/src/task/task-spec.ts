@@ -1,9 +1,9 @@
 /** Describes a task as plain data that can be passed to a thread, along with the task's events and controls. */
 import type { Connector, ConnectorConfig } from '../api.js';
 import type { ClientSettings, WorkerSettings } from '../config/worker-keys.js';
-import type { Count, Counts } from './counts.js';
-import type { Gate } from './pace.js';
-import type { Retrying } from './retrying.js';
+import type { Count, Counts } from './task-counters.js';
+import type { Gate } from './task-waits.js';
+import type { Retrying } from './retry-status.js';
 
 export interface TaskSpec {
   readonly connector: string;

@@ -1,7 +1,7 @@
 /** Reports the statements that change definitions to the audit log. Their text is left out: it may contain any data. */
 import { toCallerError } from '../errors.js';
 import type { ParsedStatement, Statement } from '../language/ast.js';
-import type { Answer } from './answer.js';
+import type { Answer } from './statement-result.js';
 import type { Caller } from './caller.js';
 import { ReservedName } from './ownership.js';
 

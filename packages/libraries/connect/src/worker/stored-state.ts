@@ -15,7 +15,7 @@
 import type { ConnectorConfig } from '../api.js';
 import type { Table } from '../storage/table.js';
 import type { Level } from './loggers.js';
-import type { Owners } from './plan.js';
+import type { Owners } from './task-assignment.js';
 
 export type TargetState = 'STARTED' | 'PAUSED' | 'STOPPED';
 

@@ -18,8 +18,8 @@ import {
 import type { SqlType } from '../../values/types.js';
 import { as } from '../operands.js';
 import type { Compiled } from '../scope.js';
-import { checkCount, define } from './make.js';
-import type { FunctionDefinition, Make } from './make.js';
+import { checkCount, define } from './function-helpers.js';
+import type { FunctionDefinition, Make } from './function-helpers.js';
 
 const MAX_NUMBERS = 1_000_000;
 const DAY_MS = 86_400_000;

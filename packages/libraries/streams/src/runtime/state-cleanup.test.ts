@@ -1,4 +1,4 @@
-import { MovedState } from './moved-state.js';
+import { MovedState } from './state-cleanup.js';
 
 test('deletes the state of a migrated task after the cleanup delay, and not earlier', async () => {
   const destroyed: string[] = [];

@@ -9,8 +9,8 @@ import { nameOf } from '../planning/memory-groups.js';
 import { BIGINT } from '../values/types.js';
 import type { SqlType } from '../values/types.js';
 import { readAggregate } from './aggregates.js';
-import type { Memory } from './memory.js';
-import { compareRows, orderRows } from './sorted.js';
+import type { Memory } from './resource-limits.js';
+import { compareRows, orderRows } from './sort.js';
 
 /** The sorted rows of one partition, with the first and last peer of each. Peers are equal in the sort order. */
 interface Partition {

@@ -3,8 +3,8 @@ import { createHash } from 'node:crypto';
 import { cast } from '../../values/convert.js';
 import { BIGINT, BOOLEAN, VARCHAR } from '../../values/types.js';
 import type { Compiled, Row } from '../scope.js';
-import { checkCount, checkLength, define, fixed } from './make.js';
-import type { FunctionDefinition, Make } from './make.js';
+import { checkCount, checkLength, define, fixed } from './function-helpers.js';
+import type { FunctionDefinition, Make } from './function-helpers.js';
 import { length } from './arrays.js';
 import { isSimilar, matches, replacedByPattern } from './regular-expressions.js';
 

@@ -28,9 +28,9 @@ import type { SqlType } from '../../values/types.js';
 import { quoted } from '../compare.js';
 import { as, strict, unified } from '../operands.js';
 import type { Compiled } from '../scope.js';
-import { checkCount, define, fixed } from './make.js';
-import type { FunctionDefinition, Make } from './make.js';
-import { shownTime } from './time-text.js';
+import { checkCount, define, fixed } from './function-helpers.js';
+import type { FunctionDefinition, Make } from './function-helpers.js';
+import { shownTime } from './time-format.js';
 
 const UNIT_MS: Readonly<Record<string, number>> = {
   second: 1_000,

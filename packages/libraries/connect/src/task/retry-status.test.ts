@@ -1,4 +1,4 @@
-import { Retrying } from './retrying';
+import { Retrying } from './retry-status';
 
 test('reports a retry message once, and clears it after the task has run without errors for a while', () => {
   jest.useFakeTimers();

@@ -15,8 +15,8 @@ import { NOT_FOR_OLDER_NODES, keyOf, recordOf, statementOf } from './definitions
 import type { Definition, Definitions } from './definitions.js';
 import { assertMayUseName } from './ownership.js';
 import { WithProperties } from './properties.js';
-import { find, missing, assertAllowed, assertUnchanged, replicasOf } from './statement-parts.js';
-import type { Of, StatementParts } from './statement-parts.js';
+import { find, missing, assertAllowed, assertUnchanged, replicasOf } from './statement-context.js';
+import type { Of, StatementParts } from './statement-context.js';
 import { derivedSchema, register, versionFor } from './value-schemas.js';
 
 /** How long windows are retained after their last update. */

@@ -1,5 +1,5 @@
 import { BarnabasError } from '@barnabas/protocol';
-import { committedOffsets } from './member-life.js';
+import { committedOffsets } from './membership.js';
 
 const CLICKS = { topic: 'clicks', partition: 0 };
 

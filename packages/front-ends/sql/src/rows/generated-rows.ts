@@ -4,7 +4,7 @@ import type { Column, Compiled, Row } from '../expressions/scope.js';
 import type { Recursion } from '../language/ast.js';
 import { BIGINT } from '../values/types.js';
 import { unionColumns } from '../planning/union.js';
-import { Doubles, sizeOf } from './memory.js';
+import { Doubles, sizeOf } from './resource-limits.js';
 import { ListedRows, kept, listOf } from './rows.js';
 import type { Outer, QueryContext, Rows } from './rows.js';
 

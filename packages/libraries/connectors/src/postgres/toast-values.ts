@@ -5,7 +5,7 @@
  */
 import type { Client } from 'pg';
 import type { EventTable } from '../tables/events.js';
-import { identityOf } from '../tables/identity.js';
+import { identityOf } from '../tables/row-identity.js';
 import { tableOf } from './catalog.js';
 import { parseLsn } from './pgoutput.js';
 import type { Change, Lsn, StreamMessage, Tuple } from './pgoutput.js';

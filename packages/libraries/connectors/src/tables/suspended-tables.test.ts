@@ -1,4 +1,4 @@
-import { SuspendedTables } from './aside';
+import { SuspendedTables } from './suspended-tables';
 
 test('backs off from an unreadable table, and shows that in the status until it is readable', () => {
   const statuses: (string | undefined)[] = [];
