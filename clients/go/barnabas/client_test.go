@@ -37,7 +37,7 @@ func background(t *testing.T, run func(context.Context) error) (stop func()) {
 	}
 }
 
-func TestAdmin(t *testing.T) {
+func TestAdminManagesTopics(t *testing.T) {
 	client, ctx, topic := node.Client(t), t.Context(), t.Name()
 	check(t, client.CreateTopic(ctx, topic, barnabas.TopicConfig{Partitions: 3, Configs: map[string]string{"retention.ms": "60000000"}}))
 	check(t, client.CreateTopic(ctx, topic, barnabas.TopicConfig{IfNotExists: true}))
@@ -106,7 +106,7 @@ func TestAGroupRepeatsOnlyTheUnfinishedRecord(t *testing.T) {
 	equal(t, must(client.GroupLag(t.Context(), topic)).Total, 3)
 }
 
-func TestRenewedStreamsRepeatNothing(t *testing.T) {
+func TestRenewedStreamsDeliverNoDuplicates(t *testing.T) {
 	client, topic := setUp(t, barnabas.WithRenewalAfter(1000))
 	fill(t, client, topic, "0")
 	next := 0

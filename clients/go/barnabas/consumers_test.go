@@ -88,7 +88,7 @@ func TestPauseResumeAndSeek(t *testing.T) {
 	is(t, consumer.Pause(), barnabas.ErrInvalid)
 }
 
-func TestFilter(t *testing.T) {
+func TestAFilterSelectsRecords(t *testing.T) {
 	client, topic := setUp(t)
 	producer := must(client.NewProducer(barnabas.ProducerConfig{}))
 	for _, key := range []string{"a", "ab", "b"} {
@@ -134,7 +134,7 @@ func decode[T any](client *barnabas.Client, codec barnabas.Codec[T], record *bar
 	return barnabas.NewSerde(client, barnabas.SerdeConfig{Topic: record.Topic}, codec).Decode(context.Background(), record)
 }
 
-func TestTypedValues(t *testing.T) {
+func TestCodecsRoundTripTypedValues(t *testing.T) {
 	client := node.Client(t)
 	asJSON := must(jsoncodec.New[order]())
 	record := write(t, client, "json", asJSON, order{ID: 7})

@@ -180,7 +180,7 @@ func TestATimeoutNamesItsCause(t *testing.T) {
 	equal(t, strings.Contains(err.Error(), listener.Addr().String()), true)
 }
 
-func TestWrongArguments(t *testing.T) {
+func TestInvalidArgumentsAreRejected(t *testing.T) {
 	client, ctx := (&scripted{}).start(t), t.Context()
 	second := func(_ any, err error) error { return err }
 	for _, err := range []error{

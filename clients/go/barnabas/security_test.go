@@ -33,7 +33,7 @@ func makeToken(t *testing.T, file string) string {
 	return text + "." + encode(must(rsa.SignPKCS1v15(nil, key, crypto.SHA256, digest[:])))
 }
 
-func TestSecurity(t *testing.T) {
+func TestTheClientAuthenticates(t *testing.T) {
 	folder := t.TempDir()
 	cli := func(arguments ...string) {
 		command := exec.Command("barnabas", arguments...)

@@ -10,7 +10,7 @@ from barnabas import Output, Record, TopicPartition, aio
 from barnabas.testing import Node
 
 
-def test_a_pipeline(barnabas_node: Node, topic: str) -> None:
+def test_an_asyncio_pipeline_transforms_and_processes_records(barnabas_node: Node, topic: str) -> None:
     async def main() -> None:
         jobs: asyncio.Queue[str] = asyncio.Queue()
         events = []

@@ -34,7 +34,7 @@ def read(client: Client, topic: str) -> list[Record]:
     return list(client.consume(topic, stop_at_end=True))
 
 
-def test_admin(barnabas_client: Client, topic: str) -> None:
+def test_admin_manages_topics(barnabas_client: Client, topic: str) -> None:
     admin = barnabas_client.admin
     admin.create_topic(topic, 3, configs={"retention.ms": 60_000_000})
     admin.create_topic(topic, exist_ok=True)
@@ -86,7 +86,7 @@ def test_a_group_repeats_only_the_unfinished_record(client: Client, topic: str) 
         assert client.admin.group_lag(topic).total == 5
 
 
-def test_renewed_streams_repeat_nothing(client: Client, topic: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_renewed_streams_deliver_no_duplicates(client: Client, topic: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(_member, "RENEW_AFTER_BYTES", 1000)
     producer = client.producer()
     with client.consume(topic, group=topic, start="earliest") as consumer:

@@ -116,7 +116,7 @@ def test_pause_resume_and_seek(barnabas_client: Client, topic: str) -> None:
         (Filter(key="none"), []),
     ],
 )
-def test_filter(barnabas_client: Client, topic: str, wanted: Filter, expected: list[int]) -> None:
+def test_a_filter_selects_records(barnabas_client: Client, topic: str, wanted: Filter, expected: list[int]) -> None:
     fill(barnabas_client, topic, 12)
     assert offsets(list(barnabas_client.consume(topic, stop_at_end=True, filter=wanted))) == expected
     with join(barnabas_client, topic, filter=wanted) as consumer:

@@ -165,7 +165,7 @@ def test_waiting_is_logged_and_ends_at_the_timeout(
         (lambda c: c.work("t", barnabas.aio.Client.wait), TypeError, "barnabas.aio"),
     ],
 )
-def test_wrong_arguments(client: barnabas.Client, call: Callable[[Any], object], error: Any, text: str) -> None:
+def test_invalid_arguments(client: barnabas.Client, call: Callable[[Any], object], error: Any, text: str) -> None:
     with pytest.raises(error, match=text):
         call(client)
 

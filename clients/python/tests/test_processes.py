@@ -48,7 +48,7 @@ def count(client: Client, topic: str) -> int:
 
 
 @pytest.mark.parametrize("name", PROGRAMS)
-def test_a_child_flushes_when_it_exits(barnabas_node: Node, barnabas_client: Client, topic: str, name: str) -> None:
+def test_a_subprocess_flushes_on_exit(barnabas_node: Node, barnabas_client: Client, topic: str, name: str) -> None:
     run(barnabas_node, topic, f"multiprocessing.set_start_method('fork')\n{PROGRAMS[name]}")
     assert count(barnabas_client, topic) == 10
 
@@ -67,7 +67,7 @@ os.wait()
     assert "post_fork" in run(barnabas_node, topic, program)
 
 
-def test_gevent(barnabas_node: Node, topic: str) -> None:
+def test_the_client_works_with_gevent(barnabas_node: Node, topic: str) -> None:
     pytest.importorskip("gevent")
     program = "send()\nprint(next(iter(barnabas.Client().consume(TOPIC, group=TOPIC, start='earliest'))).text)"
     assert run(barnabas_node, topic, program, "from gevent import monkey; monkey.patch_all()") == "1\n"

@@ -77,12 +77,12 @@ def round_trip(client: Client) -> None:
 @pytest.mark.parametrize(
     "credentials", [Plain("ann", PASSWORD), Scram("ann", PASSWORD), Scram("ann", PASSWORD, "SCRAM-SHA-256")]
 )
-def test_passwords(secured: Secured, credentials: Credentials) -> None:
+def test_passwords_authenticate_and_stay_out_of_repr(secured: Secured, credentials: Credentials) -> None:
     assert PASSWORD not in repr(credentials)
     round_trip(secured.client(credentials))
 
 
-def test_a_client_certificate(secured: Secured) -> None:
+def test_a_client_certificate_authenticates(secured: Secured) -> None:
     round_trip(secured.client(None, secured.certs / "ann.pem"))
 
 
@@ -93,7 +93,7 @@ def test_a_rejected_token_is_replaced(secured: Secured) -> None:
     round_trip(client)
 
 
-def test_the_client_credentials_grant(secured: Secured) -> None:
+def test_the_oauth_client_credentials_grant_authenticates(secured: Secured) -> None:
     class Provider(BaseHTTPRequestHandler):
         def do_POST(self) -> None:
             form = self.rfile.read(int(self.headers["Content-Length"]))

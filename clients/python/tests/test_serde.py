@@ -49,7 +49,7 @@ def write(client: Client, topic: str, value: bytes) -> Record:
         (record_pb2.ConsumedRecord(topic="tea"), None, {"topic": "tea"}),  # Not its file's first, and with an import.
     ],
 )
-def test_round_trip(
+def test_a_serde_round_trips_values(
     barnabas_node: Node, barnabas_client: Client, topic: str, value: Any, avro: Any, expected: dict[str, Any]
 ) -> None:
     serde = barnabas_client.serde(topic, type(value), avro=avro)
@@ -73,7 +73,7 @@ def test_a_schema_can_gain_an_optional_field(barnabas_client: Client, topic: str
         record.json()
 
 
-def test_a_mismatch_names_the_record(barnabas_client: Client, topic: str) -> None:
+def test_a_schema_mismatch_names_the_record(barnabas_client: Client, topic: str) -> None:
     headers = barnabas_client.serde(topic, record_pb2.Header)
     record = write(barnabas_client, topic, headers.encode(record_pb2.Header(key="a")))
     with pytest.raises(SerializationError, match="offset 0: it is a message of type Header"):

@@ -17,7 +17,7 @@ import (
 	"barnabas.example/client/barnabas/barnabastest"
 )
 
-func TestSpans(t *testing.T) {
+func TestTracingCreatesSpans(t *testing.T) {
 	bin, _ := filepath.Abs("../../../../bin")
 	t.Setenv("PATH", bin+string(os.PathListSeparator)+os.Getenv("PATH"))
 	spans := tracetest.NewSpanRecorder()
