@@ -35,13 +35,13 @@ function client(responses: readonly PushResult[]) {
   return { telemetry, pushed, pass };
 }
 
-const wants = (requestedMetrics: string[], pushIntervalMs = 1_000): PushResult => ({
+const subscriptionResponse = (requestedMetrics: string[], pushIntervalMs = 1_000): PushResult => ({
   requestedMetrics,
   pushIntervalMs,
 });
 
 test('requests its metric subscription after ten seconds, and then pushes the subscribed metrics', async () => {
-  const { telemetry, pushed, pass } = client([wants(['producer.record.', 'consumer.'])]);
+  const { telemetry, pushed, pass } = client([subscriptionResponse(['producer.record.', 'consumer.'])]);
   await pass(9_999);
   expect(pushed).toEqual([]);
   await pass(1);
@@ -65,7 +65,7 @@ test('requests its metric subscription after ten seconds, and then pushes the su
 });
 
 test('without subscribed metrics, waits the given interval and sends no final push on close', async () => {
-  const { telemetry, pushed, pass } = client([wants([], 60_000), wants(['*'])]);
+  const { telemetry, pushed, pass } = client([subscriptionResponse([], 60_000), subscriptionResponse(['*'])]);
   await pass(10_000);
   await pass(59_999);
   expect(pushed).toHaveLength(1);

@@ -493,14 +493,14 @@ test('a cached table emits only the latest update of each key at the next commit
     const countRecords = driver.createOutputTopic('of-count', long).readKeyValuesToMap();
     return { early, late: out.readKeyValuesToList(), stored, ofCount: Object.fromEntries(countRecords) };
   };
-  const newest = [
+  const waitForLatest = [
     ['b', 1],
     ['a', 3],
     ['c', 1],
   ];
-  const all = [['a', 1], ['b', 1], ['a', 2], ...newest.slice(1)];
+  const all = [['a', 1], ['b', 1], ['a', 2], ...waitForLatest.slice(1)];
   const common = { stored: 3 };
-  expect(run(build(), 10_000)).toEqual({ ...common, early: [], late: newest, ofCount: { 0: null, 1: 2, 3: 1 } });
+  expect(run(build(), 10_000)).toEqual({ ...common, early: [], late: waitForLatest, ofCount: { 0: null, 1: 2, 3: 1 } });
   for (const uncached of [run(build(), 0), run(build(false), 10_000)])
     expect(uncached).toEqual({ ...common, early: all, late: [], ofCount: { 0: null, 1: 2, 2: 0, 3: 1 } });
   // The cache has capacity for one key.

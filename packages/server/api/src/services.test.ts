@@ -131,7 +131,11 @@ function brokerOne() {
   return admin('broker-1:7701', { broker: configuredBroker(1, entries) });
 }
 
-function describing(type: v1.ConfigResourceType, name: string, ...keys: string[]): v1.DescribeConfigsRequest {
+function describeConfigsRequest(
+  type: v1.ConfigResourceType,
+  name: string,
+  ...keys: string[]
+): v1.DescribeConfigsRequest {
   return { resources: [{ type, name }], keys };
 }
 
@@ -173,11 +177,15 @@ describe('administration', () => {
   test('a gateway fetches static broker settings from an available broker', async () => {
     brokerOne();
     const gateway = admin('node:1');
-    const { results } = await gateway.describeConfigs(describing(ConfigResourceType.TOPIC, 'a', 'retention.ms'));
+    const { results } = await gateway.describeConfigs(
+      describeConfigsRequest(ConfigResourceType.TOPIC, 'a', 'retention.ms'),
+    );
     expect(results[0]?.entries).toMatchObject([
       { key: 'retention.ms', value: '5', source: ConfigSource.STATIC_BROKER_CONFIG },
     ]);
-    const response = await gateway.describeConfigs(describing(ConfigResourceType.BROKER, '1', 'log.retention.ms'));
+    const response = await gateway.describeConfigs(
+      describeConfigsRequest(ConfigResourceType.BROKER, '1', 'log.retention.ms'),
+    );
     expect(response.results[0]?.entries).toMatchObject([{ value: '5', source: ConfigSource.STATIC_BROKER_CONFIG }]);
   });
 
@@ -187,7 +195,7 @@ describe('administration', () => {
       config: { resourceType: 2, resourceName: '', key: 'log.retention.ms', value: '8' },
     });
     const { results } = await admin('node:1').describeConfigs(
-      describing(ConfigResourceType.BROKER, '', 'log.retention.ms'),
+      describeConfigsRequest(ConfigResourceType.BROKER, '', 'log.retention.ms'),
     );
     expect(results[0]?.entries).toMatchObject([{ value: '8', source: ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG }]);
   });
@@ -241,7 +249,7 @@ describe('administration', () => {
       describeConfigs: counted,
     });
     network.serve('broker-3:7701', impostor);
-    const { results } = await admin('node:1').describeConfigs(describing(ConfigResourceType.BROKER, '3'));
+    const { results } = await admin('node:1').describeConfigs(describeConfigsRequest(ConfigResourceType.BROKER, '3'));
     expect(results[0]?.error?.code).toBe(ErrorCode.BROKER_NOT_AVAILABLE);
     expect(calls).toEqual(['broker-3']);
   });

@@ -131,7 +131,7 @@ export class RoutedReads implements PartitionReads {
     this.#session.close();
     this.#subscriptions.clear();
     this.#queue = [];
-    this.#parts.buffers.give(this.#bufferBytes);
+    this.#parts.buffers.release(this.#bufferBytes);
     this.#onClose();
   }
 

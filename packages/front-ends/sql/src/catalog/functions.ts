@@ -179,7 +179,7 @@ export function toNumber(of: Compiled, to: SqlType, at: number, connection: Conn
 }
 
 /** Converts table and type OIDs to names, for strings and for clients. Returns undefined for other values. */
-export function shownNumber(of: Compiled, connection: Connection | undefined): Compiled | undefined {
+export function formatNumber(of: Compiled, connection: Connection | undefined): Compiled | undefined {
   const variant = variantOf(of.type);
   if (variant === 'regtype') return strict([of], VARCHAR, ([oid]) => typeName(Number(oid)));
   if (variant === 'regclass')

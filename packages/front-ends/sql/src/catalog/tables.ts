@@ -5,7 +5,7 @@
 import { BOOLEAN as BOOL, CAST_TYPES, DOUBLE, INTEGER as INT4, VARCHAR as TEXT } from '../values/types.js';
 import type { NamedType, SqlType } from '../values/types.js';
 import type { Catalog } from './catalog.js';
-import { elementOf, numbersOf, POSTGRES_TYPES, shownName } from './type-oids.js';
+import { elementOf, numbersOf, POSTGRES_TYPES, displayName } from './type-oids.js';
 
 const { OID, NAME, CHAR, INT2, REGPROC } = CAST_TYPES as Readonly<
   Record<'OID' | 'NAME' | 'CHAR' | 'INT2' | 'REGPROC', SqlType>
@@ -559,7 +559,7 @@ const TABLES: Readonly<Record<string, Definition>> = {
             ordinal_position: index + 1,
             is_nullable: isKey ? 'NO' : 'YES',
             udt_catalog: database,
-            data_type: type.name.startsWith('_') ? 'ARRAY' : shownName(type.name),
+            data_type: type.name.startsWith('_') ? 'ARRAY' : displayName(type.name),
             udt_schema: 'pg_catalog',
             udt_name: type.name,
             is_identity: 'NO',

@@ -46,7 +46,7 @@ export const POSTGRES_TYPES: readonly PostgresTypeNumbers[] = SCALAR_TYPES.flatM
 ]);
 
 /** Display names, where they differ from the catalog names. */
-const SHOWN_NAMES: Readonly<Record<string, string>> = {
+const DISPLAY_NAMES: Readonly<Record<string, string>> = {
   bool: 'boolean',
   int2: 'smallint',
   int4: 'integer',
@@ -58,9 +58,9 @@ const SHOWN_NAMES: Readonly<Record<string, string>> = {
   timestamptz: 'timestamp with time zone',
   char: '"char"',
 };
-const CATALOG_NAMES = new Map(Object.entries(SHOWN_NAMES).map(([short, long]) => [long, short]));
+const CATALOG_NAMES = new Map(Object.entries(DISPLAY_NAMES).map(([short, long]) => [long, short]));
 
-export const shownName = (name: string): string => SHOWN_NAMES[name] ?? name;
+export const displayName = (name: string): string => DISPLAY_NAMES[name] ?? name;
 export const elementOf = (oid: number): PostgresTypeNumbers | undefined =>
   SCALAR_TYPES.find(({ arrayOid }) => arrayOid === oid);
 
@@ -75,7 +75,7 @@ export function typeName(oid: number): string {
   const found = POSTGRES_TYPES.find((numbers) => numbers.oid === oid);
   if (found === undefined) return oid === 0 ? '-' : '???';
   const element = elementOf(oid);
-  return element === undefined ? shownName(found.name) : `${typeName(element.oid)}[]`;
+  return element === undefined ? displayName(found.name) : `${typeName(element.oid)}[]`;
 }
 
 const BY_KIND: Partial<Record<SqlType['kind'], string>> = {

@@ -37,13 +37,13 @@ function testsOf(condition: Expression, isTable: (column: Expression) => boolean
 }
 
 /** Only conditions that every result row must meet are used. Without any, every table is wanted. */
-export function wantedTables(query: Query): Test {
+export function candidateTables(query: Query): Test {
   if (isUnion(query)) return () => true;
   const sources = [query.from, ...query.joins.map(({ source }) => source)];
   const classes = sources.filter(({ name }) => /^pg_class$/i.test(name));
   const hasColumns = sources.some(({ name }) => /^(?:pg_attribute|columns)$/i.test(name));
   if (!hasColumns)
-    return sources.length === 1 && query.from.select !== undefined ? wantedTables(query.from.select) : () => true;
+    return sources.length === 1 && query.from.select !== undefined ? candidateTables(query.from.select) : () => true;
   // With two tables in a row, a name may belong to the one whose columns are not read.
   if (classes.length > 1 || query.where === undefined) return () => true;
   const isTable = (expression: Expression): boolean =>

@@ -16,14 +16,14 @@ import type { Definition, Definitions } from './definitions.js';
 import { assertMayUseName } from './ownership.js';
 import { WithProperties } from './properties.js';
 import { find, missing, assertAllowed, assertUnchanged, replicasOf } from './statement-context.js';
-import type { Of, StatementParts } from './statement-context.js';
+import type { StatementOf, StatementParts } from './statement-context.js';
 import { derivedSchema, register, versionFor } from './value-schemas.js';
 
 /** How long windows are retained after their last update. */
 const WINDOW_RETENTION_MS = 7 * 86_400_000;
 
 /** Defines a stream or table that a query populates until it is dropped. */
-export async function queried(statement: Of<'create'>, parts: StatementParts): Promise<Definition> {
+export async function queried(statement: StatementOf<'create'>, parts: StatementParts): Promise<Definition> {
   const { name, of: kind, properties, as: select, at } = statement;
   if (select === undefined) throw new SqlError('expected AS', at);
   const given = new WithProperties(properties);
@@ -101,7 +101,7 @@ async function assertNoCycle(
 }
 
 /** Creates a query that inserts into a stream until TERMINATE. */
-export async function insertSelect(statement: Of<'insert-select'>, parts: StatementParts): Promise<string> {
+export async function insertSelect(statement: StatementOf<'insert-select'>, parts: StatementParts): Promise<string> {
   const { into, properties, select, at } = statement;
   const { caller } = parts;
   const target = find(parts, into)?.relation;
@@ -175,7 +175,7 @@ const findQuery = ({ definitions }: StatementParts, name: string, at: number): D
 };
 
 export async function setPaused(
-  { name, at }: Of<'pause' | 'resume'>,
+  { name, at }: StatementOf<'pause' | 'resume'>,
   isPaused: boolean,
   parts: StatementParts,
 ): Promise<string> {
@@ -191,7 +191,7 @@ export async function setPaused(
 }
 
 /** Stops a query. The stream or table that it created is left unchanged. */
-export async function terminate({ name, at }: Of<'terminate'>, parts: StatementParts): Promise<string> {
+export async function terminate({ name, at }: StatementOf<'terminate'>, parts: StatementParts): Promise<string> {
   const { relation, into } = findQuery(parts, name, at);
   assertAllowed(parts, findQuery(parts, name, at));
   await parts.change((state) => {

@@ -23,7 +23,7 @@ export interface StatementParts {
   readonly newId: () => string;
 }
 
-export type Of<K extends Statement['kind']> = Extract<Statement, { kind: K }>;
+export type StatementOf<K extends Statement['kind']> = Extract<Statement, { kind: K }>;
 
 export const missing = (name: string, at: number): SqlError =>
   new SqlError(`stream or table ${name} does not exist; use SHOW STREAMS and SHOW TABLES to list them`, at, 'relation');

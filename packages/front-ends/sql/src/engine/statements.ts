@@ -16,10 +16,10 @@ import { assertMayUseName, mayUseName } from './ownership.js';
 import { WithProperties } from './properties.js';
 import { sampleColumns } from './sampling.js';
 import { find, missing, assertAllowed, assertUnchanged, assertUnused, replicasOf } from './statement-context.js';
-import type { Of, StatementParts } from './statement-context.js';
+import type { StatementOf, StatementParts } from './statement-context.js';
 import { encoderOf, versionFor } from './value-schemas.js';
 
-export async function create(statement: Of<'create'>, parts: StatementParts): Promise<string> {
+export async function create(statement: StatementOf<'create'>, parts: StatementParts): Promise<string> {
   const { name, of, as: select, replaces, ifNotExists } = statement;
   const known = find(parts, name);
   if (known !== undefined && ifNotExists) return `${known.relation.kind} ${known.relation.name} already exists`;
@@ -58,7 +58,7 @@ export async function create(statement: Of<'create'>, parts: StatementParts): Pr
 }
 
 /** Defines a stream or table over a topic that other clients write. */
-async function defined(statement: Of<'create'>, parts: StatementParts): Promise<Definition> {
+async function defined(statement: StatementOf<'create'>, parts: StatementParts): Promise<Definition> {
   const { name, of: kind, properties, at } = statement;
   const given = new WithProperties(properties);
   const topic = given.text('topic') ?? name;
@@ -132,7 +132,7 @@ async function partitionsOf(
 }
 
 export async function drop(
-  { name, of, ifExists, deletesTopic, at }: Of<'drop'>,
+  { name, of, ifExists, deletesTopic, at }: StatementOf<'drop'>,
   parts: StatementParts & { readonly hasEnded: () => Promise<void> },
 ): Promise<string> {
   const known = find(parts, name);
@@ -154,7 +154,10 @@ export async function drop(
   return `dropped ${of} ${known.relation.name} and deleted its topic ${topic}`;
 }
 
-export async function insert({ into, columns, rows, at }: Of<'insert'>, parts: StatementParts): Promise<string> {
+export async function insert(
+  { into, columns, rows, at }: StatementOf<'insert'>,
+  parts: StatementParts,
+): Promise<string> {
   const relation = find(parts, into)?.relation;
   if (relation === undefined) throw missing(into, at);
   const places = columnIndexes(relation, columns, at);
@@ -209,7 +212,7 @@ function columnIndexes(relation: Relation, columns: readonly string[], at: numbe
 
 /** Gives the parameters in VALUES the types of their columns. */
 export function inferParameterTypes(
-  { into, columns, rows, at }: Of<'insert'>,
+  { into, columns, rows, at }: StatementOf<'insert'>,
   definitions: readonly Definition[],
 ): void {
   const relation = find({ definitions }, into)?.relation;

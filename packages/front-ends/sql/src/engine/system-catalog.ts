@@ -13,14 +13,14 @@ import type { SqlType } from '../values/types.js';
 import type { Caller } from './caller.js';
 import { catalogOf } from './catalog.js';
 import type { Definition } from './definitions.js';
-import { wantedTables } from './catalog-pruning.js';
+import { candidateTables } from './catalog-pruning.js';
 
 const SAMPLING_CONCURRENCY = 8;
 /** How long inferred columns are cached, because client programs request them repeatedly. */
-const REMEMBERED_MS = 30_000;
+const CACHE_TTL_MS = 30_000;
 const WITH_COLUMNS = new Set(['pg_catalog.pg_attribute', 'information_schema.columns']);
 
-interface Remembered {
+interface CacheEntry {
   readonly columns: readonly CatalogColumn[];
   readonly untilMs: number;
 }
@@ -34,7 +34,7 @@ export interface SystemQuery {
 }
 
 export class SystemCatalog {
-  readonly #columns = new WeakMap<ConnectionInfo, Map<string, Remembered>>();
+  readonly #columns = new WeakMap<ConnectionInfo, Map<string, CacheEntry>>();
 
   constructor(private readonly nowMs: () => number) {}
 
@@ -59,7 +59,7 @@ export class SystemCatalog {
     if (!places.some((place) => WITH_COLUMNS.has(place ?? ''))) return new Catalog({ tables, ...common });
     const { oids } = new Catalog({ tables, ...common });
     const isWanted =
-      places.filter((place) => WITH_COLUMNS.has(place ?? '')).length === 1 ? wantedTables(query) : () => true;
+      places.filter((place) => WITH_COLUMNS.has(place ?? '')).length === 1 ? candidateTables(query) : () => true;
     const sampled = others.filter((name) => isWanted(name, oids.get(name)));
     const failures: string[] = [];
     const found = new Map<string, readonly CatalogColumn[]>();
@@ -87,7 +87,7 @@ export class SystemCatalog {
   }
 
   async #columnsOf(name: string, { info, caller, schemas }: SystemQuery): Promise<readonly CatalogColumn[]> {
-    const remembered = this.#columns.get(info) ?? new Map<string, Remembered>();
+    const remembered = this.#columns.get(info) ?? new Map<string, CacheEntry>();
     this.#columns.set(info, remembered);
     const known = remembered.get(name);
     const nowMs = this.nowMs();
@@ -101,7 +101,7 @@ export class SystemCatalog {
       },
     );
     const columns = (relation?.columns ?? []).map((column) => ({ ...column, isKey: false }));
-    remembered.set(name, { columns, untilMs: nowMs + REMEMBERED_MS });
+    remembered.set(name, { columns, untilMs: nowMs + CACHE_TTL_MS });
     return columns;
   }
 }

@@ -60,11 +60,11 @@ const withListedBatch = (aggregate: WithoutBatch, type: SqlType): Aggregate => {
   return { ...aggregate, batch: { type: { kind: 'ARRAY', element: type }, empty: () => [], add, merge, isList: true } };
 };
 
-type Make = (type: SqlType, at: number) => Aggregate;
+type AggregateFactory = (type: SqlType, at: number) => Aggregate;
 const identity = (state: unknown): unknown => state;
 type Integer = number | bigint;
 
-const count: Make = () =>
+const count: AggregateFactory = () =>
   withOwnBatch({
     result: BIGINT,
     state: BIGINT,
@@ -102,7 +102,7 @@ function ifFinite(value: unknown, state: never, change: Aggregate['remove']): un
   return number === undefined ? state : change?.(state, number);
 }
 
-const sum: Make = (type, at) => {
+const sum: AggregateFactory = (type, at) => {
   if (!isNumeric(type) && type.kind !== 'JSON' && type.kind !== 'NULL')
     throw new SqlError(`cannot sum values of type ${typeText(type)}`, at);
   const kind = type.kind === 'INTEGER' || type.kind === 'BIGINT' ? BIGINT : DOUBLE;
@@ -126,7 +126,7 @@ const sum: Make = (type, at) => {
   return type.kind === 'JSON' ? finite : withListedBatch(kind === DOUBLE ? finite : aggregate, type);
 };
 
-const average: Make = (type, at) => {
+const average: AggregateFactory = (type, at) => {
   const isInteger = type.kind === 'INTEGER' || type.kind === 'BIGINT';
   const of = sum(isInteger ? DOUBLE : type, at);
   const result = isInteger || variantOf(type) === 'numeric' ? NUMERIC : DOUBLE;
@@ -142,7 +142,7 @@ const isOrderedNumber = (value: unknown): boolean =>
   typeof value === 'bigint' || (typeof value === 'number' && !Number.isNaN(value));
 
 const extreme =
-  (sign: 1 | -1): Make =>
+  (sign: 1 | -1): AggregateFactory =>
   (type) => {
     const better = (a: unknown, b: unknown): unknown => {
       if (a === null || b === null) return a ?? b;
@@ -160,7 +160,7 @@ const extreme =
 export const MAX_ELEMENTS = 1_000;
 
 const listed =
-  (isSet: boolean): Make =>
+  (isSet: boolean): AggregateFactory =>
   (type) => {
     const array: SqlType = { kind: 'ARRAY', element: type };
     const name = (value: unknown): string => stringifyJson(toJson(value, type));
@@ -172,7 +172,7 @@ const listed =
     return withOwnBatch({ result: array, state: array, empty: [], add, merge, give: identity } as WithoutBatch);
   };
 
-const distinct: Make = (type) =>
+const distinct: AggregateFactory = (type) =>
   withOwnBatch({
     result: BIGINT,
     state: BYTES,
@@ -183,7 +183,7 @@ const distinct: Make = (type) =>
   });
 
 const booleanAggregate =
-  (both: (a: boolean, b: boolean) => boolean): Make =>
+  (both: (a: boolean, b: boolean) => boolean): AggregateFactory =>
   (type, at) => {
     if (type.kind !== 'BOOLEAN' && type.kind !== 'NULL')
       throw new SqlError(`expected BOOLEAN, got ${typeText(type)}`, at);
@@ -192,7 +192,7 @@ const booleanAggregate =
     return withOwnBatch({ result: BOOLEAN, state: BOOLEAN, empty: null, add, merge: add, give: identity });
   };
 
-const first: Make = (type) =>
+const first: AggregateFactory = (type) =>
   withOwnBatch({
     result: type,
     state: type,
@@ -202,7 +202,7 @@ const first: Make = (type) =>
     merge: (a: unknown, b: unknown) => a ?? b,
   });
 
-const last: Make = (type) =>
+const last: AggregateFactory = (type) =>
   withOwnBatch({
     result: type,
     state: type,
@@ -212,23 +212,24 @@ const last: Make = (type) =>
     merge: (a: unknown, b: unknown) => b ?? a,
   });
 
-export const AGGREGATES: readonly { readonly name: string; readonly text: string; readonly make: Make }[] = [
-  {
-    name: 'COUNT',
-    text: 'The number of values. COUNT(*) counts rows. COUNT(DISTINCT x) is exact up to 511, then accurate to about 1.6%.',
-    make: count,
-  },
-  { name: 'SUM', text: 'The sum. Values that are not finite numbers are ignored.', make: sum },
-  { name: 'AVG', text: 'The mean. Values that are not finite numbers are ignored.', make: average },
-  { name: 'MIN', text: 'The minimum value.', make: extreme(1) },
-  { name: 'MAX', text: 'The maximum value.', make: extreme(-1) },
-  { name: 'BOOL_AND', text: 'Whether all values are true.', make: booleanAggregate((a, b) => a && b) },
-  { name: 'BOOL_OR', text: 'Whether any value is true.', make: booleanAggregate((a, b) => a || b) },
-  { name: 'FIRST', text: 'The first value.', make: first },
-  { name: 'LAST', text: 'The last value.', make: last },
-  { name: 'COLLECT_LIST', text: 'Up to 1,000 values as an array.', make: listed(false) },
-  { name: 'COLLECT_SET', text: 'Up to 1,000 distinct values as an array.', make: listed(true) },
-];
+export const AGGREGATES: readonly { readonly name: string; readonly text: string; readonly make: AggregateFactory }[] =
+  [
+    {
+      name: 'COUNT',
+      text: 'The number of values. COUNT(*) counts rows. COUNT(DISTINCT x) is exact up to 511, then accurate to about 1.6%.',
+      make: count,
+    },
+    { name: 'SUM', text: 'The sum. Values that are not finite numbers are ignored.', make: sum },
+    { name: 'AVG', text: 'The mean. Values that are not finite numbers are ignored.', make: average },
+    { name: 'MIN', text: 'The minimum value.', make: extreme(1) },
+    { name: 'MAX', text: 'The maximum value.', make: extreme(-1) },
+    { name: 'BOOL_AND', text: 'Whether all values are true.', make: booleanAggregate((a, b) => a && b) },
+    { name: 'BOOL_OR', text: 'Whether any value is true.', make: booleanAggregate((a, b) => a || b) },
+    { name: 'FIRST', text: 'The first value.', make: first },
+    { name: 'LAST', text: 'The last value.', make: last },
+    { name: 'COLLECT_LIST', text: 'Up to 1,000 values as an array.', make: listed(false) },
+    { name: 'COLLECT_SET', text: 'Up to 1,000 distinct values as an array.', make: listed(true) },
+  ];
 const BY_NAME = new Map(AGGREGATES.map((item) => [item.name, item.make]));
 const ALIASES: Readonly<Record<string, string>> = {
   EARLIEST_BY_OFFSET: 'FIRST',

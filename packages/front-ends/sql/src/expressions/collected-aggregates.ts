@@ -9,7 +9,7 @@ import { DOUBLE, isNumeric, JSON_TYPE, NUMERIC, typeText, VARCHAR, variantOf } f
 import type { SqlType } from '../values/types.js';
 
 /** The aggregate's arguments for one row. */
-export type Given = readonly unknown[];
+export type RowArguments = readonly unknown[];
 
 export interface CollectedAggregate {
   readonly name: string;
@@ -19,12 +19,12 @@ export interface CollectedAggregate {
   readonly takesNull?: boolean;
   readonly result: (types: readonly SqlType[], at: number) => SqlType;
   /** Called with at least one row. */
-  readonly compute: (rows: readonly Given[], types: readonly SqlType[]) => unknown;
+  readonly compute: (rows: readonly RowArguments[], types: readonly SqlType[]) => unknown;
 }
 
 const firstOf = (types: readonly SqlType[]): SqlType => types[0] ?? VARCHAR;
 
-function variance(rows: readonly Given[], isPopulation: boolean): number | null {
+function variance(rows: readonly RowArguments[], isPopulation: boolean): number | null {
   // Subtract the first value, so that equal values differ by exactly zero.
   const numbers = rows.flatMap(([value]) => finiteNumber(value) ?? []);
   const values = numbers.map((value) => value - (numbers[0] ?? 0));
@@ -39,7 +39,7 @@ const root = (value: number | null): number | null => (value === null ? null : M
 const spread = (
   name: string,
   text: string,
-  compute: (rows: readonly Given[]) => number | null,
+  compute: (rows: readonly RowArguments[]) => number | null,
 ): CollectedAggregate => ({
   name,
   text,

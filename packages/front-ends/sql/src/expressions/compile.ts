@@ -3,7 +3,7 @@
  * operand is NULL. An undefined result, such as division by 0 or a 64-bit overflow, is also NULL, because one bad
  * record must not terminate a query that runs for months.
  */
-import { connectionCall, connectionConstant, shownNumber, toNumber } from '../catalog/functions.js';
+import { connectionCall, connectionConstant, formatNumber, toNumber } from '../catalog/functions.js';
 import { SqlError } from '../errors.js';
 import type { Expression, Query } from '../language/ast.js';
 import { cast, isObject, memberOf, parsed, roundTo } from '../values/convert.js';
@@ -83,7 +83,7 @@ function compileOwn(expression: Expression, scope: Scope): Compiled {
             .replace(/^0$/, '-'),
         );
       if (/^reg/.test(variantOf(to) ?? '')) return toNumber(given, to, at, connection);
-      const of = (to.kind === 'VARCHAR' ? shownNumber(given, connection) : undefined) ?? given;
+      const of = (to.kind === 'VARCHAR' ? formatNumber(given, connection) : undefined) ?? given;
       const { type, evaluate } = placed(to.kind === 'TIMESTAMP' ? quoted(of, to, at) : of, to, at);
       const { size } = expression;
       if (size === undefined) return { type: to, evaluate: (row) => cast(evaluate(row), type, to) };

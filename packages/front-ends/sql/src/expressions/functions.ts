@@ -1,7 +1,7 @@
 /** The table of functions available in expressions, which SHOW FUNCTIONS lists. */
 import { SqlError } from '../errors.js';
 import { ARRAY_OPERATORS, ARRAYS } from './functions/arrays.js';
-import type { FunctionDefinition, Make } from './functions/function-helpers.js';
+import type { FunctionDefinition, FunctionFactory } from './functions/function-helpers.js';
 import { NUMBER_OPERATORS, NUMBERS } from './functions/numbers.js';
 import { CATALOG_SETS, SETS } from './functions/set-returning.js';
 import { TEXT_OPERATORS, TEXTS } from './functions/strings.js';
@@ -39,7 +39,7 @@ const ALIASES: Readonly<Record<string, string>> = {
   JSON_OBJECT_KEYS: 'JSONB_OBJECT_KEYS',
 };
 
-export function functionNamed(name: string, at: number): Make {
+export function functionNamed(name: string, at: number): FunctionFactory {
   const found = BY_NAME.get(ALIASES[name] ?? name);
   if (found !== undefined) return found.make;
   throw new SqlError(`function ${name} does not exist; use SHOW FUNCTIONS to list the functions`, at, 'function');

@@ -68,7 +68,7 @@ function readParts(reader: TokenReader): Query {
     const next = readIntersected(reader);
     if (word === 'EXCEPT') {
       const [first] = parts as [Query];
-      const before = parts.length === 1 ? first : { ...NO_END, emit: undefined, parts, distinctParts, at };
+      const before = parts.length === 1 ? first : { ...NO_TRAILING_CLAUSES, emit: undefined, parts, distinctParts, at };
       [parts, distinctParts] = [[compared('EXCEPT', before, next, isAll)], 0];
     } else {
       parts.push(next);
@@ -112,7 +112,7 @@ function readIntersected(reader: TokenReader): Query {
 }
 
 const compared = (comparison: 'INTERSECT' | 'EXCEPT', left: Query, right: Query, isAll: boolean): Union => ({
-  ...NO_END,
+  ...NO_TRAILING_CLAUSES,
   emit: undefined,
   comparison,
   at: left.at,
@@ -142,7 +142,7 @@ function readValues(reader: TokenReader): Select {
   };
 }
 
-const NO_END = { orderBy: [], limit: undefined, offset: 0, emit: undefined };
+const NO_TRAILING_CLAUSES = { orderBy: [], limit: undefined, offset: 0, emit: undefined };
 
 function readEnd(reader: TokenReader): Pick<Select, 'orderBy' | 'limit' | 'offset' | 'emit'> {
   const orderBy = readOrder(reader);
@@ -187,7 +187,7 @@ const PLAIN_SELECT = {
   groupBy: [],
   having: undefined,
   partitionBy: [],
-  ...NO_END,
+  ...NO_TRAILING_CLAUSES,
 };
 
 function readSelect(reader: TokenReader): Select {
@@ -210,7 +210,7 @@ function readSelect(reader: TokenReader): Select {
   const groupBy = reader.words('GROUP', 'BY') ? expressions() : [];
   const having = reader.words('HAVING') ? readExpression(reader) : undefined;
   const partitionBy = reader.words('PARTITION', 'BY') ? expressions() : [];
-  return { items, isDistinct, from, joins, window, where, groupBy, having, partitionBy, ...NO_END, at };
+  return { items, isDistinct, from, joins, window, where, groupBy, having, partitionBy, ...NO_TRAILING_CLAUSES, at };
 }
 
 function readItem(reader: TokenReader): SelectItem {

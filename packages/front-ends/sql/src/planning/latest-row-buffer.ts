@@ -13,7 +13,7 @@ const MAX_ROWS = 10_000;
 
 type Change = StreamRecord<KeyValues, Row | null>;
 
-export class NewestRows implements Processor<KeyValues, Row | null, KeyValues, Row | null> {
+export class LatestRowBuffer implements Processor<KeyValues, Row | null, KeyValues, Row | null> {
   #context: ProcessorContext<KeyValues, Row | null> | undefined;
   #waiting = new Map<string, Change>();
 

@@ -57,7 +57,7 @@ export function batchesOfRows(
   };
 }
 
-interface Waiting {
+interface PendingBatch {
   readonly key: KeyValues;
   readonly values: unknown[];
   rows: number;
@@ -67,7 +67,7 @@ interface Waiting {
 
 export class RowBatches implements Processor<KeyValues, Row, KeyValues, Row> {
   #context: ProcessorContext<KeyValues, Row> | undefined;
-  #waiting = new Map<string, Waiting>();
+  #waiting = new Map<string, PendingBatch>();
   #rows = 0;
   #earliest = Number.POSITIVE_INFINITY;
   #latest = Number.NEGATIVE_INFINITY;
@@ -137,7 +137,7 @@ export class RowBatches implements Processor<KeyValues, Row, KeyValues, Row> {
     return windows === undefined ? '' : `${windows[0]?.start} ${windows.at(-1)?.start} `;
   }
 
-  #send({ key, values, rows, last, timestamp }: Waiting): void {
+  #send({ key, values, rows, last, timestamp }: PendingBatch): void {
     this.#context?.forward(
       last
         .withKey(key)

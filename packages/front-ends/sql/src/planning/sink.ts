@@ -7,7 +7,7 @@ import type { RelationKind } from '../language/ast.js';
 import { commonType, NULL, typeText, VARCHAR } from '../values/types.js';
 import { keySerde, valueSerde } from './formats.js';
 import type { KeyValues, RowEncoder } from './formats.js';
-import { NewestRows } from './latest-row-buffer.js';
+import { LatestRowBuffer } from './latest-row-buffer.js';
 import type { Planned } from './plan.js';
 import type { Relation, RelationColumn } from './relation.js';
 
@@ -98,7 +98,7 @@ export function writeTo(
   encoder?: RowEncoder,
 ): void {
   const { columns, keyFormat, topic } = relation;
-  const output = kind === 'TABLE' ? changes.process(() => new NewestRows()) : changes;
+  const output = kind === 'TABLE' ? changes.process(() => new LatestRowBuffer()) : changes;
   const value = valueSerde(relation, encoder);
   const places = [...(key ?? [])].sort((a, b) => a - b);
   if (places.length === 0) {

@@ -6,7 +6,7 @@ import { SqlError } from '../errors.js';
 import { aggregateOf } from '../expressions/aggregates.js';
 import type { Aggregate } from '../expressions/aggregates.js';
 import { collectedAggregate } from '../expressions/collected-aggregates.js';
-import type { Given } from '../expressions/collected-aggregates.js';
+import type { RowArguments } from '../expressions/collected-aggregates.js';
 import { compile } from '../expressions/compile.js';
 import type { Compiled, Row, Scope } from '../expressions/scope.js';
 import type { Call } from '../language/ast.js';
@@ -79,7 +79,7 @@ function collected(call: Call, scope: Scope, memory: Memory): ReturnType<ReadAgg
 
 interface Computed {
   readonly result: SqlType;
-  readonly compute: (rows: readonly Given[], types: readonly SqlType[]) => unknown;
+  readonly compute: (rows: readonly RowArguments[], types: readonly SqlType[]) => unknown;
 }
 
 /** An aggregate that folds its values one by one. */

@@ -4,8 +4,8 @@ import type { Column, Compiled, Row } from '../expressions/scope.js';
 import type { Recursion } from '../language/ast.js';
 import { BIGINT } from '../values/types.js';
 import { unionColumns } from '../planning/union.js';
-import { Doubles, sizeOf } from './resource-limits.js';
-import { ListedRows, kept, listOf } from './rows.js';
+import { DuplicateFilter, sizeOf } from './resource-limits.js';
+import { ListedRows, cached, listOf } from './rows.js';
 import type { Outer, QueryContext, Rows } from './rows.js';
 
 const NO_ROW: Row = [];
@@ -120,7 +120,7 @@ export class RecursiveRows implements Rows {
   async *stream(): AsyncGenerator<Row, void> {
     const { yielder, memory } = this.context;
     const { isNew } = this.#begin();
-    const base = kept(this.#base, memory);
+    const base = cached(this.#base, memory);
     await base.prepare();
     await this.#step.prepare();
     for (let found = base.now(), part = 0; ; found = this.#step.now(), part = 1) {
@@ -132,7 +132,7 @@ export class RecursiveRows implements Rows {
   }
 
   #begin(): { readonly isNew: (row: Row) => boolean } {
-    const doubles = this.recursion.isDistinct ? new Doubles(this.context.memory) : undefined;
+    const doubles = this.recursion.isDistinct ? new DuplicateFilter(this.context.memory) : undefined;
     return { isNew: (row) => doubles?.isNew(row) ?? true };
   }
 

@@ -3,7 +3,7 @@
  * depend on other rows are emitted immediately.
  */
 import type { Connection } from '../catalog/connection.js';
-import { shownNumber } from '../catalog/functions.js';
+import { formatNumber } from '../catalog/functions.js';
 import { SqlError } from '../errors.js';
 import { compile } from '../expressions/compile.js';
 import { as } from '../expressions/operands.js';
@@ -17,7 +17,7 @@ import { MemoryGroups } from '../planning/memory-groups.js';
 import type { MemoryGroup } from '../planning/memory-groups.js';
 import { BOOLEAN } from '../values/types.js';
 import { readAggregate } from './aggregates.js';
-import { Doubles } from './resource-limits.js';
+import { DuplicateFilter } from './resource-limits.js';
 import type { Memory } from './resource-limits.js';
 import { WindowFunctions } from './window-functions.js';
 import { SessionGroups } from './session-groups.js';
@@ -72,7 +72,7 @@ export class Output {
     const item = (expression: Expression): Compiled => {
       const compiled = compile(expression, last);
       // Subqueries keep OIDs numeric, because they may still be compared.
-      return (parts.naming === 'any' ? undefined : shownNumber(compiled, parts.connection)) ?? compiled;
+      return (parts.naming === 'any' ? undefined : formatNumber(compiled, parts.connection)) ?? compiled;
     };
     this.items = named(written, item, parts.naming);
     this.keys = order.map((item) => ({
@@ -124,7 +124,7 @@ export class OutputRun {
   readonly #groups: MemoryGroups | SessionGroups | undefined;
   /** Rows buffered for window functions. */
   readonly #waiting: Row[] = [];
-  readonly #doubles: Doubles | undefined;
+  readonly #doubles: DuplicateFilter | undefined;
   readonly #sorted: Sorted | undefined;
   /** The remaining rows to skip and to emit. */
   #offset: number;
@@ -141,7 +141,7 @@ export class OutputRun {
           ? new SessionGroups(grouping, window.gapMs)
           : new MemoryGroups(grouping, window && windowsOf(window, select));
     }
-    if (isDistinct) this.#doubles = new Doubles(parts.memory);
+    if (isDistinct) this.#doubles = new DuplicateFilter(parts.memory);
     if (orderBy.length > 0) this.#sorted = new Sorted(orderBy, items.length, offset + limit, parts.memory);
     this.#offset = offset;
     this.#left = limit;

@@ -32,7 +32,7 @@ export function sizeOf(value: unknown): number {
 }
 
 /** Tracks the rows already seen, for DISTINCT and UNION. */
-export class Doubles {
+export class DuplicateFilter {
   readonly #present = new Set<string>();
 
   constructor(private readonly memory: Memory) {}

@@ -92,7 +92,7 @@ class CachedRows implements Rows {
 }
 
 /** Caches rows that are needed repeatedly. */
-export const kept = (rows: Rows, memory: Memory): Rows =>
+export const cached = (rows: Rows, memory: Memory): Rows =>
   rows.depends.size === 0 && !(rows instanceof CachedRows) ? new CachedRows(rows, memory) : rows;
 
 /** Returns the rows as an array. Cached rows always yield the same array. */

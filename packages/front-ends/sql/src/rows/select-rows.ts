@@ -11,7 +11,7 @@ import { compiledConditions, conditionsOf, conjunctsOf, JoinStep, keysIn, within
 import type { JoinRun } from './joins.js';
 import { Output } from './output.js';
 import type { OutputRun } from './output.js';
-import { kept, listOf } from './rows.js';
+import { cached, listOf } from './rows.js';
 import type { Outer, QueryContext, Rows } from './rows.js';
 import { openSource } from './sources.js';
 import { TopicRows } from './topic-rows.js';
@@ -169,7 +169,7 @@ export class SelectRows implements Rows {
       if (rows instanceof StoredRows && rows.isOpen) open.add(source.alias.toLowerCase());
       const leftWidth = left.columns.length;
       const on = conditionsOf(join, left.columns, right);
-      scope = { columns: withoutDoubles(left.columns, right, join), around: this.#around, open };
+      scope = { columns: withoutDuplicates(left.columns, right, join), around: this.#around, open };
       // WHERE may also supply lookup keys. The first source uses them only if it is evaluated repeatedly.
       const isLookedUp = leftWidth > 0 || this.outer !== undefined;
       const hints = kind === 'INNER' && isLookedUp ? where : [];
@@ -195,7 +195,7 @@ export class SelectRows implements Rows {
           keys: [...keys.values()],
           on: conditions,
           yielder: this.context.yielder,
-          right: kept(rows, this.context.memory),
+          right: cached(rows, this.context.memory),
           isLateral: rows.depends.has(this.#from),
         }),
       );
@@ -218,7 +218,7 @@ export class SelectRows implements Rows {
     const cell = new Cell();
     const opened = this.context.open(query, outerOf(scope, cell));
     for (const depend of opened.depends) if (depend !== cell) this.#depends.add(depend);
-    const rows = kept(opened, this.context.memory);
+    const rows = cached(opened, this.context.memory);
     this.#needs.push(rows);
     return {
       types: rows.columns.map(({ type }) => type),
@@ -248,7 +248,7 @@ const columnsOf = ({ columns }: Rows, { alias, columnNames = [] }: Source): read
   columns.map((column, index) => ({ ...column, source: alias, name: columnNames[index] ?? column.name }));
 
 /** Shows each pair of USING columns only once. */
-function withoutDoubles(
+function withoutDuplicates(
   left: readonly Column[],
   right: readonly Column[],
   { using, kind, at }: Join,

@@ -6,7 +6,7 @@ import { compile } from '../expressions/compile.js';
 import type { Column, Compiled, Scope, OuterContext } from '../expressions/scope.js';
 import type { Call, Expression, Source } from '../language/ast.js';
 import { unionColumns } from '../planning/union.js';
-import { kept } from './rows.js';
+import { cached } from './rows.js';
 import type { Outer, QueryContext, Rows } from './rows.js';
 import { ElementRows, RecursiveRows, ValuesRows } from './generated-rows.js';
 import { TopicRows } from './topic-rows.js';
@@ -55,7 +55,7 @@ class Constants {
       query: (query) => {
         const opened = context.open(query, outer);
         for (const depend of opened.depends) this.depends.add(depend);
-        const rows = kept(opened, context.memory);
+        const rows = cached(opened, context.memory);
         this.needs.push(rows);
         return { types: rows.columns.map(({ type }) => type), rows: () => [...rows.now()] };
       },

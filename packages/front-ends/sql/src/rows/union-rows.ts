@@ -9,9 +9,9 @@ import type { Expression, Union } from '../language/ast.js';
 import type { PlannedColumn } from '../planning/select-list.js';
 import { unionColumns } from '../planning/union.js';
 import { nameOf } from '../planning/memory-groups.js';
-import { Doubles } from './resource-limits.js';
+import { DuplicateFilter } from './resource-limits.js';
 import type { Memory } from './resource-limits.js';
-import { kept } from './rows.js';
+import { cached } from './rows.js';
 import type { Outer, QueryContext, Rows } from './rows.js';
 import { Sorted } from './sort.js';
 
@@ -29,7 +29,7 @@ export class UnionRows implements Rows {
     outer: Outer | undefined,
   ) {
     this.#parts = union.parts.map((part) => context.open(part, outer));
-    this.#cached = this.#parts.map((part) => kept(part, context.memory));
+    this.#cached = this.#parts.map((part) => cached(part, context.memory));
     this.depends = new Set(this.#parts.flatMap((part) => [...part.depends]));
     const { columns, converters } = unionColumns(
       this.#parts.map((part, index) => ({
@@ -81,7 +81,7 @@ export class UnionRows implements Rows {
 
 /** One execution of the union. */
 class UnionRun {
-  readonly #doubles: Doubles;
+  readonly #doubles: DuplicateFilter;
   readonly #sorted: Sorted | undefined;
   /** The number of occurrences of each row in the second query. */
   readonly #others = new Map<string, number>();
@@ -97,7 +97,7 @@ class UnionRun {
   ) {
     const { offset, limit = Number.POSITIVE_INFINITY, orderBy } = union;
     this.#memory = memory;
-    this.#doubles = new Doubles(memory);
+    this.#doubles = new DuplicateFilter(memory);
     if (orderBy.length > 0) this.#sorted = new Sorted(orderBy, width, offset + limit, memory);
     this.#offset = offset;
     this.#left = limit;

@@ -200,7 +200,7 @@ export function toJson(value: unknown, type: SqlType): unknown {
   }
 }
 
-const TRUTHS: Readonly<Record<string, boolean>> = {
+const BOOLEAN_LITERALS: Readonly<Record<string, boolean>> = {
   t: true,
   true: true,
   y: true,
@@ -234,7 +234,7 @@ export function roundTo(value: number, digits: number): number {
 /** Follows PostgreSQL: fractions are rounded, true is 1, and yes is true. */
 function roundedFor(value: unknown, from: SqlType, { kind }: SqlType): unknown {
   if (kind === 'BOOLEAN' && typeof value === 'number') return value !== 0;
-  if (kind === 'BOOLEAN' && typeof value === 'string') return TRUTHS[value.trim().toLowerCase()];
+  if (kind === 'BOOLEAN' && typeof value === 'string') return BOOLEAN_LITERALS[value.trim().toLowerCase()];
   if (kind !== 'INTEGER' && kind !== 'BIGINT') return value;
   if (typeof value === 'boolean') return Number(value);
   if (typeof value !== 'number') return value;

@@ -205,7 +205,7 @@ export class Admin {
     const { topics } = await this.#getMetadata(names, options);
     const byName = new Map(topics.map((topic) => [topic.name, topic]));
     return mapResults(
-      names.map((name) => byName.get(name) ?? missingTopic(name)),
+      names.map((name) => byName.get(name) ?? missingTopicError(name)),
       describe,
     );
   }
@@ -646,7 +646,7 @@ function describe({ name, topicId, internal, partitions }: v1.Topic): TopicDescr
   return { name, topicId, internal, partitions };
 }
 
-function missingTopic(name: string): v1.Topic {
+function missingTopicError(name: string): v1.Topic {
   const error = new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${name} does not exist`);
   return v1.Topic.create({ name, error: { code: error.code, message: error.message } });
 }

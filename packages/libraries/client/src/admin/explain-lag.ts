@@ -108,14 +108,15 @@ function sentence(
 }
 
 const formatPartitions = (partitions: readonly PartitionLag[]): string =>
-  listed(partitions.map(({ topic, partition }) => `${topic}-${partition}`));
+  formatList(partitions.map(({ topic, partition }) => `${topic}-${partition}`));
 
-const namesOf = (members: readonly GroupMemberDescription[]): string => listed([...new Set(members.map(formatMember))]);
+const namesOf = (members: readonly GroupMemberDescription[]): string =>
+  formatList([...new Set(members.map(formatMember))]);
 
 const formatMember = ({ clientId, clientHost, memberId }: GroupMemberDescription): string =>
   `${clientId === '' ? memberId : clientId} at ${clientHost}`;
 
-function listed(names: readonly string[]): string {
+function formatList(names: readonly string[]): string {
   const shown = names.slice(0, MAX_LISTED_NAMES).join(', ');
   return names.length > MAX_LISTED_NAMES ? `${shown} and ${names.length - MAX_LISTED_NAMES} more` : shown;
 }

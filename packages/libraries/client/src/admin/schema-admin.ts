@@ -67,25 +67,25 @@ export class SchemaAdmin {
    */
   async register(subject: string, schema: NewSchema): Promise<RegisteredSchema> {
     const request = v1.RegisterSchemaRequest.create({ subject, schema: messageOf(schema) });
-    return registered(await this.#call((stub, call) => stub.registerSchema(request, call)));
+    return toRegisteredSchema(await this.#call((stub, call) => stub.registerSchema(request, call)));
   }
 
   /** Looks up a schema under a subject. Rejects with RESOURCE_NOT_FOUND if it is not registered there. */
   async lookup(subject: string, schema: NewSchema): Promise<RegisteredSchema> {
     const request = v1.LookupSchemaRequest.create({ subject, schema: messageOf(schema) });
-    return registered(await this.#call((stub, call) => stub.lookupSchema(request, call)));
+    return toRegisteredSchema(await this.#call((stub, call) => stub.lookupSchema(request, call)));
   }
 
   /** Returns a schema by the id that records carry. */
   async byId(id: number): Promise<RegisteredSchema> {
     const { schema, versions } = await this.#call((stub, call) => stub.getSchema({ id, serialized: false }, call));
-    return registered({ schema, version: versions[0] });
+    return toRegisteredSchema({ schema, version: versions[0] });
   }
 
   /** Returns a version of a subject, by default the latest. */
   async version(subject: string, version = -1): Promise<RegisteredSchema> {
     const request = v1.GetSchemaVersionRequest.create({ subject, version, includeDeleted: version !== -1 });
-    return registered(await this.#call((stub, call) => stub.getSchemaVersion(request, call)));
+    return toRegisteredSchema(await this.#call((stub, call) => stub.getSchemaVersion(request, call)));
   }
 
   /** Lists schema versions, sorted by subject and version. */
@@ -135,7 +135,7 @@ function messageOf({ text, type = 'AVRO', references = [] }: NewSchema): v1.Sche
   return v1.Schema.create({ type: v1.SchemaType[type], text, references: [...references] });
 }
 
-function registered(response: {
+function toRegisteredSchema(response: {
   readonly schema: v1.Schema | undefined;
   readonly version: v1.SchemaVersion | undefined;
 }): RegisteredSchema {

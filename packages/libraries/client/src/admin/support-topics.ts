@@ -7,11 +7,11 @@ import type { Admin } from './admin.js';
 const FIXED_NAMES = new Set(['_schemas', '_sql', 'connect-configs', 'connect-offsets', 'connect-status']);
 const STREAMS_SUFFIX = /-(?:changelog|repartition|KTABLE-FK-JOIN-SUBSCRIPTION-(?:REGISTRATION|RESPONSE)-\d{10}-topic)$/;
 /** Names that the streams library generates, and the application ids of SQL queries. */
-const GENERATED = /-K(?:STREAM|TABLE)-|^sql-/;
+const GENERATED_NAMES = /-K(?:STREAM|TABLE)-|^sql-/;
 
 /** Whether the name alone identifies a support topic. */
 export function isSupportTopic(name: string): boolean {
-  return FIXED_NAMES.has(name) || (STREAMS_SUFFIX.test(name) && GENERATED.test(name));
+  return FIXED_NAMES.has(name) || (STREAMS_SUFFIX.test(name) && GENERATED_NAMES.test(name));
 }
 
 /**

@@ -143,7 +143,7 @@ export class BrokerEndpoints {
           { topics: [], allowAutoTopicCreation: false, brokersOnly: true },
           { timeoutMs: options.socketConnectionSetupTimeoutMs },
         );
-      if (view.clusterId !== '' && response.clusterId !== view.clusterId) throw otherCluster(known.address);
+      if (view.clusterId !== '' && response.clusterId !== view.clusterId) throw clusterMismatchError(known.address);
     } catch (error) {
       this.#probeFailed(known, toBarnabasError(error));
       return;
@@ -194,7 +194,7 @@ export class BrokerEndpoints {
   }
 }
 
-function otherCluster(address: string): BarnabasError {
+function clusterMismatchError(address: string): BarnabasError {
   return new BarnabasError('INCONSISTENT_CLUSTER_ID', `The node at ${address} belongs to a different cluster`, {
     address,
   });

@@ -108,7 +108,7 @@ class LeaderCallRun<Entry extends TopicPartition, Result extends EntryResult> {
   }
 
   outcome(entry: Entry): Result | BarnabasError {
-    return this.#outcomes.get(entry) ?? noLeader(entry);
+    return this.#outcomes.get(entry) ?? noLeaderError(entry);
   }
 
   async #round(): Promise<void> {
@@ -172,7 +172,7 @@ function missingResult({ topic, partition }: TopicPartition): BarnabasError {
   return new BarnabasError('UNKNOWN_SERVER_ERROR', `The response has no entry for ${partitionName(topic, partition)}`);
 }
 
-function noLeader({ topic, partition }: TopicPartition): BarnabasError {
+function noLeaderError({ topic, partition }: TopicPartition): BarnabasError {
   return new BarnabasError('LEADER_NOT_AVAILABLE', `The leader of ${partitionName(topic, partition)} is unreachable`, {
     topic,
     partition,

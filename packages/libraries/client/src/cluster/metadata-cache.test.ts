@@ -47,7 +47,7 @@ function ensure(topic: string, timeoutMs = 1_000) {
 }
 
 /** Waits until the watch covers the requested topics. */
-async function watched(): Promise<void> {
+async function waitUntilWatched(): Promise<void> {
   environment.time.advance(100);
   await settle();
 }
@@ -57,7 +57,7 @@ test('caches a requested topic and receives its updates', async () => {
   expect(cache.topic('t')).toBeUndefined();
   expect((await ensure('t')).partitions.map(({ leader }) => leader)).toEqual([1, 2]);
   expect(cache.broker(2)?.address).toBe('broker-2.fake:7700');
-  await watched();
+  await waitUntilWatched();
   const requestCount = counter('GetMetadata');
   let changes = 0;
   const stop = cache.onChange(() => changes++);
@@ -89,9 +89,9 @@ test('learns of every topic without a request when it watches all topics', async
 test('resumes the metadata watch on another node when its node stops', async () => {
   start({ brokers: 3, topics: { t: 1 } });
   await ensure('t');
-  await watched();
+  await waitUntilWatched();
   cluster.stopBroker(1);
-  for (let round = 0; round < 10; round++) await watched();
+  for (let round = 0; round < 10; round++) await waitUntilWatched();
   cluster.moveLeader('t', 0, 3);
   await settle();
   expect(cache.topic('t')?.partitions[0]?.leader).toBe(3);
@@ -102,14 +102,14 @@ test('without a watch, refreshes metadata on request and after metadata.max.age.
   start({ topics: { t: 1 }, brokers: 2 }, 'asked', { metadataMaxAgeMs: 10_000 });
   cluster.intercept(onMethod('WatchMetadata', { kind: 'error', error: 'UNSUPPORTED_VERSION' }));
   await ensure('t');
-  await watched();
+  await waitUntilWatched();
   cluster.moveLeader('t', 0, 2);
-  await watched();
+  await waitUntilWatched();
   expect(cache.topic('t')?.partitions[0]?.leader).toBe(1);
   cache.requestRefresh();
   cache.requestRefresh();
   const requestCount = counter('GetMetadata');
-  await watched();
+  await waitUntilWatched();
   expect(requestCount()).toBe(1);
   expect(cache.topic('t')?.partitions[0]?.leader).toBe(2);
   cluster.moveLeader('t', 0, 1);
@@ -123,7 +123,7 @@ test('without a watch, refreshes metadata on request and after metadata.max.age.
 test('refreshes metadata at most once per retry.backoff.ms, regardless of the number of callers', async () => {
   start({ topics: { t: 1 } }, 'asked', { retryBackoffMs: 100 });
   await ensure('t');
-  await watched();
+  await waitUntilWatched();
   const requestCount = counter('GetMetadata');
   for (let round = 0; round < 100; round++) {
     cache.requestRefresh();
@@ -137,7 +137,7 @@ test('refreshes metadata at most once per retry.backoff.ms, regardless of the nu
 test('ignores a metadata response that is older than the cached metadata', async () => {
   start({ brokers: 2, topics: { t: 1 } });
   await ensure('t');
-  await watched();
+  await waitUntilWatched();
   cluster.freezeMetadata();
   cluster.moveLeader('t', 0, 2);
   cluster.thawMetadata();
@@ -201,7 +201,7 @@ describe('leader hints from error responses', () => {
   const broker = (brokerId: number) => ({ brokerId, address: `broker-${brokerId}.fake:7700`, isDirect: true });
   const leader = () => cache.topic('t')?.partitions[0];
 
-  async function learned(): Promise<ClusterRouter> {
+  async function routerWithLeaderHint(): Promise<ClusterRouter> {
     start({ brokers: 2, topics: { t: 1 } });
     await ensure('t');
     const options = resolveOptions('client', CONNECTION_OPTIONS, {});
@@ -214,7 +214,7 @@ describe('leader hints from error responses', () => {
   test.each(rejections)(
     'drops the leader hint for a deleted topic when the hinted leader %s',
     async (_name, rejection) => {
-      const router = await learned();
+      const router = await routerWithLeaderHint();
       router.reportRefusal(broker(2), t0, rejection());
       expect(leader()).toMatchObject({ leader: 1, leaderEpoch: 0 });
       router.close();
@@ -222,9 +222,9 @@ describe('leader hints from error responses', () => {
   );
 
   test('keeps a leader hint when another broker and the metadata report older leader epochs', async () => {
-    const router = await learned();
+    const router = await routerWithLeaderHint();
     router.reportRefusal(broker(1), t0, notLeader(1, 3));
-    await watched();
+    await waitUntilWatched();
     expect(leader()).toMatchObject({ leader: 2, leaderEpoch: 7 });
     router.close();
   });

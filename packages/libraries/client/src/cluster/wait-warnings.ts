@@ -55,7 +55,7 @@ export class Waits {
    */
   begin(notice: () => WaitNotice | undefined): () => void {
     const environment = this.#environment;
-    if (environment === undefined) return nothing;
+    if (environment === undefined) return noop;
     const scheduleCheck = (): Timer =>
       environment.timers.after(LOG_AFTER_MS, () => {
         const found = notice();
@@ -103,7 +103,7 @@ export class Waits {
   }
 }
 
-const nothing = (): void => undefined;
+const noop = (): void => undefined;
 
 const SILENT = new Waits();
 

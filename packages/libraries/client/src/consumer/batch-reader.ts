@@ -135,7 +135,7 @@ export class BatchReader {
     try {
       return this.#options.checkCrcs ? validateBatch(data.batches, at) : readBatchHeader(data.batches, at);
     } catch (thrown) {
-      throw unreadable(assigned, thrown);
+      throw unreadableBatchError(assigned, thrown);
     }
   }
 
@@ -164,7 +164,7 @@ function isStale({ assigned, generation }: Arrival): boolean {
 }
 
 /** Builds the error for unreadable data, which is fetched again if the application continues without a seek. */
-export function unreadable(assigned: AssignedPartition, thrown: unknown): BarnabasError {
+export function unreadableBatchError(assigned: AssignedPartition, thrown: unknown): BarnabasError {
   const cause = toBarnabasError(thrown);
   const { topic, partition, position } = assigned;
   assigned.interrupt();

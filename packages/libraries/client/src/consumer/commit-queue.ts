@@ -58,7 +58,7 @@ export class CommitQueue {
         entries.forEach((entry, index) => {
           if (outcomes.has(entry)) return;
           const requester = requesters[index] as CommitAsker;
-          requester(timedOut(this.#member.withdraw(entry.target, requester)), false);
+          requester(timeoutError(this.#member.withdraw(entry.target, requester)), false);
         });
       });
       const deadlineMs = this.#now() + timeoutMs;
@@ -103,7 +103,7 @@ export function toOffsetOfMember({
   return { topic, ...(topicId !== undefined && { topicId }), partition, ...position, rewinds };
 }
 
-function timedOut(isUnsent: boolean): BarnabasError {
+function timeoutError(isUnsent: boolean): BarnabasError {
   return new BarnabasError(
     'REQUEST_TIMED_OUT',
     isUnsent

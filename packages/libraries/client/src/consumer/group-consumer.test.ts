@@ -290,7 +290,7 @@ describe('partition revocation', () => {
 
 describe('a process that stalls for a session timeout', () => {
   /** A consumer that is processing the first of many batches when time jumps. Group responses wait for `deliverResponses`. */
-  async function awake(): Promise<{ one: Reader; deliverResponses: () => void }> {
+  async function afterStall(): Promise<{ one: Reader; deliverResponses: () => void }> {
     start();
     for (let batch = 0; batch < 10; batch++) append(0, 5);
     const [held, responses] = [gate(), gate()];
@@ -305,7 +305,7 @@ describe('a process that stalls for a session timeout', () => {
   }
 
   test('after a stall, delivers no buffered batch of a partition that it has lost', async () => {
-    const { one, deliverResponses } = await awake();
+    const { one, deliverResponses } = await afterStall();
     expect(one.records).toHaveLength(5);
     group().remove(one.consumer.groupMetadata().memberId);
     deliverResponses();
@@ -317,7 +317,7 @@ describe('a process that stalls for a session timeout', () => {
   });
 
   test('after a stall, resumes from its position if it is still a member', async () => {
-    const { one, deliverResponses } = await awake();
+    const { one, deliverResponses } = await afterStall();
     deliverResponses();
     await until(() => one.records.length === 50);
     expect(one.events).toEqual(['+ 0123']);

@@ -16,7 +16,7 @@ import type { ConsumerRecord } from '../records.js';
 import { checkHandlerResult } from '../handler-result.js';
 import { inProcessSpan } from '../trace-context.js';
 import type { AssignedPartition } from './assigned-partition.js';
-import { unreadable } from './batch-reader.js';
+import { unreadableBatchError } from './batch-reader.js';
 import type { BatchRecord, ConsumerBatch } from './consumer-batch.js';
 import type { AssignedBatch } from './record-delivery.js';
 import { PartitionWork, WHOLE_PARTITION } from './partition-work.js';
@@ -231,6 +231,6 @@ function recordsOf(assigned: AssignedPartition, batch: ConsumerBatch): readonly 
   try {
     return batch.records;
   } catch (error) {
-    throw unreadable(assigned, toBarnabasError(error));
+    throw unreadableBatchError(assigned, toBarnabasError(error));
   }
 }

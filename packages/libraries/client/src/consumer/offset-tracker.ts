@@ -5,23 +5,23 @@
 import type { PartitionPosition } from './assigned-partition.js';
 
 /** A delivered unit of work and its start position. */
-export interface Tracked {
+export interface TrackedWork {
   readonly start: PartitionPosition;
   isDone: boolean;
 }
 
 export class OffsetTracker {
-  #entries: Tracked[] = [];
+  #entries: TrackedWork[] = [];
   #head = 0;
 
   /** Entries must be added in offset order. */
-  add(start: PartitionPosition): Tracked {
+  add(start: PartitionPosition): TrackedWork {
     const entry = { start, isDone: false };
     this.#entries.push(entry);
     return entry;
   }
 
-  finish(entry: Tracked): void {
+  finish(entry: TrackedWork): void {
     entry.isDone = true;
     while (this.#entries[this.#head]?.isDone === true) this.#head++;
     if (this.#head < 64 || this.#head * 2 < this.#entries.length) return;

@@ -14,7 +14,7 @@ import type { ResolvedConsumerOptions } from '../options/consumer-options.js';
 import { partitionName } from '../records.js';
 import type { ConsumerRecord, TopicPartition } from '../records.js';
 import type { AssignedPartition } from './assigned-partition.js';
-import { BatchReader, unreadable } from './batch-reader.js';
+import { BatchReader, unreadableBatchError } from './batch-reader.js';
 import type { NextItem } from './batch-reader.js';
 import { RecordDelivery } from './record-delivery.js';
 import type { AssignedBatch } from './record-delivery.js';
@@ -229,7 +229,7 @@ export class Reading {
       return;
     }
     // The same position is fetched again if the application continues without a seek.
-    throw unreadable(assigned, error);
+    throw unreadableBatchError(assigned, error);
   }
 
   // --- fetching ---

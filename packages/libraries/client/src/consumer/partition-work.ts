@@ -4,11 +4,11 @@
  */
 import type { AssignedPartition, PartitionPosition } from './assigned-partition.js';
 import { OffsetTracker } from './offset-tracker.js';
-import type { Tracked } from './offset-tracker.js';
+import type { TrackedWork } from './offset-tracker.js';
 
 export interface Task {
   readonly queue: Queue;
-  readonly tracked: Tracked;
+  readonly tracked: TrackedWork;
   readonly handle: () => void | Promise<void>;
 }
 

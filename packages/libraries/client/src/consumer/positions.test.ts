@@ -57,14 +57,14 @@ test('rejects an invalid assignment and keeps the previous one', async () => {
   const consumer = start({ defaultApiTimeoutMs: 2_000 });
   append(1);
   await harness.run(consumer.assign([from('earliest')]));
-  const wrong: readonly [Assignment, string][] = [
+  const typeMismatch: readonly [Assignment, string][] = [
     [{ topic: 'none', partition: 0 }, 'UNKNOWN_TOPIC_OR_PARTITION'],
     [{ topic: 't', partition: 1 }, 'UNKNOWN_TOPIC_OR_PARTITION'],
     [{ topic: 't', partition: -1 }, 'INVALID_REQUEST'],
     [{ topic: 't', partition: 0, position: { offset: -2 } }, 'INVALID_REQUEST'],
     [{ topic: 't', partition: 0, position: 'first' as never }, 'INVALID_REQUEST'],
   ];
-  for (const [assignment, errorName] of wrong) {
+  for (const [assignment, errorName] of typeMismatch) {
     expect((await harness.run(failureOf(consumer.assign([assignment])))).errorName).toBe(errorName);
   }
   expect((await failureOf(consumer.assign([T0, T0]))).errorName).toBe('INVALID_REQUEST');

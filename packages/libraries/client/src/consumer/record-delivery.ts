@@ -12,7 +12,7 @@
 import { toBarnabasError } from '@barnabas/protocol';
 import type { ConsumerRecord } from '../records.js';
 import type { AssignedPartition } from './assigned-partition.js';
-import { unreadable } from './batch-reader.js';
+import { unreadableBatchError } from './batch-reader.js';
 import type { NextItem } from './batch-reader.js';
 import type { BatchRecord, ConsumerBatch } from './consumer-batch.js';
 
@@ -23,7 +23,7 @@ export type AssignedBatch = NextItem & { readonly kind: 'batch' };
 export type NextBatch = (isReady?: (assigned: AssignedPartition) => boolean) => AssignedBatch | undefined;
 
 /** A batch being delivered record by record. */
-interface Current {
+interface CurrentBatch {
   readonly assigned: AssignedPartition;
   readonly generation: number;
   readonly batch: ConsumerBatch;
@@ -33,7 +33,7 @@ interface Current {
 
 export class RecordDelivery {
   readonly #nextBatch: NextBatch;
-  #current: Current | undefined;
+  #current: CurrentBatch | undefined;
   /** The partition of the last delivery, until the next request. */
   #inProgress: AssignedPartition | undefined;
   /** The other partitions, if the last delivery spanned several. */
@@ -190,12 +190,12 @@ export class RecordDelivery {
     assigned.begin();
   }
 
-  #liveCurrent(): Current | undefined {
+  #liveCurrent(): CurrentBatch | undefined {
     const current = this.#current;
     return current?.generation === current?.assigned.generation ? current : undefined;
   }
 
-  #advance(): Current | undefined {
+  #advance(): CurrentBatch | undefined {
     this.#current = undefined;
     const item = this.#nextBatch();
     if (item === undefined) return undefined;
@@ -209,6 +209,6 @@ function decoded(assigned: AssignedPartition, batch: ConsumerBatch): readonly Ba
   try {
     return batch.records;
   } catch (error) {
-    throw unreadable(assigned, error);
+    throw unreadableBatchError(assigned, error);
   }
 }

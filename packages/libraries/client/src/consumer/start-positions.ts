@@ -111,18 +111,19 @@ async function ensurePartition(
 
 function checkedPosition(assignment: Assignment, { options, router }: StartPositionsParts): Position {
   const { topic, partition, position } = assignment;
-  if (!Number.isInteger(partition) || partition < 0) throw illegal(topic, `partition ${partition}`);
+  if (!Number.isInteger(partition) || partition < 0) throw invalidPositionError(topic, `partition ${partition}`);
   if (position === undefined) {
     const reset = resetPosition(options.autoOffsetReset, router.environment.clock.now());
     if (reset !== undefined) return reset;
-    throw illegal(partitionName(topic, partition), 'no position, with auto.offset.reset none');
+    throw invalidPositionError(partitionName(topic, partition), 'no position, with auto.offset.reset none');
   }
   if (typeof position === 'string') {
     if (position === 'earliest' || position === 'latest') return position;
-    throw illegal(partitionName(topic, partition), `position ${String(position)}`);
+    throw invalidPositionError(partitionName(topic, partition), `position ${String(position)}`);
   }
   const value = isOffset(position) ? position.offset : position.timestamp;
-  if (!Number.isSafeInteger(value) || value < 0) throw illegal(partitionName(topic, partition), `position ${value}`);
+  if (!Number.isSafeInteger(value) || value < 0)
+    throw invalidPositionError(partitionName(topic, partition), `position ${value}`);
   return position;
 }
 
@@ -135,7 +136,7 @@ function specOf(position: Position | undefined): OffsetSpec {
   return isOffset(position) ? 'latest' : { timestamp: position.timestamp };
 }
 
-function illegal(what: string, reason: string): BarnabasError {
+function invalidPositionError(what: string, reason: string): BarnabasError {
   return new BarnabasError(
     'INVALID_REQUEST',
     `Cannot assign ${what}: ${reason}. A partition must be a non-negative integer, and a position must be earliest, latest, {offset} or {timestamp}.`,

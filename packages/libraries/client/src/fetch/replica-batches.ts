@@ -54,7 +54,7 @@ export async function* readReplica(
   const broker = router.view.broker(brokerId);
   if (broker === undefined) throw new BarnabasError('BROKER_NOT_AVAILABLE', `Broker ${brokerId} is not registered`);
   const stream = router.channel(broker.address).client(v1.LogServiceDefinition).fetch({});
-  const inbox = new Inbox(() => noResponse(position, broker.address));
+  const inbox = new Inbox(() => noResponseError(position, broker.address));
   stream.handle({
     onMessage: (message) => inbox.take(message),
     onClose: (error) => inbox.close(error),
@@ -113,7 +113,7 @@ class Inbox {
   }
 }
 
-function noResponse({ topic, partition, brokerId }: ReplicaPosition, address: string): BarnabasError {
+function noResponseError({ topic, partition, brokerId }: ReplicaPosition, address: string): BarnabasError {
   return new BarnabasError(
     'REQUEST_TIMED_OUT',
     `Broker ${brokerId} at ${address} did not respond to a fetch of ${partitionName(topic, partition)}`,

@@ -105,7 +105,7 @@ export class GroupCalls {
     try {
       location = await this.#coordinatorPartition(deadlineMs);
       endpoint = this.#router.leader(location.topic, location.partition);
-      if (endpoint === undefined) throw noCoordinator(this.groupId, location);
+      if (endpoint === undefined) throw noCoordinatorError(this.groupId, location);
       const timeoutMs = Math.max(1, Math.min(deadlineMs - this.#now(), attemptTimeoutMs));
       const response = await this.#send(send, location, endpoint, { timeoutMs, onBehalfOf, ...(signal && { signal }) });
       this.#router.reportAnswer(endpoint);
@@ -194,7 +194,7 @@ function isAborted(signal: AbortSignal | undefined): boolean {
   return signal?.aborted === true;
 }
 
-function noCoordinator(groupId: string, { topic, partition }: TopicPartition): BarnabasError {
+function noCoordinatorError(groupId: string, { topic, partition }: TopicPartition): BarnabasError {
   return new BarnabasError(
     'COORDINATOR_NOT_AVAILABLE',
     `The coordinator of group ${groupId} (the leader of ${topic}-${partition}) is unreachable`,

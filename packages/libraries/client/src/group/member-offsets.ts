@@ -178,7 +178,7 @@ export class MemberOffsets {
     for (;;) {
       const identity = this.#ports.identity();
       if (requester === undefined || identity === undefined || !isSameGeneration(requester, identity)) {
-        throw notAMember(this.#calls.groupId);
+        throw notAMemberError(this.#calls.groupId);
       }
       try {
         return await call(identity, Math.max(1, deadlineMs - this.#now()));
@@ -218,7 +218,7 @@ function partitionLost({ errorName }: BarnabasError, { topic, partition, offset 
   );
 }
 
-function notAMember(groupId: string): BarnabasError {
+function notAMemberError(groupId: string): BarnabasError {
   return new BarnabasError(
     'UNKNOWN_MEMBER_ID',
     `This consumer is no longer a member of group ${groupId}. Its partitions have been or will be reassigned, and uncommitted records will be redelivered.`,

@@ -24,14 +24,14 @@ class Batch {
   }
 }
 
-function make(producerEpoch = 0) {
+function createSequences(producerEpoch = 0) {
   const ids = new Ids();
   ids.current = { producerId: 7, producerEpoch };
   return { ids, sequences: new PartitionSequences(ids as unknown as ProducerIds) };
 }
 
 test('assigns consecutive sequence numbers', () => {
-  const { sequences } = make();
+  const { sequences } = createSequences();
   expect(sequences.assign(3)).toEqual({ producerId: 7, producerEpoch: 0, baseSequence: 0 });
   expect(sequences.assign(1).baseSequence).toBe(3);
   expect(sequences.assign(1).baseSequence).toBe(4);
@@ -45,7 +45,7 @@ test('wraps sequence numbers to 0 after 2^31 - 1', () => {
 });
 
 test('assigns no sequence numbers before it has a producer id', () => {
-  const { ids, sequences } = make();
+  const { ids, sequences } = createSequences();
   ids.current = undefined;
   expect(sequences.isBlocked).toBe(true);
   expect(ids.requestCount).toBe(1);
@@ -56,7 +56,7 @@ test('assigns no sequence numbers before it has a producer id', () => {
 });
 
 test('assigns no sequence numbers after a failure until the state of the leader is known', () => {
-  const { sequences } = make();
+  const { sequences } = createSequences();
   sequences.assign(2);
   sequences.assign(2);
   sequences.failed();
@@ -70,7 +70,7 @@ test('assigns no sequence numbers after a failure until the state of the leader 
 });
 
 test('starts a new epoch after a failure if no batches remain to be resent', () => {
-  const { sequences } = make();
+  const { sequences } = createSequences();
   sequences.assign(2);
   sequences.failed();
   sequences.drained([]);
@@ -78,7 +78,7 @@ test('starts a new epoch after a failure if no batches remain to be resent', () 
 });
 
 test('a sequence restart waits until no batch is in flight, and then renumbers the batches to resend', () => {
-  const { sequences } = make();
+  const { sequences } = createSequences();
   sequences.assign(2);
   sequences.restart('next-epoch');
   expect(sequences.mayAssign).toBe(false);
@@ -95,7 +95,7 @@ test.each<[string, number, 'next-epoch' | 'new-id']>([
   ['its epoch is fenced', 0, 'new-id'],
   ['its epoch reaches the maximum', 32_767, 'next-epoch'],
 ])('requests a new producer id after %s', (_, epoch, restartMode) => {
-  const { ids, sequences } = make(epoch);
+  const { ids, sequences } = createSequences(epoch);
   sequences.assign(1);
   sequences.restart(restartMode);
   const batch = new Batch(1);
@@ -109,7 +109,7 @@ test.each<[string, number, 'next-epoch' | 'new-id']>([
 });
 
 test('immediately uses a producer id that another partition has already renewed', () => {
-  const { ids, sequences } = make();
+  const { ids, sequences } = createSequences();
   sequences.assign(1);
   ids.current = { producerId: 9, producerEpoch: 0 };
   sequences.restart('new-id');

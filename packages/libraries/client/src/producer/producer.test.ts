@@ -226,8 +226,8 @@ describe('partitioning', () => {
       partitioner: (record, key, topic) => (key?.length ?? 0) % topic.partitionCount,
     });
     expect((await harness.run(own.send({ topic: 't', key: 'four', value: 'v' }))).partition).toBe(4);
-    const wrong = harness.client.producer({ partitioner: () => 10 });
-    const failure = await harness.run(failureOf(wrong.send({ topic: 't', value: 'v' })));
+    const typeMismatch = harness.client.producer({ partitioner: () => 10 });
+    const failure = await harness.run(failureOf(typeMismatch.send({ topic: 't', value: 'v' })));
     expect(failure.errorName).toBe('UNKNOWN_TOPIC_OR_PARTITION');
   });
 

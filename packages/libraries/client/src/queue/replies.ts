@@ -7,7 +7,7 @@ import { Consumer } from '../consumer/consumer.js';
 import type { ConsumerRecord } from '../records.js';
 import { QUEUE_HEADERS, headerOf } from './queue-records.js';
 
-interface Waiting {
+interface PendingReply {
   readonly reply: Deferred<ConsumerRecord>;
   readonly timer: Timer;
 }
@@ -19,7 +19,7 @@ export interface ExpectedReply {
 }
 
 export class Replies {
-  readonly #waiting = new Map<string, Waiting>();
+  readonly #waiting = new Map<string, PendingReply>();
   readonly #consumer: Consumer;
   #ready: Promise<void> | undefined;
 

@@ -77,7 +77,7 @@ export class ShareLink {
   }
 
   acknowledge({ topic, partition, offset, type, reason }: LinkAcknowledgement): Promise<void> {
-    if (this.#isClosed) return Promise.reject(closed());
+    if (this.#isClosed) return Promise.reject(closedError());
     let batch = this.#waiting.find(({ request, pendingResponses }) => {
       const isSamePartition = request.partition === partition && request.topic === topic;
       const isSameEnd = request.type === type && request.reason === reason;
@@ -117,7 +117,7 @@ export class ShareLink {
     if (responses.length > 0) await Promise.race([responded, sleep(timers, timeoutMs)]);
     this.#isClosed = true;
     this.#drainTimer?.cancel();
-    this.#rejectAll(closed());
+    this.#rejectAll(closedError());
     this.#closed.resolve();
     if (this.#stream !== undefined) await this.#leave(this.#stream, timeoutMs);
   }
@@ -292,6 +292,6 @@ export class ShareLink {
   }
 }
 
-function closed(): BarnabasError {
+function closedError(): BarnabasError {
   return new BarnabasError('INVALID_REQUEST', 'The queue consumer is closed');
 }

@@ -34,7 +34,7 @@ export interface FakeGroupPorts {
   readonly transactions: FakeTransactions;
 }
 
-interface Held {
+interface HeldHeartbeat {
   readonly groupId: string;
   readonly request: v1.ConsumerGroupHeartbeatRequest;
   answer(): void;
@@ -43,7 +43,7 @@ interface Held {
 export class FakeGroups {
   readonly #ports: FakeGroupPorts;
   readonly #groups = new Map<string, FakeGroup>();
-  readonly #held = new Set<Held>();
+  readonly #held = new Set<HeldHeartbeat>();
 
   constructor(ports: FakeGroupPorts) {
     this.#ports = ports;
@@ -201,7 +201,7 @@ export class FakeGroups {
         forget();
         run();
       };
-      const held: Held = {
+      const held: HeldHeartbeat = {
         groupId: request.groupId,
         request,
         answer: () => end(() => resolve(this.#respond(node, request))),

@@ -72,7 +72,7 @@ export class FakeGroup {
   get isStable(): boolean {
     this.#refresh();
     return [...this.members.values()].every(
-      (member) => member.epoch === this.epoch && member.pending.size === 0 && !this.#wantsMore(member),
+      (member) => member.epoch === this.epoch && member.pending.size === 0 && !this.#needsMorePartitions(member),
     );
   }
 
@@ -310,7 +310,7 @@ export class FakeGroup {
   #reconcile(member: FakeGroupMember, report: ReadonlySet<string> | undefined): void {
     const mayOwn = (key: string): boolean => report === undefined || report.has(key);
     if ([...member.pending.keys()].some(mayOwn)) return;
-    if (member.pending.size === 0 && member.epoch === this.epoch && !this.#wantsMore(member)) return;
+    if (member.pending.size === 0 && member.epoch === this.epoch && !this.#needsMorePartitions(member)) return;
     let isChanged = member.pending.size > 0;
     member.pending = new Map();
     const surplus = [...member.assigned].filter(([key]) => this.#target.get(key) !== member.id);
@@ -335,7 +335,7 @@ export class FakeGroup {
     if (isChanged) member.version++;
   }
 
-  #wantsMore(member: FakeGroupMember): boolean {
+  #needsMorePartitions(member: FakeGroupMember): boolean {
     return [...this.#target].some(([key, owner]) => owner === member.id && !member.assigned.has(key));
   }
 

@@ -53,11 +53,11 @@ export async function callCoordinator<T extends CallResult>(
     timeoutMs: leftMs,
     send: async (channel, _entries, options) => [await send(channel, options)],
   });
-  if (outcome === undefined || outcome instanceof BarnabasError) throw outcome ?? noResponse(id);
+  if (outcome === undefined || outcome instanceof BarnabasError) throw outcome ?? noResponseError(id);
   if (outcome.error !== undefined) throw errorFromProto(outcome.error);
   return outcome;
 }
 
-function noResponse(id: string): BarnabasError {
+function noResponseError(id: string): BarnabasError {
   return new BarnabasError('COORDINATOR_NOT_AVAILABLE', `The transaction coordinator of ${id} did not respond`);
 }

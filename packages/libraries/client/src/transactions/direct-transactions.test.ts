@@ -49,14 +49,14 @@ test('writes records that are sent and committed together as one batch, without 
   expect(new Set(batches.map(({ producerEpoch }) => producerEpoch)).size).toBe(1);
 });
 
-const inBoth = async (open: Transaction) => {
+const sendToBothPartitions = async (open: Transaction) => {
   void open.send({ topic: 'out', value: 'a' });
   void open.send({ topic: 'other', value: 'b' });
 };
 
 test('uses the coordinator for a transaction on two partitions, but not for the next one on one partition', async () => {
   await transact('before');
-  await harness.run(producer.transaction(inBoth));
+  await harness.run(producer.transaction(sendToBothPartitions));
   expect(requested).toEqual(['EndTransaction']);
   expect(batches[1]).toMatchObject({ isTransactional: true });
   await transact('behind');

@@ -16,10 +16,10 @@ interface Spec {
   readonly type: { readonly allowed: string; accepts(value: unknown): boolean };
 }
 
-type Use = 'producer' | 'consumer';
+type ClientRole = 'producer' | 'consumer';
 type Security = NonNullable<ClientOptions['security']>;
 
-const TABLES: Readonly<Record<Use, Readonly<Record<string, Spec>>>> = {
+const TABLES: Readonly<Record<ClientRole, Readonly<Record<string, Spec>>>> = {
   producer: PRODUCER_OPTIONS,
   consumer: CONSUMER_OPTIONS,
 };
@@ -50,7 +50,11 @@ export function taskSecurity(
   return own.length === 0 ? undefined : Object.fromEntries(own);
 }
 
-function optionsOf(use: Use, worker: ConnectorConfig, connector: ConnectorConfig): Readonly<Record<string, unknown>> {
+function optionsOf(
+  use: ClientRole,
+  worker: ConnectorConfig,
+  connector: ConnectorConfig,
+): Readonly<Record<string, unknown>> {
   const cluster = worker[`${use}.${CLUSTER}`];
   if (cluster !== undefined && cluster !== worker[CLUSTER]) throw new Error(`${use}.${CLUSTER}: ${ONE_CLUSTER}`);
   const own = withPrefix(connector, `${use}.override.`);
@@ -65,7 +69,7 @@ function optionsOf(use: Use, worker: ConnectorConfig, connector: ConnectorConfig
   ]);
 }
 
-const specOf = (use: Use, name: string) =>
+const specOf = (use: ClientRole, name: string) =>
   Object.entries(TABLES[use]).find(([own, { kafka }]) => (kafka ?? own) === name);
 
 const CLUSTER = 'bootstrap.servers';
@@ -77,10 +81,10 @@ const ONE_CLUSTER =
  * Whether a Kafka client option is not a producer or consumer option here, because another component or none handles
  * it.
  */
-const isElsewhere = (use: Use, name: string): boolean =>
+const isElsewhere = (use: ClientRole, name: string): boolean =>
   name !== CLUSTER && specOf(use, name) === undefined && kafkaOptionElsewhere(name) !== undefined;
 
-function optionOf(use: Use, name: string, text: string, key: string): readonly [option: string, value: unknown] {
+function optionOf(use: ClientRole, name: string, text: string, key: string): readonly [option: string, value: unknown] {
   if (name === CLUSTER) throw new Error(`${key}: ${ONE_CLUSTER}`);
   const [option, spec] = specOf(use, name) ?? [];
   if (option === undefined || spec === undefined) throw new Error(`${key} is not a valid ${use} option`);
@@ -106,13 +110,13 @@ export function overrideKeys(config: ConnectorConfig): readonly ConfigKey[] {
         default: '',
         importance: 'low',
         documentation: `${name} of the connector’s own ${use}.`,
-        ...(use === 'admin' ? {} : { validate: (value) => problemOf(use as Use, name, String(value)) }),
+        ...(use === 'admin' ? {} : { validate: (value) => problemOf(use as ClientRole, name, String(value)) }),
       },
     ];
   });
 }
 
-function problemOf(use: Use, name: string, text: string): string | undefined {
+function problemOf(use: ClientRole, name: string, text: string): string | undefined {
   if (name === CLUSTER) return ONE_CLUSTER;
   if (isElsewhere(use, name)) return undefined;
   const [, spec] = specOf(use, name) ?? [];

@@ -141,8 +141,8 @@ test('validates client overrides before a task starts, and masks their passwords
     'producer.override.linger.ms': '5',
   };
   const keys = overrideKeys(config);
-  const wrong = checkKeys(keys, config).filter(({ errors }) => errors.length > 0);
-  expect(wrong.map((report) => report.key.name)).toEqual(Object.keys(config).slice(0, 2));
+  const typeMismatch = checkKeys(keys, config).filter(({ errors }) => errors.length > 0);
+  expect(typeMismatch.map((report) => report.key.name)).toEqual(Object.keys(config).slice(0, 2));
   expect(withoutPasswords(keys, config)['producer.override.sasl.jaas.config']).toBe('[hidden]');
 });
 
@@ -165,8 +165,8 @@ test('creates a topic with the settings of the first matching creation group, or
   expect(topicToCreate('table', config)).toEqual(other);
   expect(topicToCreate('table', {})).toEqual({ name: 'table', partitions: 1 });
 
-  const wrong = { ...config, 'topic.creation.logs.include': '(', 'topic.creation.logs.partitions': '0' };
-  const errors = checkKeys(topicGroupKeys(wrong), wrong).flatMap((report) => report.errors);
+  const typeMismatch = { ...config, 'topic.creation.logs.include': '(', 'topic.creation.logs.partitions': '0' };
+  const errors = checkKeys(topicGroupKeys(typeMismatch), typeMismatch).flatMap((report) => report.errors);
   expect(errors).toEqual([expect.stringContaining('logs.include'), expect.stringContaining('logs.partitions')]);
 });
 

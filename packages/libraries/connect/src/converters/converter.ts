@@ -40,7 +40,7 @@ export const withSchema = (schema: Schema | undefined, value: unknown): SchemaAn
   schema === undefined ? { value } : { schema, value };
 
 /** Creates the error for a value that does not match its schema type. */
-export const wrong = (expected: string, value: unknown): Error =>
+export const typeMismatch = (expected: string, value: unknown): Error =>
   new Error(
     `expected ${expected}, but got ${value === null ? 'null' : Array.isArray(value) ? 'an array' : typeof value}`,
   );

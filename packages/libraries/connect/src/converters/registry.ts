@@ -18,7 +18,7 @@ export interface RegisteredSchema {
   readonly references: readonly { readonly name: string; readonly text: string }[];
 }
 
-type Found = { readonly schema: RegisteredSchema } | { readonly rejected: Error; readonly untilMs: number };
+type CachedSchema = { readonly schema: RegisteredSchema } | { readonly rejected: Error; readonly untilMs: number };
 
 interface RegistryResponse {
   readonly id?: number;
@@ -35,7 +35,7 @@ interface Reference {
 }
 
 const TIMEOUT_MS = 10_000;
-const TRIES = 3;
+const MAX_ATTEMPTS = 3;
 const PAUSE_MS = 200;
 /** How long a rejection is cached. The schema may be registered later. */
 const REJECTION_CACHE_MS = 10_000;
@@ -50,7 +50,7 @@ export class SchemaRegistry {
   readonly #registers: boolean;
   readonly #usesLatest: boolean;
   readonly #strategy: string;
-  readonly #found = new Map<string, Found>();
+  readonly #found = new Map<string, CachedSchema>();
   readonly #pendingRequests = new Map<string, Promise<void>>();
 
   constructor(
@@ -149,7 +149,7 @@ export class SchemaRegistry {
   /** Tries each registry in turn, for several rounds. */
   async #request(method: 'GET' | 'POST', path: string, body?: object): Promise<RegistryResponse> {
     let failure = new Error('No schema registry is configured');
-    for (let attempt = 0; attempt < TRIES * this.#urls.length; attempt++) {
+    for (let attempt = 0; attempt < MAX_ATTEMPTS * this.#urls.length; attempt++) {
       const url = this.#urls[attempt % this.#urls.length] ?? '';
       if (attempt >= this.#urls.length) await new Promise((resolve) => setTimeout(resolve, PAUSE_MS * attempt));
       try {

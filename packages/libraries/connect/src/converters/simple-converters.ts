@@ -58,13 +58,13 @@ const narrowInteger = (value: bigint): number | bigint => {
 };
 
 /** Throws for a non-integer. The buffer write rejects values that are out of range. */
-function whole(value: unknown): number {
+function integerFormat(value: unknown): number {
   if (typeof value === 'bigint' || Number.isInteger(value)) return Number(value);
   throw new Error(`Expected an integer, but got ${stringifyJson(value)}`);
 }
 
 /** Throws if the value would lose precision. */
-function double(value: unknown): number {
+function doubleFormat(value: unknown): number {
   const number = asDouble(value);
   if (number !== undefined) return number;
   throw new Error(`Expected a number that fits in a double, but got ${stringifyJson(value)}`);
@@ -73,13 +73,13 @@ function double(value: unknown): number {
 export const shortConverter = numberConverter({
   type: 'int16',
   size: 2,
-  write: (value, to) => to.writeInt16BE(whole(value)),
+  write: (value, to) => to.writeInt16BE(integerFormat(value)),
   read: (from) => from.readInt16BE(),
 });
 export const integerConverter = numberConverter({
   type: 'int32',
   size: 4,
-  write: (value, to) => to.writeInt32BE(whole(value)),
+  write: (value, to) => to.writeInt32BE(integerFormat(value)),
   read: (from) => from.readInt32BE(),
 });
 export const longConverter = numberConverter({
@@ -91,13 +91,13 @@ export const longConverter = numberConverter({
 export const floatConverter = numberConverter({
   type: 'float32',
   size: 4,
-  write: (value, to) => to.writeFloatBE(double(value)),
+  write: (value, to) => to.writeFloatBE(doubleFormat(value)),
   read: (from) => numberOfFloat(from.readFloatBE()),
 });
 export const doubleConverter = numberConverter({
   type: 'float64',
   size: 8,
-  write: (value, to) => to.writeDoubleBE(double(value)),
+  write: (value, to) => to.writeDoubleBE(doubleFormat(value)),
   read: (from) => from.readDoubleBE(),
 });
 export const booleanConverter = numberConverter({

@@ -39,8 +39,15 @@ test('serves the REST API over TLS, and reloads a changed password file', async 
       }).on('error', reject);
     });
   expect(await call('/connectors', basic('ann:secret'))).toBe(200);
-  for (const wrong of ['', basic('ann:'), basic('ann:secre'), basic('bob:secret'), basic(':'), 'Bearer secret']) {
-    expect([wrong, await call('/connectors', wrong)]).toEqual([wrong, 401]);
+  for (const typeMismatch of [
+    '',
+    basic('ann:'),
+    basic('ann:secre'),
+    basic('bob:secret'),
+    basic(':'),
+    'Bearer secret',
+  ]) {
+    expect([typeMismatch, await call('/connectors', typeMismatch)]).toEqual([typeMismatch, 401]);
   }
   expect(await call('/livez')).toBe(200);
   fs.writeFileSync(file, 'bob=other\n');

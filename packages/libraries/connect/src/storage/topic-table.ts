@@ -150,7 +150,7 @@ export class TopicTable implements Table {
   async #follow(): Promise<void> {
     while (!this.#isClosed) {
       try {
-        for await (const { key, value } of this.#consumer) this.#see(key?.toString('utf8') ?? '', value);
+        for await (const { key, value } of this.#consumer) this.#applyRecord(key?.toString('utf8') ?? '', value);
       } catch (thrown) {
         if (this.#isClosed) return;
         this.#options.logger.warn('Failed to read internal Connect topic', {
@@ -165,7 +165,7 @@ export class TopicTable implements Table {
     }
   }
 
-  #see(key: string, value: Buffer | null): void {
+  #applyRecord(key: string, value: Buffer | null): void {
     if (value === null) this.#values.delete(key);
     else {
       try {

@@ -1,9 +1,9 @@
-import { Retrying } from './retry-status';
+import { RetryStatus } from './retry-status';
 
 test('reports a retry message once, and clears it after the task has run without errors for a while', () => {
   jest.useFakeTimers();
   const reported: (string | undefined)[] = [];
-  const retrying = new Retrying((text) => reported.push(text), 1_000);
+  const retrying = new RetryStatus((text) => reported.push(text), 1_000);
   retrying.set('runtime');
   for (const text of ['retrying put: full', undefined, 'retrying put: full', undefined]) {
     retrying.set('runtime', text);

@@ -11,7 +11,7 @@ export type RetryingPart = 'runtime' | 'connector' | 'topics';
 
 const HOLD_MS = 10_000;
 
-export class Retrying {
+export class RetryStatus {
   readonly #texts = new Map<RetryingPart, string>();
   #reported: string | undefined;
   #timer: NodeJS.Timeout | undefined;

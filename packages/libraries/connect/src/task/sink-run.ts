@@ -85,9 +85,9 @@ export class SinkRun {
     const pattern = keys.text('topics.regex');
     const topics = pattern === '' ? keys.list('topics') : { pattern };
     this.#consumer.subscribe(topics, {
-      onAssigned: (partitions) => this.#inLine(() => this.#open(partitions)),
-      onRevoked: (partitions) => this.#inLine(() => this.#revoke(partitions)),
-      onLost: (partitions) => this.#inLine(() => this.#close(partitions)),
+      onAssigned: (partitions) => this.#enqueue(() => this.#open(partitions)),
+      onRevoked: (partitions) => this.#enqueue(() => this.#revoke(partitions)),
+      onLost: (partitions) => this.#enqueue(() => this.#close(partitions)),
     });
     signal.addEventListener('abort', () => this.#consumer.wakeup(), { once: true });
     this.#run.started();
@@ -98,7 +98,7 @@ export class SinkRun {
       // Otherwise the next run would redeliver records that the target already has. Tasks with a `flush` track that
       // themselves.
       if (this.task.flush === undefined) {
-        await this.#inLine(() => this.#flush()).catch((thrown: unknown) =>
+        await this.#enqueue(() => this.#flush()).catch((thrown: unknown) =>
           listener.onLog('warn', `Failed to commit the records delivered before the task failed: ${String(thrown)}`),
         );
       }
@@ -115,12 +115,12 @@ export class SinkRun {
       if (gate.isOpen) this.#consumer.resume(this.#consumer.paused());
       else this.#consumer.pause(this.#consumer.assignment());
       const records = await this.#consumer.poll(POLL_MS);
-      if (records.length > 0) await this.#inLine(() => this.#putAll(records));
+      if (records.length > 0) await this.#enqueue(() => this.#putAll(records));
       if (performance.now() - this.#flushedAtMs >= this.#run.settings.offsetFlushIntervalMs || !gate.isOpen) {
-        await this.#inLine(() => this.#flush());
+        await this.#enqueue(() => this.#flush());
       }
     }
-    await this.#inLine(() => this.#flush());
+    await this.#enqueue(() => this.#flush());
   }
 
   async close(): Promise<void> {
@@ -128,7 +128,7 @@ export class SinkRun {
     await this.#deadLetters.close();
   }
 
-  #inLine<T>(work: () => Promise<T>): Promise<T> {
+  #enqueue<T>(work: () => Promise<T>): Promise<T> {
     const queued = this.#line.then(work);
     this.#line = queued.catch(() => undefined);
     return queued;

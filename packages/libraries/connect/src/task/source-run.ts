@@ -16,7 +16,7 @@ import type { Transform } from '../transforms/index.js';
 import { producerOptions } from '../config/client-options.js';
 import { ErrorPolicy, inStage, StageError } from './error-policy.js';
 import { newBackoff } from '../backoff.js';
-import { orAborted, sleep } from './task-waits.js';
+import { raceWithAbort, sleep } from './task-waits.js';
 import { RecordSizes } from './record-sizes.js';
 import { SourceWriter } from './source-writer.js';
 import type { WrittenRecord } from './source-writer.js';
@@ -151,7 +151,7 @@ export class SourceRun {
       try {
         const startedMs = performance.now();
         // A source that is waiting for data may ignore its signal.
-        const records = await orAborted(this.task.poll(), this.#writer.failed);
+        const records = await raceWithAbort(this.task.poll(), this.#writer.failed);
         count('polled', records.length);
         if (records.length > 0) count('pollSeconds', (performance.now() - startedMs) / 1_000);
         retrying.set('runtime');

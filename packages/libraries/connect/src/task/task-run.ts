@@ -9,7 +9,7 @@ import { workerSettings } from '../config/worker-keys.js';
 import { rewordError, toError } from '../errors.js';
 import { TaskCounter } from './task-counters.js';
 import { Gate } from './task-waits.js';
-import { Retrying } from './retry-status.js';
+import { RetryStatus } from './retry-status.js';
 import { SinkRun } from './sink-run.js';
 import { SourceRun } from './source-run.js';
 import type { RunningTask, TaskListener, TaskRun, TaskSpec } from './task-spec.js';
@@ -56,7 +56,7 @@ async function run(
   const references = await referencesIn({ ...spec.taskConfig, ...spec.connectorConfig }, settings.providers);
   const redact = redactor(keys, { ...taskConfig, ...config }, references);
   const counter = new TaskCounter((counts) => parts.listener.onCounts(counts));
-  const retrying = new Retrying((text) => parts.listener.onRetrying(text === undefined ? text : redact(text)));
+  const retrying = new RetryStatus((text) => parts.listener.onRetrying(text === undefined ? text : redact(text)));
   const taskRun: TaskRun = {
     ...parts,
     retrying,

@@ -3,7 +3,7 @@ import type { Connector, ConnectorConfig } from '../api.js';
 import type { ClientSettings, WorkerSettings } from '../config/worker-keys.js';
 import type { Count, Counts } from './task-counters.js';
 import type { Gate } from './task-waits.js';
-import type { Retrying } from './retry-status.js';
+import type { RetryStatus } from './retry-status.js';
 
 export interface TaskSpec {
   readonly connector: string;
@@ -51,7 +51,7 @@ export interface TaskRun {
   readonly gate: Gate;
   readonly listener: TaskListener;
   readonly count: Count;
-  readonly retrying: Retrying;
+  readonly retrying: RetryStatus;
   /** The connector's task has started. */
   started(): void;
 }

@@ -92,7 +92,7 @@ function toNumber(value: unknown): number {
 }
 
 const TARGETS = ['string', 'unix', 'date', 'time', 'timestamp'];
-const PER_MS: Readonly<Record<string, number>> = {
+const UNITS_PER_MS: Readonly<Record<string, number>> = {
   seconds: 1 / 1000,
   milliseconds: 1,
   microseconds: 1e3,
@@ -118,7 +118,7 @@ export const timestampConverter: SideTransform = (side) => ({
       'milliseconds',
       'Precision of Unix times: seconds, milliseconds, microseconds or nanoseconds.',
       (value) =>
-        String(value).toLowerCase() in PER_MS
+        String(value).toLowerCase() in UNITS_PER_MS
           ? undefined
           : 'must be seconds, milliseconds, microseconds or nanoseconds',
     ),
@@ -130,7 +130,7 @@ export const timestampConverter: SideTransform = (side) => ({
     if (target === 'string' && format === undefined) {
       throw new Error('TimestampConverter requires format option to be specified when using string timestamps');
     }
-    const perMs = PER_MS[config.text('unix.precision').toLowerCase()] ?? 1;
+    const perMs = UNITS_PER_MS[config.text('unix.precision').toLowerCase()] ?? 1;
     const field = config.text('field');
     const fills = config.flag(FILLS_DEFAULTS);
     const convert = ({ schema, value }: SideValue): SideValue => ({

@@ -7,7 +7,7 @@ import { isError } from '../storage/topics.js';
 import { sinkGroup } from '../task/sink-run.js';
 import type { Worker } from './worker.js';
 
-export interface ShownOffset {
+export interface OffsetInfo {
   readonly partition: SourcePosition;
   readonly offset: SourcePosition;
 }
@@ -24,7 +24,7 @@ export async function offsetsOf(
   { client, settings }: Worker,
   name: string,
   type: Type,
-): Promise<readonly ShownOffset[]> {
+): Promise<readonly OffsetInfo[]> {
   if (type !== 'sink') return [...(await readSourceOffsets(client, settings.offsetTopic, name)).values()];
   try {
     return (await client.admin().listGroupOffsets(sinkGroup(name)))

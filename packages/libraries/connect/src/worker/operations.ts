@@ -14,7 +14,7 @@ import type { Level } from './loggers.js';
 import { isActive, KEYS, workerName } from './stored-state.js';
 import type { StoredStatus, TargetState, TaskState } from './stored-state.js';
 import { alterOffsets, offsetsOf } from './offsets.js';
-import type { ShownOffset } from './offsets.js';
+import type { OffsetInfo } from './offsets.js';
 import type { Plugin } from './plugins.js';
 import { assertValid, validate } from './validation.js';
 import type { Worker } from './worker.js';
@@ -93,12 +93,12 @@ export class Operations {
   info(name: string): ConnectorInfo {
     const { properties } = this.#stored(name);
     const tasks = this.#tasks(name).map((_, task) => ({ connector: name, task }));
-    return { name, config: this.#shown(properties), tasks, type: this.#type(properties) };
+    return { name, config: this.#redacted(properties), tasks, type: this.#type(properties) };
   }
 
   /** Returns a connector's configuration. Passwords are hidden. */
   config(name: string): ConnectorConfig {
-    return this.#shown(this.#stored(name).properties);
+    return this.#redacted(this.#stored(name).properties);
   }
 
   /** Returns the id and configuration of each of a connector's tasks. */
@@ -106,7 +106,7 @@ export class Operations {
     this.#stored(name);
     return this.#tasks(name).map((config, task) => ({
       id: { connector: name, task },
-      config: this.#shownTask(name, config),
+      config: this.#redactedTask(name, config),
     }));
   }
 
@@ -303,7 +303,7 @@ export class Operations {
   }
 
   /** Returns a connector's committed offsets. */
-  offsets(name: string): Promise<readonly ShownOffset[]> {
+  offsets(name: string): Promise<readonly OffsetInfo[]> {
     const { properties } = this.#stored(name);
     return offsetsOf(this.worker, name, this.#type(properties));
   }
@@ -370,12 +370,12 @@ export class Operations {
     return this.#plugin(properties)?.connector.type ?? 'unknown';
   }
 
-  #shown(properties: ConnectorConfig): ConnectorConfig {
+  #redacted(properties: ConnectorConfig): ConnectorConfig {
     const plugin = this.#plugin(properties);
     return withoutPasswords(plugin === undefined ? [] : allKeys(plugin.connector, properties), properties);
   }
 
-  #shownTask(name: string, config: ConnectorConfig): ConnectorConfig {
+  #redactedTask(name: string, config: ConnectorConfig): ConnectorConfig {
     const { properties } = this.#stored(name);
     const plugin = this.#plugin(properties);
     return withoutPasswords(plugin === undefined ? [] : allKeys(plugin.connector, properties), config);

@@ -2,7 +2,7 @@
  * Keeps one task on this worker in its desired state. A failed task is restarted with increasing backoff, and its
  * status gives the cause and the time of the next attempt. A running task's trace shows the operation being retried.
  *
- * `want` may be called at any time, and the latest call wins. Runs of a task never overlap on one worker.
+ * `setDesired` may be called at any time, and the latest call wins. Runs of a task never overlap on one worker.
  */
 import type { Backoff } from '@barnabas/common';
 import { traceOf, toError } from '../errors.js';
@@ -12,7 +12,7 @@ import type { RunningTask, TaskListener, TaskSpec } from '../task/task-spec.js';
 import type { StoredStatus } from './stored-state.js';
 
 /** The desired state of a task. The task restarts when `id` changes. */
-export interface WantedTask {
+export interface DesiredTask {
   readonly id: string;
   /** Identifies how the connector split its work. Tasks from two different divisions would duplicate work. */
   readonly division: string;
@@ -24,7 +24,7 @@ export interface WantedTask {
 
 export interface SupervisorPorts {
   /** Resolves when no task of another division runs, or the signal is aborted. */
-  prepare(wanted: WantedTask, signal: AbortSignal): Promise<void>;
+  prepare(wanted: DesiredTask, signal: AbortSignal): Promise<void>;
   start(spec: TaskSpec, listener: TaskListener): RunningTask;
   /** The task's new status, without its worker. */
   report(status: Omit<StoredStatus, 'worker'>): void;
@@ -40,7 +40,7 @@ export interface SupervisorPorts {
 export class TaskSupervisor {
   /** Resolves when the task is no longer wanted, and has stopped. */
   readonly done: Promise<void>;
-  #wanted: WantedTask | undefined;
+  #wanted: DesiredTask | undefined;
   #changed = new AbortController();
   #running: RunningTask | undefined;
   #failures = 0;
@@ -49,7 +49,7 @@ export class TaskSupervisor {
 
   constructor(
     private readonly ports: SupervisorPorts,
-    wanted: WantedTask,
+    wanted: DesiredTask,
   ) {
     this.#wanted = wanted;
     this.#backoff = newBackoff(ports.restartMs, ports.maxRestartMs);
@@ -57,7 +57,7 @@ export class TaskSupervisor {
   }
 
   /** Sets the desired state. Undefined stops the task permanently. */
-  want(wanted: WantedTask | undefined): void {
+  setDesired(wanted: DesiredTask | undefined): void {
     const before = this.#wanted;
     if (before === undefined) return;
     this.#wanted = wanted;
@@ -98,7 +98,7 @@ export class TaskSupervisor {
   }
 
   /** Resolves when the task has stopped because its desired state changed. */
-  async #run(wanted: WantedTask, signal: AbortSignal): Promise<void> {
+  async #run(wanted: DesiredTask, signal: AbortSignal): Promise<void> {
     const { spec, division, restartMark } = wanted;
     // Publish this task's status before checking the others, so that if two start at once, at least one sees the other.
     this.#report({ ...this.#last, division, restartMark });

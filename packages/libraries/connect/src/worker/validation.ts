@@ -40,7 +40,7 @@ export async function validate(
     const more = [
       unread.get(name),
       converterProblem(name, resolved[name] ?? ''),
-      onceProblem(name, resolved, isExactlyOnce),
+      exactlyOnceProblem(name, resolved, isExactlyOnce),
       topicsProblem(name, resolved),
       overrideProblem(name, overridePolicy),
     ];
@@ -91,7 +91,7 @@ function topicsProblem(name: string, config: ConnectorConfig): string | undefine
     : 'Must configure one of topics or topics.regex';
 }
 
-function onceProblem(name: string, config: ConnectorConfig, isExactlyOnce: boolean): string | undefined {
+function exactlyOnceProblem(name: string, config: ConnectorConfig, isExactlyOnce: boolean): string | undefined {
   if (name !== 'exactly.once.support' || isExactlyOnce || config[name]?.toLowerCase() !== 'required') return undefined;
   return 'This worker does not have exactly-once source support enabled.';
 }

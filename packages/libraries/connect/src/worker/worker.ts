@@ -33,7 +33,7 @@ import type { StoredStatus } from './stored-state.js';
 import { taskId } from './task-assignment.js';
 import { Plugins } from './plugins.js';
 import { TaskSupervisor } from './task-supervisor.js';
-import type { WantedTask } from './task-supervisor.js';
+import type { DesiredTask } from './task-supervisor.js';
 
 const LEAVE_MS = 2_000;
 const CHECK_INTERVAL_MS = 50;
@@ -173,7 +173,7 @@ export class Worker {
     const closing = new AbortController();
     const ending = (async () => {
       await this.#leader.close();
-      for (const supervisor of this.#tasks.values()) supervisor.want(undefined);
+      for (const supervisor of this.#tasks.values()) supervisor.setDesired(undefined);
       await Promise.all([...this.#tasks.values()].map(({ done }) => done));
       await Promise.all(this.#lastWords);
       await this.#members.leave();
@@ -195,18 +195,18 @@ export class Worker {
 
   #reconcile(): void {
     if (this.#isClosed) return;
-    const wanted = new Map<string, WantedTask | 'as it is'>();
+    const wanted = new Map<string, DesiredTask | 'as it is'>();
     for (const name of this.connectors.names()) this.#wantTasksOf(name, wanted);
-    for (const [id, supervisor] of this.#tasks) if (!wanted.has(id)) supervisor.want(undefined);
+    for (const [id, supervisor] of this.#tasks) if (!wanted.has(id)) supervisor.setDesired(undefined);
     for (const [id, task] of wanted) {
       if (task === 'as it is') continue;
       const running = this.#tasks.get(id);
-      if (running !== undefined) running.want(task);
+      if (running !== undefined) running.setDesired(task);
       else if (this.#isFree(task.spec)) this.#begin(id, task);
     }
   }
 
-  #wantTasksOf(name: string, wanted: Map<string, WantedTask | 'as it is'>): void {
+  #wantTasksOf(name: string, wanted: Map<string, DesiredTask | 'as it is'>): void {
     const stored = this.connectors.connector(name);
     if (stored === undefined || !this.connectors.isActive(name)) return;
     const { owners } = this.connectors.plan;
@@ -256,7 +256,7 @@ export class Worker {
    * Delays a source task until tasks from a different division have stopped, because it would reread their offsets.
    * Sink tasks need no delay, because their consumer group keeps them apart.
    */
-  async #waitForTaskConfigs({ spec, division }: WantedTask, signal: AbortSignal): Promise<void> {
+  async #waitForTaskConfigs({ spec, division }: DesiredTask, signal: AbortSignal): Promise<void> {
     if (spec.type === 'sink') return;
     const isOther = (task: number) => {
       const status = this.status.task(spec.connector, task);
@@ -269,7 +269,7 @@ export class Worker {
     }
   }
 
-  #begin(id: string, task: WantedTask): void {
+  #begin(id: string, task: DesiredTask): void {
     const { connector, task: number } = task.spec;
     const key = KEYS.taskStatus(connector, number);
     const report = (status: Omit<StoredStatus, 'worker'> | null): Promise<void> =>

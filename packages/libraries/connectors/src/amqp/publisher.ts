@@ -15,12 +15,12 @@ export interface Publication {
 }
 
 /** Reply codes with which the broker closes the channel because one message is too large or has invalid headers. */
-const ABOUT_MESSAGE = [311, 406];
+const MESSAGE_ERROR_CODES = [311, 406];
 /** The class id of message methods. A channel close identifies the method that caused it. */
 const BASIC = 60;
 
 /** A retriable rejection, such as that of a full queue. */
-export class NotTaken extends Error {
+export class NotAcceptedError extends Error {
   readonly retriable = true;
 }
 
@@ -60,7 +60,7 @@ export class AmqpPublisher {
 
   /** Resolves when the broker has the message. */
   async publish({ routingKey, content, options }: Publication): Promise<void> {
-    if (this.failure !== undefined) throw new NotTaken(this.failure.message, { cause: this.failure });
+    if (this.failure !== undefined) throw new NotAcceptedError(this.failure.message, { cause: this.failure });
     const error = await new Promise<unknown>((resolve, reject) => {
       try {
         // The event that explains a channel close may arrive before or after this callback.
@@ -70,7 +70,11 @@ export class AmqpPublisher {
       } catch (thrown) {
         const isClosed = (thrown as Error).name === 'IllegalOperationError';
         // The library does not send a message that it cannot encode.
-        reject(isClosed ? new NotTaken('The AMQP channel is closed') : new RejectedMessage((thrown as Error).message));
+        reject(
+          isClosed
+            ? new NotAcceptedError('The AMQP channel is closed')
+            : new RejectedMessage((thrown as Error).message),
+        );
       }
     });
     if (error) throw this.#reasonOf(error);
@@ -93,9 +97,10 @@ export class AmqpPublisher {
 
   #reasonOf(error: unknown): Error {
     const { failure } = this;
-    if (failure === undefined) return new NotTaken('The AMQP broker did not accept the message', { cause: error });
+    if (failure === undefined)
+      return new NotAcceptedError('The AMQP broker did not accept the message', { cause: error });
     const { code = 0, classId, message } = failure;
-    const isAboutMessage = classId === BASIC && ABOUT_MESSAGE.includes(code);
+    const isAboutMessage = classId === BASIC && MESSAGE_ERROR_CODES.includes(code);
     // A missing exchange or missing permissions are not the message's fault.
     return classId === BASIC && !isAboutMessage ? failure : new ConnectionLost(message, isAboutMessage);
   }

@@ -4,7 +4,7 @@
  */
 import { VERSION } from '@barnabas/common/version';
 import type { Connector, ConnectorConfig, SinkRecord, SinkTask, SinkTaskContext } from '@barnabas/connect';
-import { FinalError, retried } from '../shared/retry.js';
+import { FinalError, withRetries } from '../shared/retry.js';
 import { Settings, sameForAll } from '../shared/settings.js';
 import { isDocumentError, itemsOf, classifyResults } from './bulk-response.js';
 import type { Rejection } from './bulk-response.js';
@@ -151,7 +151,12 @@ class ElasticsearchSinkTask implements SinkTask {
         throw error;
       });
     try {
-      await retried(attempt, { retries, backoffMs, signal, onRetry: (message) => this.#running.retrying?.(message) });
+      await withRetries(attempt, {
+        retries,
+        backoffMs,
+        signal,
+        onRetry: (message) => this.#running.retrying?.(message),
+      });
     } catch (error) {
       if (!signal.aborted || this.#running.signal.aborted) throw error;
       const limit = `Records were not written within flush.timeout.ms=${settings.text('flush.timeout.ms')}`;

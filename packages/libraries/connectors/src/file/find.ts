@@ -60,7 +60,7 @@ async function entries(
   folder: string,
   isWanted: (name: string) => boolean,
 ): Promise<({ readonly path: string } & Kind)[]> {
-  const found = (await fs.readdir(folder, { withFileTypes: true }).catch(absent)) ?? [];
+  const found = (await fs.readdir(folder, { withFileTypes: true }).catch(ignoreMissing)) ?? [];
   return Promise.all(
     found
       .filter((entry) => isWanted(entry.name))
@@ -75,12 +75,12 @@ async function entries(
 }
 
 async function kindOf(place: string): Promise<Kind> {
-  const stat = await fs.stat(place).catch(absent);
+  const stat = await fs.stat(place).catch(ignoreMissing);
   return { isFile: stat?.isFile() ?? false, isFolder: stat?.isDirectory() ?? false };
 }
 
 /** Ignores ENOENT and ENOTDIR, which are normal during log rotation. Rethrows other errors, such as EACCES. */
-export function absent(error: NodeJS.ErrnoException): undefined {
+export function ignoreMissing(error: NodeJS.ErrnoException): undefined {
   if (error.code === 'ENOENT' || error.code === 'ENOTDIR') return undefined;
   throw error;
 }

@@ -4,7 +4,7 @@
  */
 import fs from 'node:fs/promises';
 import path from 'node:path';
-import { absent } from './find.js';
+import { ignoreMissing } from './find.js';
 import { logsOf } from './rotated-files.js';
 
 interface Listing {
@@ -64,7 +64,7 @@ export class Folders {
   }
 
   async #readListing(folder: string): Promise<Listing | undefined> {
-    const stat = await fs.stat(folder, { bigint: true }).catch(absent);
+    const stat = await fs.stat(folder, { bigint: true }).catch(ignoreMissing);
     if (stat === undefined) {
       this.#listings.delete(folder);
       return undefined;
@@ -76,7 +76,7 @@ export class Folders {
     const isCurrent =
       known?.state === state && known.listedMs - seenMs >= tickMs(stat.mtimeNs) && now - known.listedMs < MAX_AGE_MS;
     if (isCurrent) return known;
-    const names = (await fs.readdir(folder).catch(absent)) ?? [];
+    const names = (await fs.readdir(folder).catch(ignoreMissing)) ?? [];
     const rotations = new Map<string, string[]>();
     for (const name of names) {
       for (const log of logsOf(name)) {

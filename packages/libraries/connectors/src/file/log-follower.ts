@@ -18,7 +18,7 @@ import { createGunzip } from 'node:zlib';
 import { DataFileError } from '@barnabas/connect';
 import { DataRecords } from './data-records.js';
 import type { DataFormat } from './data-records.js';
-import { absent } from './find.js';
+import { ignoreMissing } from './find.js';
 import { tickMs } from './folders.js';
 import type { Folders } from './folders.js';
 import { Fingerprints, HEAD_BYTES, fingerprint, fingerprintLengths, planReading } from './rotated-files.js';
@@ -48,7 +48,7 @@ export interface FollowOptions extends RecordOptions {
   readonly warn: (problem: string) => void;
 }
 
-interface Open {
+interface OpenFile {
   readonly handle: FileHandle;
   readonly file: string;
   readonly reader: FileReader;
@@ -89,7 +89,7 @@ interface Observation {
 export class LogFollower {
   #offset: FileOffset | undefined;
   #planned = NOTHING;
-  #open: Open | undefined;
+  #open: OpenFile | undefined;
   #nextPlanMs = 0;
   /** A log that is read from its end needs no search for older lines. */
   #atEnd: boolean;
@@ -229,7 +229,7 @@ export class LogFollower {
     return records.length > 0 ? records : undefined;
   }
 
-  #take(open: Open, chunk: Buffer, stat: BigIntStats): FollowedRecord[] {
+  #take(open: OpenFile, chunk: Buffer, stat: BigIntStats): FollowedRecord[] {
     if (open.head.length < HEAD_BYTES && open.head.length === open.reader.readTo) {
       open.head = Buffer.concat([open.head, chunk.subarray(0, HEAD_BYTES - open.head.length)]);
     }
@@ -243,7 +243,7 @@ export class LogFollower {
     return this.#records(open, open.reader.push(chunk), stat);
   }
 
-  #records(open: Open, records: readonly TextRecord[], stat: BigIntStats): FollowedRecord[] {
+  #records(open: OpenFile, records: readonly TextRecord[], stat: BigIntStats): FollowedRecord[] {
     const malformed = this.#isMalformed ? undefined : records.find((record) => record.isMalformed);
     if (malformed !== undefined) {
       this.#isMalformed = true;
@@ -265,7 +265,7 @@ export class LogFollower {
   }
 
   /** Lines between the last position and the truncation are in the rotated copy, if there is one. */
-  async #truncated(open: Open): Promise<FollowedRecord[]> {
+  async #truncated(open: OpenFile): Promise<FollowedRecord[]> {
     const stat = await open.handle.stat({ bigint: true });
     await this.#leave();
     this.#growth = undefined;
@@ -290,7 +290,7 @@ export class LogFollower {
   }
 
   async #observe(): Promise<Observation> {
-    const live = await fs.stat(this.path, { bigint: true }).catch(absent);
+    const live = await fs.stat(this.path, { bigint: true }).catch(ignoreMissing);
     const [open, current] = [this.#open, this.#current];
     const oldMs = this.options.clock() - OLD_MS;
     if (live !== undefined && (current === undefined || fileOf(live) === current.file)) {
@@ -299,10 +299,12 @@ export class LogFollower {
     }
     const stats = [live];
     // A newer file that is not at the log's path can be detected only through the directory.
-    if (live === undefined) stats.push(await fs.stat(path.dirname(this.path), { bigint: true }).catch(absent));
+    if (live === undefined) stats.push(await fs.stat(path.dirname(this.path), { bigint: true }).catch(ignoreMissing));
     // A program may keep writing to a renamed file.
     if (current !== undefined && !isPacked(current.path)) {
-      stats.push(await (open?.handle.stat({ bigint: true }) ?? fs.stat(current.path, { bigint: true }).catch(absent)));
+      stats.push(
+        await (open?.handle.stat({ bigint: true }) ?? fs.stat(current.path, { bigint: true }).catch(ignoreMissing)),
+      );
     }
     return {
       text: stats.map((stat) => (stat === undefined ? '' : textOf(stat))).join(),
@@ -313,9 +315,9 @@ export class LogFollower {
   }
 
   /** Whether a different file at the log's path, or a newer rotated file, has data. */
-  async #hasSuccessor(open: Open, { text }: Observation): Promise<boolean> {
+  async #hasSuccessor(open: OpenFile, { text }: Observation): Promise<boolean> {
     if (this.#planned.steps.length > 0) return true;
-    const live = await fs.stat(this.path, { bigint: true }).catch(absent);
+    const live = await fs.stat(this.path, { bigint: true }).catch(ignoreMissing);
     if (live !== undefined) return live.size > 0n && fileOf(live) !== open.file;
     // Without a live file, a newer rotated file may have appeared, as happens when files are numbered from creation.
     const now = this.options.monotonic();
@@ -332,11 +334,11 @@ export class LogFollower {
    * Whether the log was rotated after the file was chosen. With copytruncate, the expected lines may now be in a new
    * copy.
    */
-  async #isOutdated({ chosenAmong }: Open): Promise<boolean> {
+  async #isOutdated({ chosenAmong }: OpenFile): Promise<boolean> {
     return chosenAmong !== undefined && chosenAmong !== namesOf(await this.#files());
   }
 
-  async #next(observation: Observation): Promise<Open | undefined> {
+  async #next(observation: Observation): Promise<OpenFile | undefined> {
     if (this.#planned.steps.length === 0) this.#planned = await this.#plan();
     const { steps, files } = this.#planned;
     const next = steps.shift();
@@ -344,7 +346,7 @@ export class LogFollower {
       this.#aloneIn = observation.text;
       return undefined;
     }
-    const handle = await openPlain(next.generation.path).catch(absent);
+    const handle = await openPlain(next.generation.path).catch(ignoreMissing);
     if (handle === undefined) {
       // Renamed since the plan was made.
       this.#planned = NOTHING;
@@ -353,7 +355,7 @@ export class LogFollower {
     }
     const stat = await handle.stat({ bigint: true });
     const { path: place, file, isLive, isMatch } = next.generation;
-    const opened = isPacked(place) ? await fs.stat(place, { bigint: true }).catch(absent) : stat;
+    const opened = isPacked(place) ? await fs.stat(place, { bigint: true }).catch(ignoreMissing) : stat;
     if (opened === undefined || fileOf(opened) !== file) {
       // Rotated since the plan was made: log.2 is now what log.1 was, and the planned file is log.3.
       await handle.close();
@@ -422,7 +424,7 @@ export class LogFollower {
   /** Returns the live file and its rotated files. */
   async #files(): Promise<ReadonlyMap<string, BigIntStats>> {
     const places = await this.options.folders.filesOf(this.path);
-    const stats = await Promise.all(places.map((place) => fs.stat(place, { bigint: true }).catch(absent)));
+    const stats = await Promise.all(places.map((place) => fs.stat(place, { bigint: true }).catch(ignoreMissing)));
     return new Map(
       places.flatMap((place, index) => {
         const stat = stats[index];
@@ -436,7 +438,7 @@ export class LogFollower {
     if (offset.fingerprint === undefined) return place === this.path && Number(stat.size) >= offset.position;
     if (Number(stat.mtimeMs) < (offset.modifiedMs ?? 0) - 1_000) return false;
     if (!isPacked(place) && Number(stat.size) < offset.position) return false;
-    const handle = await openPlain(place).catch(absent);
+    const handle = await openPlain(place).catch(ignoreMissing);
     if (handle === undefined) return false;
     try {
       const lengths = fingerprintLengths(offset.fingerprint);

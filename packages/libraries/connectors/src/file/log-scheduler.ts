@@ -71,13 +71,15 @@ export class LogScheduler {
       if (signal.aborted || count >= maxRecords) return;
       if (index % PREPARED === 0) {
         await Promise.all(
-          due.slice(index, index + PREPARED).map((follower) => this.#trying(follower, () => follower.prepare())),
+          due
+            .slice(index, index + PREPARED)
+            .map((follower) => this.#withErrorReport(follower, () => follower.prepare())),
         );
       }
       if (!this.#due.has(log)) continue;
       this.#due.delete(log);
       this.#due.add(log);
-      const records = (await this.#trying(log, () => log.read())) ?? [];
+      const records = (await this.#withErrorReport(log, () => log.read())) ?? [];
       count += records.length;
       take(log, records);
       if (log.waitsFor !== undefined) this.#problems.set(log, log.waitsFor);
@@ -94,7 +96,7 @@ export class LogScheduler {
   }
 
   /** One log that cannot be read, such as a broken archive, does not hold up the others. */
-  async #trying<T>(log: LogFollower, work: () => Promise<T>): Promise<T | undefined> {
+  async #withErrorReport<T>(log: LogFollower, work: () => Promise<T>): Promise<T | undefined> {
     try {
       return await work();
     } catch (error) {

@@ -20,7 +20,7 @@ import { parseJsonExactly } from '@barnabas/protocol';
 import { Settings, TASK_KEYS, atLeast, notEmpty, oneOf, regularExpression, shares } from '../shared/settings.js';
 import { wait } from '../shared/wait.js';
 import { dataFormatOf, dataKeys } from './data-keys.js';
-import { absent, findFiles, nameMatcher } from './find.js';
+import { ignoreMissing, findFiles, nameMatcher } from './find.js';
 import { Folders } from './folders.js';
 import { logsOf } from './rotated-files.js';
 import type { FileOffset } from './rotated-files.js';
@@ -284,7 +284,7 @@ class FileSourceTask implements SourceTask {
 
   async #findOne(context: SourceTaskContext): Promise<string[]> {
     const file = this.#settings.text('file');
-    this.#setMissing(context, (await fs.stat(file).catch(absent)) === undefined ? [file] : []);
+    this.#setMissing(context, (await fs.stat(file).catch(ignoreMissing)) === undefined ? [file] : []);
     return [file];
   }
 

@@ -2,7 +2,7 @@
 import type { ConfigKey } from '@barnabas/connect';
 import { retryAfterMs } from '@barnabas/protocol';
 import { textOf, withoutMark } from '../shared/charset.js';
-import { FinalError, LaterError, retried, retrySignals } from '../shared/retry.js';
+import { FinalError, RetryLaterError, withRetries, retrySignals } from '../shared/retry.js';
 import type { RetryContext } from '../shared/retry.js';
 import { atLeast } from '../shared/settings.js';
 import type { Settings } from '../shared/settings.js';
@@ -78,7 +78,7 @@ export class RejectedError extends FinalError {
  * The server was reached but did not handle the request: it closed the connection, timed out, or returned an internal
  * error. Either the request or the server may be the cause.
  */
-export class UnhandledError extends LaterError {}
+export class UnhandledError extends RetryLaterError {}
 
 export interface Request {
   readonly url: string;
@@ -178,10 +178,10 @@ export function send(
     // The delay is relative to the server's clock.
     const now = Date.parse(response.headers.get('date') ?? '');
     const delayMs = retryAfterMs(response.headers.get('retry-after'), Number.isNaN(now) ? Date.now() : now);
-    throw isOwnError(status) ? new UnhandledError(message, delayMs) : new LaterError(message, delayMs);
+    throw isOwnError(status) ? new UnhandledError(message, delayMs) : new RetryLaterError(message, delayMs);
   };
   let unhandled = 0;
-  return retried(() => sendRequest(request.url, 0), {
+  return withRetries(() => sendRequest(request.url, 0), {
     retries: settings.number('max.retries'),
     backoffMs: settings.number('retry.backoff.ms'),
     shouldStop: (error) => error instanceof UnhandledError && ++unhandled >= maxUnhandled,

@@ -32,7 +32,7 @@ export interface PageOffset {
 }
 
 /** Extracts the sub-millisecond digits, which a Date cannot hold. */
-const finerOf = (text: string): string => (/:\d\d[.,]\d{3}(\d+)/.exec(text)?.[1] ?? '').replace(/0+$/, '');
+const subMillisecondsOf = (text: string): string => (/:\d\d[.,]\d{3}(\d+)/.exec(text)?.[1] ?? '').replace(/0+$/, '');
 
 /**
  * Compares numbers and numeric strings by value, timestamps chronologically, and other strings lexicographically.
@@ -48,7 +48,7 @@ export function compare(a: string, b: string): number {
   if (a.trim() !== '' && b.trim() !== '' && !Number.isNaN(x) && !Number.isNaN(y)) return x - y;
   const [time, other] = [timeOfField(a), timeOfField(b)];
   if (time === undefined || other === undefined) return order(a, b);
-  return time === other ? order(finerOf(a), finerOf(b)) : time - other;
+  return time === other ? order(subMillisecondsOf(a), subMillisecondsOf(b)) : time - other;
 }
 
 const order = (a: string, b: string): number => (a === b ? 0 : a > b ? 1 : -1);

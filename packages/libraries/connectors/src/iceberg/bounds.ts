@@ -2,7 +2,7 @@
 import { decimalOf } from './schema.js';
 
 /** String bounds are truncated to this many characters, which is enough for file pruning. */
-const LONGEST = 16;
+const MAX_BOUND_LENGTH = 16;
 
 type Value = boolean | number | bigint | string;
 
@@ -35,15 +35,15 @@ function isLess(one: Value, other: Value): boolean {
 }
 
 export function lower(type: string, value: Value): Buffer {
-  return singleValue(type, typeof value === 'string' ? [...value].slice(0, LONGEST).join('') : value);
+  return singleValue(type, typeof value === 'string' ? [...value].slice(0, MAX_BOUND_LENGTH).join('') : value);
 }
 
 /** A truncated string is incremented, so that it stays above all strings with that prefix. */
 export function upper(type: string, value: Value): Buffer | undefined {
   if (typeof value !== 'string') return singleValue(type, value);
   const characters = [...value];
-  if (characters.length <= LONGEST) return singleValue(type, value);
-  const points = characters.slice(0, LONGEST).map((character) => character.codePointAt(0) ?? 0);
+  if (characters.length <= MAX_BOUND_LENGTH) return singleValue(type, value);
+  const points = characters.slice(0, MAX_BOUND_LENGTH).map((character) => character.codePointAt(0) ?? 0);
   for (let last = points.pop(); last !== undefined; last = points.pop()) {
     if (last === 0x10ffff) continue;
     return Buffer.from(String.fromCodePoint(...points, last === 0xd7ff ? 0xe000 : last + 1));

@@ -3,7 +3,7 @@
  * gets no response, the caller first checks whether it was applied.
  */
 import { parseJson, stringifyJson } from '@barnabas/protocol';
-import { FinalError, retried } from '../shared/retry.js';
+import { FinalError, withRetries } from '../shared/retry.js';
 import type { RetryOptions } from '../shared/retry.js';
 import type { PartitionSpec, StructType, TableMetadata } from './metadata.js';
 
@@ -72,7 +72,7 @@ export class RestCatalog {
     const query = warehouse === undefined ? '' : `?warehouse=${encodeURIComponent(warehouse)}`;
     // Fail fast on a wrong URL. The task is restarted automatically.
     const retry = { ...options, retries: Math.min(options.retries, 2) };
-    const response = await retried(() => catalog.#send('GET', `/config${query}`), retry);
+    const response = await withRetries(() => catalog.#send('GET', `/config${query}`), retry);
     const { defaults, overrides } = response as {
       readonly defaults?: Readonly<Record<string, string>>;
       readonly overrides?: Readonly<Record<string, string>>;
@@ -143,7 +143,7 @@ export class RestCatalog {
   }
 
   #read(path: string): Promise<unknown> {
-    return retried(() => this.#send('GET', path), this.options);
+    return withRetries(() => this.#send('GET', path), this.options);
   }
 
   async #send(method: 'GET' | 'POST', path: string, body?: unknown): Promise<unknown> {

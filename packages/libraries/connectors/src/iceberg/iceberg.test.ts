@@ -27,14 +27,14 @@ const record = (offset: number, value: unknown, more: Partial<SinkRecord> = {}):
   ...more,
 });
 
-interface Changing {
+interface MutableTable {
   metadata: TableMetadata;
 }
 
 /** An in-memory REST catalog that checks commit requirements, and an object store. Both can stop responding. */
-class Lake implements Files {
+class FakeLakehouse implements Files {
   readonly objects = new Map<string, Buffer>();
-  readonly tables = new Map<string, Changing>();
+  readonly tables = new Map<string, MutableTable>();
   readonly #spaces = new Set<string>();
   /** The number of requests and writes that remain until the task is disconnected. */
   stepsLeft = Infinity;
@@ -109,7 +109,7 @@ class Lake implements Files {
     return [200, { metadata }];
   }
 
-  #commit(table: Changing, { requirements, updates }: TableChange): [number, unknown] {
+  #commit(table: MutableTable, { requirements, updates }: TableChange): [number, unknown] {
     const before = table.metadata;
     const held: Readonly<Record<string, unknown>> = {
       'assert-table-uuid': before['table-uuid'],
@@ -182,7 +182,7 @@ interface Started {
 let ids = 0;
 
 async function start(
-  lake: Lake,
+  lake: FakeLakehouse,
   more: Partial<IcebergOptions> = {},
   routes: Partial<RouteOptions> = {},
 ): Promise<Started> {
@@ -243,7 +243,7 @@ test('round-trips Avro files', () => {
 });
 
 test('creates a column for each record field, and adds columns for new fields', async () => {
-  const lake = new Lake();
+  const lake = new FakeLakehouse();
   const { task, rejected } = await start(lake);
   await task.open(PARTITIONS);
   const schema: Schema = {
@@ -275,13 +275,13 @@ test('creates a column for each record field, and adds columns for new fields', 
 });
 
 test('fails on a missing table unless auto-creation is enabled', async () => {
-  await expect(start(new Lake(), { createsTables: false })).rejects.toThrow(
+  await expect(start(new FakeLakehouse(), { createsTables: false })).rejects.toThrow(
     'Table lake.t does not exist. Create it, or set iceberg.tables.auto-create-enabled=true',
   );
 });
 
 test('only one of two tasks with the same partition can commit', async () => {
-  const lake = new Lake();
+  const lake = new FakeLakehouse();
   const { task: suspended } = await start(lake, { commitIntervalMs: 1 });
   await suspended.open(PARTITIONS);
   await suspended.put([record(0, { id: 0 })]);
@@ -295,7 +295,7 @@ test('only one of two tasks with the same partition can commit', async () => {
 });
 
 test('does not apply the offsets of a deleted topic to a recreated topic', async () => {
-  const lake = new Lake();
+  const lake = new FakeLakehouse();
   const begin = async (topicId?: string) => {
     const { task } = await start(lake);
     await task.open(PARTITIONS.map((item) => ({ ...item, ...(topicId && { topicId }) })));
@@ -311,7 +311,7 @@ test('does not apply the offsets of a deleted topic to a recreated topic', async
 });
 
 test('does not repeat a table commit whose response was lost', async () => {
-  const lake = new Lake();
+  const lake = new FakeLakehouse();
   const { task } = await start(lake);
   await task.open(PARTITIONS);
   await task.put([record(0, { id: 0 })]);
@@ -323,7 +323,7 @@ test('does not repeat a table commit whose response was lost', async () => {
 });
 
 test('merges small manifests and preserves the sequence numbers of their files', async () => {
-  const lake = new Lake();
+  const lake = new FakeLakehouse();
   const { task } = await start(lake, { maxManifests: 3 });
   await task.open(PARTITIONS);
   for (let id = 0; id < 6; id++) await task.put([record(id, { id })]);
@@ -342,7 +342,7 @@ test('merges small manifests and preserves the sequence numbers of their files',
 test('writes each record to the table exactly once, wherever a task is interrupted', async () => {
   const tables = ['lake.a', 'lake.b'];
   const run = async (interruptions: readonly (readonly [number, boolean])[], size: number, maxBytes: number) => {
-    const lake = new Lake();
+    const lake = new FakeLakehouse();
     const committed = [0, 0];
     for (const [steps, isDone] of [...interruptions, [Infinity, false] as const]) {
       lake.stepsLeft = steps;
@@ -406,7 +406,7 @@ test('routes records to tables by topic, by field value, and by a table name in 
 });
 
 test('reports a record that names no table, and writes the others', async () => {
-  const lake = new Lake();
+  const lake = new FakeLakehouse();
   const { task, rejected } = await start(lake, { createsTables: false }, { tables: [], field: 'to', isDynamic: true });
   await task.open(PARTITIONS);
   const place = { topic: 't', partition: 0 };

@@ -35,7 +35,7 @@ export class MqttError extends Error {
 /** Two pings are sent per keepalive interval, so the broker has one and a half intervals to respond. */
 const MAX_MISSED_PINGS = 3;
 
-interface Waiting {
+interface PendingRequest {
   readonly resolve: (packet: Packet) => void;
   readonly reject: (error: Error) => void;
 }
@@ -55,7 +55,7 @@ export class MqttConnection {
   /** Pings sent since the last packet from the broker, which responds to every ping. */
   #missedPings = 0;
   #nextId = 0;
-  readonly #pendingResponses = new Map<number, Waiting>();
+  readonly #pendingResponses = new Map<number, PendingRequest>();
   readonly #timer: NodeJS.Timeout | undefined;
 
   private constructor(
@@ -85,7 +85,7 @@ export class MqttConnection {
     const { generate, parser } = await import('mqtt-packet');
     const { clientId, version, user, password, sessionS, receiveMaximum } = options;
     const encode = (packet: Packet): Buffer => generate(packet, { protocolVersion: version });
-    const socket = await dial(options);
+    const socket = await openSocket(options);
     let connection: MqttConnection | undefined;
     let timer: NodeJS.Timeout | undefined;
     const packets = parser({ protocolVersion: version });
@@ -249,8 +249,8 @@ export class MqttConnection {
     this.#failure = error instanceof MqttError ? error : new MqttError(error.message, { cause: error });
     clearInterval(this.#timer);
     this.socket.destroy();
-    const isAboutMessage = ABOUT_MESSAGE.includes(code);
-    const isUnexplained = code === 0 || UNEXPLAINED.includes(code);
+    const isAboutMessage = MESSAGE_ERROR_CODES.includes(code);
+    const isUnexplained = code === 0 || UNSPECIFIED_CODES.includes(code);
     const failure =
       isAboutMessage || isUnexplained ? new ConnectionLost(this.#failure.message, isAboutMessage) : this.#failure;
     for (const { reject } of this.#pendingResponses.values()) reject(failure);
@@ -277,7 +277,7 @@ export class MqttConnection {
   }
 }
 
-function dial({ url, files }: MqttOptions): Promise<net.Socket> {
+function openSocket({ url, files }: MqttOptions): Promise<net.Socket> {
   const { protocol, hostname, port } = new URL(url);
   const host = hostname.replace(/^\[|\]$/g, '');
   const isSecure = /^(mqtts|ssl|tls):$/.test(protocol);
@@ -345,8 +345,8 @@ const REASONS: Readonly<Record<number, string>> = {
 /** Reason codes for transient failures. */
 const RETRIABLE_CODES = [3, 0x88, 0x89, 0x91, 0x93, 0x96, 0x97, 0x9f];
 /** Disconnect reason codes that are caused by a single message. */
-const ABOUT_MESSAGE = [0x81, 0x82, 0x90, 0x95, 0x99, 0x9a, 0x9b];
-const UNEXPLAINED = [0x80, 0x83];
+const MESSAGE_ERROR_CODES = [0x81, 0x82, 0x90, 0x95, 0x99, 0x9a, 0x9b];
+const UNSPECIFIED_CODES = [0x80, 0x83];
 
 function reasonOf(code: number, packet: Packet): string {
   const { reasonString, serverReference } =

@@ -95,7 +95,7 @@ export interface Server {
 }
 
 /** The required binary log settings and their values. */
-const NEEDED: readonly (readonly [name: string, value: string])[] = [
+const REQUIRED_SETTINGS: readonly (readonly [name: string, value: string])[] = [
   ['binlog_format', 'ROW'],
   ['binlog_row_image', 'FULL'],
   ['binlog_row_metadata', 'FULL'],
@@ -111,9 +111,9 @@ export async function serverOf({ query }: Connection): Promise<Server> {
   if (!values.has('binlog_row_metadata')) {
     throw new Error('The server is too old for change data capture. MariaDB 10.5 or MySQL 8.0 or later is required.');
   }
-  const wrong = NEEDED.filter(([name, value]) => values.get(name) !== value);
-  if (wrong.length > 0) {
-    const set = wrong.map(([name, value]) => `${name} = ${value}`).join(', GLOBAL ');
+  const typeMismatch = REQUIRED_SETTINGS.filter(([name, value]) => values.get(name) !== value);
+  if (typeMismatch.length > 0) {
+    const set = typeMismatch.map(([name, value]) => `${name} = ${value}`).join(', GLOBAL ');
     throw new Error(
       `The server’s binary log settings do not support change data capture. Run: SET GLOBAL ${set}; and add the same settings to the server's configuration. Open sessions must then reconnect.`,
     );

@@ -87,7 +87,7 @@ const SAME_SERVER_ID = /same server_uuid\/server_id/;
 const NO_TABLE = { schema: '?', name: '?' };
 
 /** A table snapshot in progress. */
-interface Reading {
+interface SnapshotProgress {
   readonly position: LogPosition;
   readonly table: Table;
   readonly rows: AsyncGenerator<Event[]>;
@@ -100,7 +100,7 @@ interface Reading {
 }
 
 /** A table as the log describes it. */
-interface Described {
+interface DescribedTable {
   readonly body: Buffer;
   readonly table: Table;
   /** Absent if the connector does not capture this table. */
@@ -117,7 +117,7 @@ class CdcTask implements SourceTask {
   readonly #bufferedRows = new BufferedRows((text) => this.#context?.log(text, 'warn'));
   /** Row events that are ready but not yet handed to the runtime. */
   #ready: BufferedEvent[] = [];
-  #reading: Reading | undefined;
+  #reading: SnapshotProgress | undefined;
   /** Tables waiting for a snapshot. */
   #unread: Table[] = [];
   #suspendedTables: SuspendedTables | undefined;
@@ -137,7 +137,7 @@ class CdcTask implements SourceTask {
    */
   readonly #randomServerId = randomInt(100_000, 2 ** 32 - 1);
   /** Keyed by the table id in the log. */
-  readonly #described = new Map<number, Described>();
+  readonly #described = new Map<number, DescribedTable>();
 
   async start(config: ConnectorConfig, context: SourceTaskContext): Promise<void> {
     const settings = new Settings(keys, config);
@@ -329,7 +329,7 @@ class CdcTask implements SourceTask {
     }
   }
 
-  async #readRows(reading: Reading): Promise<SourceRecord[]> {
+  async #readRows(reading: SnapshotProgress): Promise<SourceRecord[]> {
     const { position, table, rows, connection } = reading;
     const before = this.#transactions?.position ?? position;
     let next: IteratorResult<Event[], unknown>;
@@ -444,7 +444,7 @@ class CdcTask implements SourceTask {
   #changes(
     { change, body, isPartial }: Extract<BinlogEvent, { kind: 'rows' }>,
     number: number,
-    { map, events, history }: NonNullable<Described['followed']>,
+    { map, events, history }: NonNullable<DescribedTable['followed']>,
     transaction: Transaction,
   ): SourceRecord[] {
     const { gtid, start } = transaction;
@@ -479,7 +479,7 @@ class CdcTask implements SourceTask {
   }
 
   /** Describes the table as of the logged changes. Its columns may have changed since. */
-  async #describe(body: Buffer, connection: Connection, server: Server): Promise<Described> {
+  async #describe(body: Buffer, connection: Connection, server: Server): Promise<DescribedTable> {
     const name = readTableName(body);
     const table = tableOf(name.schema, name.name);
     if (!this.#matches(table) || (this.#readsRows && !(await this.#isRead(table)))) return { body, table };

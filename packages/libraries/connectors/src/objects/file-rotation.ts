@@ -1,8 +1,8 @@
 /**
- * Buffers one partition's records and chooses file boundaries (cuts). Performs no I/O.
+ * Buffers one partition's records and chooses file boundaries. Performs no I/O.
  *
- * A cut is written as a whole, after its bounds have been recorded in the target. A task that takes over after a crash
- * repeats the same cut, so the files get the same names and contents regardless of what triggered it.
+ * A range is written as a whole, after its bounds have been recorded in the target. A task that takes over after a crash
+ * repeats the same range, so the files get the same names and contents regardless of what triggered it.
  */
 import type { SinkRecord } from '@barnabas/connect';
 
@@ -17,7 +17,7 @@ export interface RotationRules {
 }
 
 export interface FileRange {
-  /** The first offset after the cut. */
+  /** The first offset after the range. */
   readonly next: bigint;
   readonly records: readonly SinkRecord[];
 }
@@ -29,11 +29,11 @@ export class PartitionRotation {
 
   constructor(
     private readonly rules: RotationRules,
-    /** The end of a cut that a previous task had started to write. */
+    /** The end of a range that a previous task had started to write. */
     private bound?: bigint,
   ) {}
 
-  /** Adds the next record and returns any completed cuts. */
+  /** Adds the next record and returns any completed ranges. */
   add(record: SinkRecord, nowMs: number): FileRange[] {
     const ranges: FileRange[] = [];
     const { spanMs } = this.rules;
@@ -57,7 +57,7 @@ export class PartitionRotation {
     return ranges;
   }
 
-  /** Returns a cut if the age limit has been reached. */
+  /** Returns a range if the age limit has been reached. */
   due(nowMs: number): FileRange[] {
     const last = this.#records.at(-1);
     const { ageMs } = this.rules;
@@ -65,7 +65,7 @@ export class PartitionRotation {
     return this.#rotate(last.offset + 1n);
   }
 
-  /** Returns all buffered records as a final cut. */
+  /** Returns all buffered records as a final range. */
   flush(): FileRange[] {
     const last = this.#records.at(-1);
     return last === undefined ? [] : this.#rotate(last.offset + 1n);

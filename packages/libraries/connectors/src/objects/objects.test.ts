@@ -54,10 +54,16 @@ test('formats time-based directory names in the given time zone', () => {
 test('rotates a file by record count, by record time and by age', () => {
   const rules = { records: 3, bytes: 1e9, spanMs: 10_000, ageMs: 60_000 };
   const bounds = (ranges: { readonly next: bigint }[]) => ranges.map((range) => Number(range.next));
-  const cuts = new PartitionRotation(rules);
-  expect([0, 1, 2, 3, 20].map((offset) => bounds(cuts.add(record(offset, 'x'), 0)))).toEqual([[], [], [3], [], [20]]);
-  expect(bounds(cuts.due(59_999))).toEqual([]);
-  expect(bounds(cuts.due(60_000))).toEqual([21]);
+  const rotation = new PartitionRotation(rules);
+  expect([0, 1, 2, 3, 20].map((offset) => bounds(rotation.add(record(offset, 'x'), 0)))).toEqual([
+    [],
+    [],
+    [3],
+    [],
+    [20],
+  ]);
+  expect(bounds(rotation.due(59_999))).toEqual([]);
+  expect(bounds(rotation.due(60_000))).toEqual([21]);
   // A file that was already started keeps its end offset, regardless of the rules and even if its last record is gone.
   const resumed = new PartitionRotation(rules, 45n);
   expect([40, 41, 42, 43].flatMap((offset) => bounds(resumed.add(record(offset, 'x'), 0)))).toEqual([]);

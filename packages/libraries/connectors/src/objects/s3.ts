@@ -1,7 +1,7 @@
 /** The sinks' object store on a bucket of Amazon S3 or a compatible store, with the connector's retries. */
 import { faultOfName, S3Bucket, S3Error } from '@barnabas/s3';
 import type { S3Options as BucketOptions } from '@barnabas/s3';
-import { FinalError, LaterError, retried } from '../shared/retry.js';
+import { FinalError, RetryLaterError, withRetries } from '../shared/retry.js';
 import type { RetryOptions } from '../shared/retry.js';
 import type { ObjectStore } from './store.js';
 
@@ -26,8 +26,8 @@ export class S3Store implements ObjectStore {
   #retried<T>(request: () => Promise<T>): Promise<T> {
     const fail = (error: Error): never => {
       if (!(error instanceof S3Error)) throw error;
-      throw error.isRetriable ? new LaterError(error.message, error.delayMs) : new FinalError(error.message);
+      throw error.isRetriable ? new RetryLaterError(error.message, error.delayMs) : new FinalError(error.message);
     };
-    return retried(() => request().catch(fail), this.options);
+    return withRetries(() => request().catch(fail), this.options);
   }
 }

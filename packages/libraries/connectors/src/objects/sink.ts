@@ -3,8 +3,8 @@
  *
  * An object `_offsets/TOPIC+PARTITION.json` tracks the progress of each partition:
  *   1. `next` is the offset after the last complete file range (see file-rotation.ts).
- *   2. Before a cut is written, `end` is set to its end offset. Afterwards, `next` advances to that offset.
- *   3. A task that takes over a partition resumes from `next`. If `end` is set, it repeats that cut with the same
+ *   2. Before a range is written, `end` is set to its end offset. Afterwards, `next` advances to that offset.
+ *   3. A task that takes over a partition resumes from `next`. If `end` is set, it repeats that range with the same
  *      bounds, so existing files are overwritten with identical content.
  *   4. If offsets restart or `topicId` changes, the topic was deleted and recreated. `generation` is incremented, and
  *      is part of the file names so that the old topic's files are not overwritten.

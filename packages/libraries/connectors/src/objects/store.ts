@@ -16,7 +16,7 @@ export interface ObjectStore {
 const MAX_SEGMENT_BYTES = 242;
 
 /** A long topic name may leave no space for the offsets. An overlong path segment keeps its start and end. */
-function shortened(part: string): string {
+function shorten(part: string): string {
   if (Buffer.byteLength(part) <= MAX_SEGMENT_BYTES) return part;
   const hash = createHash('sha256').update(part).digest('hex').slice(0, 16);
   return `${part.slice(0, 40)}~${hash}~${part.slice(-40)}`;
@@ -43,7 +43,7 @@ export class FolderStore implements ObjectStore {
   }
 
   #file(name: string): string {
-    return path.join(this.folder, ...name.split('/').map(shortened));
+    return path.join(this.folder, ...name.split('/').map(shorten));
   }
 
   async get(name: string): Promise<Buffer | undefined> {

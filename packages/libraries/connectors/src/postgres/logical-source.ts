@@ -20,7 +20,7 @@ import type {
   SourceTask,
   SourceTaskContext,
 } from '@barnabas/connect';
-import { retried, retrySignals } from '../shared/retry.js';
+import { withRetries, retrySignals } from '../shared/retry.js';
 import { Settings } from '../shared/settings.js';
 import { Schedule } from '../shared/wait.js';
 import { SuspendedTables } from '../tables/suspended-tables.js';
@@ -79,7 +79,7 @@ interface Transaction {
 }
 
 /** A snapshot in progress of tables that were discovered later. */
-interface Reading {
+interface SnapshotProgress {
   readonly tables: readonly string[];
   readonly rows: AsyncGenerator<Event[]>;
   /** Tables that could not be read in this attempt. */
@@ -116,7 +116,7 @@ class LogicalTask implements SourceTask {
   readonly #failed = new Set<string>();
   #reportedWalBytes = WAL_WARNING_BYTES / 2;
   readonly #reported = new Set<string>();
-  #reading: Reading | undefined;
+  #reading: SnapshotProgress | undefined;
   /** For tables discovered later, the transactions that their snapshot already includes. */
   readonly #seen = new Map<string, TransactionFilter>();
   /** All records up to this position are in the topic. */
@@ -206,7 +206,7 @@ class LogicalTask implements SourceTask {
         `Replication slot ${this.#slot} is in use by "${user.name ?? ''}" (PID ${user.pid}). If that is another connector, set a unique slot.name.`,
       );
     };
-    await retried(check, { ...SLOT_TRIES, ...retrySignals(context) });
+    await withRetries(check, { ...SLOT_TRIES, ...retrySignals(context) });
   }
 
   /**
@@ -347,7 +347,7 @@ class LogicalTask implements SourceTask {
     );
   }
 
-  async #readRows(reading: Reading): Promise<readonly SourceRecord[]> {
+  async #readRows(reading: SnapshotProgress): Promise<readonly SourceRecord[]> {
     const next = await reading.rows.next();
     if (next.done === true) {
       reading.isFinished = true;
@@ -361,7 +361,7 @@ class LogicalTask implements SourceTask {
     return records;
   }
 
-  async #endReading({ tables, failed }: Reading): Promise<void> {
+  async #endReading({ tables, failed }: SnapshotProgress): Promise<void> {
     this.#reading = undefined;
     const read = tables.filter((name) => !failed.has(name));
     for (const name of read) this.#suspendedTables?.remove(name);
@@ -369,7 +369,7 @@ class LogicalTask implements SourceTask {
   }
 
   async #stream(replication: Replication, context: SourceTaskContext, { streamed }: Publication): Promise<void> {
-    await retried(() => replication.start(this.#slot, streamed), { ...SLOT_TRIES, ...retrySignals(context) });
+    await withRetries(() => replication.start(this.#slot, streamed), { ...SLOT_TRIES, ...retrySignals(context) });
   }
 
   async #pollSnapshot(

@@ -118,7 +118,7 @@ const keys: readonly ConfigKey[] = [
   },
 ];
 
-interface Polled {
+interface PolledTable {
   /** A quoted table name, or a query in parentheses. */
   readonly source: string;
   /** The table that transactions write to; undefined for a query. */
@@ -140,7 +140,7 @@ class PollingTask implements SourceTask {
   #context: SourceTaskContext | undefined;
   #connection: Connection | undefined;
   #suspendedTables: SuspendedTables | undefined;
-  #polled: Polled[] = [];
+  #polled: PolledTable[] = [];
   #next = 0;
   #schedule = new Schedule(0);
   #tableSchedule = new Schedule(0);
@@ -182,7 +182,7 @@ class PollingTask implements SourceTask {
     return records;
   }
 
-  async #tryToRead(connection: Connection, polled: Polled, context: SourceTaskContext): Promise<SourceRecord[]> {
+  async #tryToRead(connection: Connection, polled: PolledTable, context: SourceTaskContext): Promise<SourceRecord[]> {
     try {
       const records = await this.#read(connection, polled, context.signal);
       this.#suspendedTables?.remove(polled.source);
@@ -200,7 +200,7 @@ class PollingTask implements SourceTask {
     this.#connection = undefined;
   }
 
-  async #find({ client }: Connection): Promise<Polled[]> {
+  async #find({ client }: Connection): Promise<PolledTable[]> {
     const settings = this.#settings;
     const [task, tasks] = [settings.config[TASK_KEYS.task], settings.config[TASK_KEYS.of]].map(Number);
     const mode = settings.text('mode') as PollMode;
@@ -219,8 +219,8 @@ class PollingTask implements SourceTask {
     const names = given === undefined ? undefined : (JSON.parse(given) as readonly string[]);
     // Task configurations from an older version have only a task number.
     const own = tables.filter(({ fullName }, index) => names?.includes(fullName) ?? (!tasks || index % tasks === task));
-    const found: Polled[] = [];
-    const wrong: string[] = [];
+    const found: PolledTable[] = [];
+    const typeMismatch: string[] = [];
     for (const table of own) {
       try {
         if (!table.isReadable) throw new Error(unreadable(client, table));
@@ -234,11 +234,11 @@ class PollingTask implements SourceTask {
         });
       } catch (error) {
         if (typeof (error as { readonly code?: unknown }).code === 'string') throw error;
-        wrong.push((error as Error).message);
+        typeMismatch.push((error as Error).message);
       }
     }
-    if (found.length === 0 && wrong.length > 0) throw new Error(wrong.join('; '));
-    for (const item of wrong) this.#context?.log(`Skipped a table: ${item}`, 'warn');
+    if (found.length === 0 && typeMismatch.length > 0) throw new Error(typeMismatch.join('; '));
+    for (const item of typeMismatch) this.#context?.log(`Skipped a table: ${item}`, 'warn');
     return found;
   }
 
@@ -270,7 +270,7 @@ class PollingTask implements SourceTask {
     };
   }
 
-  async #read(connection: Connection, polled: Polled, signal: AbortSignal): Promise<SourceRecord[]> {
+  async #read(connection: Connection, polled: PolledTable, signal: AbortSignal): Promise<SourceRecord[]> {
     const bound = await this.#bound(connection, polled, signal);
     if (bound === undefined) return [];
     const limit = this.#settings.number('batch.max.rows');
@@ -307,7 +307,7 @@ class PollingTask implements SourceTask {
   }
 
   /** Returns the bound up to which all rows are committed, or undefined if there are no new rows. */
-  async #bound({ client }: Connection, polled: Polled, signal: AbortSignal): Promise<string | undefined> {
+  async #bound({ client }: Connection, polled: PolledTable, signal: AbortSignal): Promise<string | undefined> {
     const runQuery = async (statement: Statement): Promise<Record<string, string | null>[]> =>
       (await client.query<Record<string, string | null>>(statement.text, [...statement.values])).rows;
     const { mode, incrementing } = polled.columns;
@@ -332,7 +332,7 @@ class PollingTask implements SourceTask {
 
   async #schema(
     { client }: Connection,
-    polled: Polled,
+    polled: PolledTable,
     fields: readonly { readonly name: string; readonly dataTypeID: number; readonly dataTypeModifier: number }[],
   ): Promise<Schema> {
     const key = JSON.stringify(fields.map((field) => [field.name, field.dataTypeID, field.dataTypeModifier]));

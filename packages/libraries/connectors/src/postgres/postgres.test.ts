@@ -188,9 +188,9 @@ test('detects rows that later replication messages change again', () => {
   const data = (message: LogicalMessage): StreamMessage => ({ kind: 'data', message });
   const rows = new UpcomingRows(() => table);
   const batch = [data(update('1')), data(update('2')), data(update('1'))];
-  rows.see(batch, 0);
+  rows.record(batch, 0);
   expect([rows.isChangedAfter(update('1'), 0), rows.isChangedAfter(update('2'), 1)]).toEqual([true, false]);
-  rows.see([data(update('3', '2'))], batch.length);
+  rows.record([data(update('3', '2'))], batch.length);
   expect([rows.isChangedAfter(update('2'), 1), rows.isChangedAfter(update('1'), 2)]).toEqual([true, false]);
 });
 

@@ -25,7 +25,7 @@ export class UpcomingRows {
   constructor(private readonly tableOf: (relation: number) => EventTable | undefined) {}
 
   /** `messages` may include some that were already seen. */
-  see(messages: readonly StreamMessage[], from: number): void {
+  record(messages: readonly StreamMessage[], from: number): void {
     for (; this.#count < from + messages.length; this.#count++) {
       const streamMessage = messages[this.#count - from];
       if (streamMessage?.kind !== 'data') continue;
@@ -70,7 +70,7 @@ export async function completed(
   const missing = table.columns.filter((_, index) => filled[index] === undefined);
   const key = table.columns.flatMap((column, index) => (column.isKey ? [{ column, text: filled[index] }] : []));
   if (missing.length === 0 || key.length === 0) return filled;
-  const found = await rowNow(
+  const found = await currentRow(
     client,
     table,
     missing.map(({ name }) => name),
@@ -81,14 +81,14 @@ export async function completed(
   // id.
   const isOwn = found.writer === String(transaction);
   if (!isOwn && !(await replication.hasReached(found.lsn, signal))) return filled;
-  upcoming.see(batch, 0);
-  upcoming.see(replication.waiting, batch.length);
+  upcoming.record(batch, 0);
+  upcoming.record(replication.waiting, batch.length);
   if (upcoming.isChangedAfter(change, place)) return filled;
   const values = new Map(missing.map(({ name }, index) => [name, found.values[index] ?? null]));
   return filled.map((text, index) => (text === undefined ? values.get(table.columns[index]?.name ?? '') : text));
 }
 
-async function rowNow(
+async function currentRow(
   client: Client,
   table: EventTable,
   names: readonly string[],

@@ -46,7 +46,7 @@ const MAX_SILENCE_MS = 30_000;
 /** The handshake timeout. A server responds sooner unless only one side uses TLS. */
 const MAX_GREETING_MS = 10_000;
 
-interface Waiting {
+interface PendingCommand {
   readonly left: number;
   readonly replies: Reply[];
   resolve(replies: readonly Reply[]): void;
@@ -55,7 +55,7 @@ interface Waiting {
 
 export class RedisConnection {
   readonly #reader = new ReplyReader();
-  readonly #waiting: Waiting[] = [];
+  readonly #waiting: PendingCommand[] = [];
   #failure: Error | undefined;
 
   private constructor(private readonly socket: net.Socket) {

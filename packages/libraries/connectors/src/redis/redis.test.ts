@@ -278,8 +278,8 @@ test('reports a record that Redis rejects, or starts the next run at that record
   const strict = await startSink(config, false);
   await expect(strict.task.put([record(1, 'a', { n: 1 }), record(2, 'a', { n: 1 })])).rejects.toThrow('WRONGTYPE');
   expect(server.strings.get(OFFSET)).toBe('1');
-  const wrong = startSink({ ...config, 'redis.password': 'wrong' });
-  await expect(wrong).rejects.toThrow(/^redis:\/\/127.0.0.1:\d+: NOAUTH/);
+  const typeMismatch = startSink({ ...config, 'redis.password': 'wrong' });
+  await expect(typeMismatch).rejects.toThrow(/^redis:\/\/127.0.0.1:\d+: NOAUTH/);
 });
 
 test.each(['NOPERM No permissions to access a key', 'ERR Protocol error: invalid bulk length'])(

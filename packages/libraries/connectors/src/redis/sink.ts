@@ -39,7 +39,7 @@ interface Write {
 }
 
 /** The server is temporarily not accepting writes. */
-class NotNow extends Error {
+class TemporaryError extends Error {
   readonly retriable = true;
 }
 
@@ -85,7 +85,7 @@ class RedisSinkTask implements SinkTask {
       if (!isRetriable(error)) throw error;
       // Reconnect, because another server may have replaced one that is starting or has become a replica.
       this.#running.connection.close();
-      throw new NotNow((error as Error).message, { cause: error });
+      throw new TemporaryError((error as Error).message, { cause: error });
     }
   }
 

@@ -25,7 +25,7 @@ export const retrySignals = (context: RetryContext): Pick<RetryOptions, 'signal'
 export class FinalError extends Error {}
 
 /** A retriable error with a delay specified by the server. */
-export class LaterError extends Error {
+export class RetryLaterError extends Error {
   constructor(
     message: string,
     readonly delayMs: number,
@@ -34,7 +34,7 @@ export class LaterError extends Error {
   }
 }
 
-export async function retried<T>(action: () => Promise<T>, options: RetryOptions): Promise<T> {
+export async function withRetries<T>(action: () => Promise<T>, options: RetryOptions): Promise<T> {
   const { retries, backoffMs, signal, shouldStop, onRetry } = options;
   const backoff = newBackoff(backoffMs);
   for (let attempt = 1; ; attempt++) {
@@ -46,7 +46,7 @@ export async function retried<T>(action: () => Promise<T>, options: RetryOptions
       if (error instanceof FinalError || attempt > retries || signal.aborted || shouldStop?.(error) === true)
         throw error;
       onRetry?.((error as Error).message);
-      await wait(Math.max(backoff.next(), error instanceof LaterError ? error.delayMs : 0), signal);
+      await wait(Math.max(backoff.next(), error instanceof RetryLaterError ? error.delayMs : 0), signal);
     }
   }
 }

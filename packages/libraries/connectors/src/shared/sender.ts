@@ -27,7 +27,7 @@ export class ConnectionLost extends Error {
 
 const MAX_DISCONNECTS = 3;
 
-export interface Sending<Message> {
+export interface SendOptions<Message> {
   /** Throws if the record is invalid. */
   readonly prepare: (record: SinkRecord) => Message;
   /** Resolves when the broker has the message. */
@@ -42,7 +42,7 @@ export class RecordSender {
 
   constructor(private readonly context: SinkTaskContext) {}
 
-  async send<Message>(records: readonly SinkRecord[], sending: Sending<Message>): Promise<void> {
+  async send<Message>(records: readonly SinkRecord[], sending: SendOptions<Message>): Promise<void> {
     const open = new Map<SinkRecord, Promise<void>>();
     const failures = new Map<SinkRecord, unknown>();
     for (const record of records) {
@@ -72,7 +72,7 @@ export class RecordSender {
     await this.#handleFailures(failures);
   }
 
-  async #publish<Message>(record: SinkRecord, message: Message, { publish }: Sending<Message>): Promise<void> {
+  async #publish<Message>(record: SinkRecord, message: Message, { publish }: SendOptions<Message>): Promise<void> {
     try {
       await publish(message);
     } catch (error) {

@@ -25,12 +25,12 @@ export function parseSyslog(text: string, now: Date): SyslogMessage {
   const priority = digits === undefined || Number(digits) > 191 ? DEFAULT_PRIORITY : Number(digits);
   const level = { facility: priority >> 3, severity: priority & 7 };
   const rest = text.slice(head.length);
-  return { ...level, ...(modern(rest) ?? traditional(rest, now)) };
+  return { ...level, ...(parseRfc5424(rest) ?? parseRfc3164(rest, now)) };
 }
 
 type Content = Omit<SyslogMessage, 'facility' | 'severity'>;
 
-function modern(text: string): Content | undefined {
+function parseRfc5424(text: string): Content | undefined {
   const match = /^1 (\S+) (\S+) (\S+) (\S+) (\S+) (?=-|\[)/.exec(text);
   if (match === null) return undefined;
   const [head, ...fields] = match;
@@ -76,7 +76,7 @@ const TIME = new RegExp(
   `^(?:[*.]?([A-Z][a-z]{2}) +(\\d{1,2})(?: (\\d{4}))? (${CLOCK})(?: (UTC|GMT|Z))?:? |(\\d{4}-\\d\\d-\\d\\d[T ]${CLOCK}\\S*) )`,
 );
 
-function traditional(text: string, now: Date): Content {
+function parseRfc3164(text: string, now: Date): Content {
   const found = TIME.exec(text);
   const timestamp = found === null ? undefined : timeOf(found, now);
   const none = { msgid: null, data: null };

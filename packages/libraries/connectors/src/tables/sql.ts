@@ -85,7 +85,7 @@ export function addColumns({ quoteName, addColumn }: Dialect, table: string, col
 type Typed = Pick<Column, 'name' | 'type' | 'isNumbered'>;
 
 /** Returns placeholders for all values, row by row. */
-function places({ parameter }: Dialect, columns: readonly Typed[], rows: number): string {
+function placeholders({ parameter }: Dialect, columns: readonly Typed[], rows: number): string {
   let number = 0;
   const row = (): string => `(${columns.map(({ type }) => parameter(++number, type)).join(', ')})`;
   return Array.from({ length: rows }, row).join(', ');
@@ -103,7 +103,7 @@ export function insertRows(
   const { quoteName } = dialect;
   const names = columns.map(({ name }) => quoteName(name)).join(', ');
   const override = columns.some(({ isNumbered }) => isNumbered) ? ' OVERRIDING SYSTEM VALUE' : '';
-  const insert = `${dialect.insert(mode)} INTO ${table} (${names})${override} VALUES ${places(dialect, columns, rows)}`;
+  const insert = `${dialect.insert(mode)} INTO ${table} (${names})${override} VALUES ${placeholders(dialect, columns, rows)}`;
   if (mode === 'insert') return insert;
   const others = columns.filter(({ name }) => !key.includes(name)).map(({ name }) => quoteName(name));
   return insert + dialect.onConflict(mode, key.map(quoteName), others);
@@ -111,5 +111,5 @@ export function insertRows(
 
 export function deleteRows(dialect: Dialect, table: string, key: readonly Typed[], rows: number): string {
   const names = key.map(({ name }) => dialect.quoteName(name)).join(', ');
-  return `DELETE FROM ${table} WHERE (${names}) IN (${places(dialect, key, rows)})`;
+  return `DELETE FROM ${table} WHERE (${names}) IN (${placeholders(dialect, key, rows)})`;
 }

@@ -141,10 +141,10 @@ class Reader {
     if (Array.isArray(json)) return this.#union(json, namespace);
     if (!isObject(json)) throw new Error(`${stringifyJson(json)} is not a schema`);
     const { type } = json;
-    if (type === undefined) throw new Error(`missing "type" in ${shortened(json)}`);
+    if (type === undefined) throw new Error(`missing "type" in ${shorten(json)}`);
     if (typeof type !== 'string') {
       if (Object.keys(json).length > 1 && this.isNew) {
-        throw new Error(`"type" must be a type name in ${shortened(json)}`);
+        throw new Error(`"type" must be a type name in ${shorten(json)}`);
       }
       return this.read(type, namespace);
     }
@@ -197,9 +197,9 @@ class Reader {
     const namespace = name.slice(0, Math.max(0, name.lastIndexOf('.')));
     if (this.#named.has(name)) throw new Error(`${name} is defined twice`);
     const aliases = namesOf(json['aliases'], `the aliases of ${name}`).map((alias) => qualified(alias, namespace));
-    const wrong = aliases.find((alias) => !alias.split('.').every((part) => NAME.test(part)));
-    if (this.isNew && wrong !== undefined)
-      throw new Error(`alias ${JSON.stringify(wrong)} of ${name} is not a valid name`);
+    const typeMismatch = aliases.find((alias) => !alias.split('.').every((part) => NAME.test(part)));
+    if (this.isNew && typeMismatch !== undefined)
+      throw new Error(`alias ${JSON.stringify(typeMismatch)} of ${name} is not a valid name`);
     const { namespace: _, ...rest } = json;
     const written = { ...rest, name, ...(json['aliases'] === undefined ? {} : { aliases }) };
     if (kind === 'fixed') {
@@ -367,7 +367,7 @@ function sorted(value: JsonObject): JsonObject {
   return Object.fromEntries(Object.entries(value).toSorted(([one], [other]) => (one < other ? -1 : 1)));
 }
 
-function shortened(json: JsonObject): string {
+function shorten(json: JsonObject): string {
   const text = stringifyJson(json);
   return text.length > 100 ? `${text.slice(0, 100)}…` : text;
 }

@@ -3,7 +3,15 @@
  * explicitly when encoding: {"string": "x"}. Decimals are strings, and longs beyond 2^53 are bigints.
  */
 import { Type } from 'avsc';
-import { bytesOf, eitherOf, isFields, shortened, toInteger, within, wrong } from '../codec/value-codec.js';
+import {
+  bytesOf,
+  formatAlternatives,
+  isFields,
+  shorten,
+  toInteger,
+  within,
+  typeMismatch,
+} from '../codec/value-codec.js';
 import type { FieldType, ValueCodec } from '../codec/value-codec.js';
 import type { SchemaSource } from '../schema.js';
 import { parseAvro } from './avro-model.js';
@@ -53,7 +61,7 @@ function fieldTypeOf(type: AvroType): FieldType {
     case 'array':
       return { items: fieldTypeOf(type.items) };
     case 'union':
-      return eitherOf(type.branches.filter(({ kind }) => kind !== 'null').map(fieldTypeOf));
+      return formatAlternatives(type.branches.filter(({ kind }) => kind !== 'null').map(fieldTypeOf));
     default:
       return 'any';
   }
@@ -61,7 +69,7 @@ function fieldTypeOf(type: AvroType): FieldType {
 
 /** Throws an Error if the value does not fit the type. */
 function toAvro(type: AvroType, value: unknown, path: string): unknown {
-  const reject = (expected: string) => wrong(path, expected, value);
+  const reject = (expected: string) => typeMismatch(path, expected, value);
   switch (type.kind) {
     case 'null':
       if (value === null || value === undefined) return null;
@@ -126,7 +134,7 @@ function toAvro(type: AvroType, value: unknown, path: string): unknown {
 function toUnion(branches: readonly AvroType[], value: unknown, path: string): unknown {
   if (value === null || value === undefined) {
     if (branches.some(({ kind }) => kind === 'null')) return null;
-    throw wrong(path, `one of ${branches.map(branchName).join(', ')}`, value);
+    throw typeMismatch(path, `one of ${branches.map(branchName).join(', ')}`, value);
   }
   const [name, ...others] = isFields(value) ? Object.keys(value) : [];
   const named =
@@ -150,7 +158,7 @@ function toUnion(branches: readonly AvroType[], value: unknown, path: string): u
     }
   }
   if (possible.length === 1 || named !== undefined) throw failures[0];
-  throw wrong(path, `one of ${branches.map(branchName).join(', ')}`, value);
+  throw typeMismatch(path, `one of ${branches.map(branchName).join(', ')}`, value);
 }
 
 const branchName = (type: AvroType): string => ('name' in type ? type.name : type.kind);
@@ -161,7 +169,7 @@ function fromAvro(type: AvroType, value: unknown, hasDates: boolean): unknown {
     case 'int':
     case 'long':
       if (hasDates && type.unitMs !== undefined) return new Date(Math.floor(Number(value) * type.unitMs));
-      return type.kind === 'int' ? value : shortened(value as bigint);
+      return type.kind === 'int' ? value : shorten(value as bigint);
     case 'bytes':
       return type.scale === undefined ? value : decimalText(value as Buffer, type.scale);
     case 'array':

@@ -19,7 +19,7 @@ export type FieldType =
   | { readonly items: FieldType };
 
 /** The type of a field that may have any of these types. */
-export function eitherOf(types: readonly FieldType[]): FieldType {
+export function formatAlternatives(types: readonly FieldType[]): FieldType {
   const [first = 'any'] = types;
   if (types.every((type) => type === first)) return first;
   return types.every((type) => type === 'integer' || type === 'number') ? 'number' : 'any';
@@ -35,7 +35,7 @@ export type Fields = Readonly<Record<string, unknown>>;
 export const isFields = (value: unknown): value is Fields =>
   typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array);
 
-export function wrong(path: string, expected: string, value: unknown): Error {
+export function typeMismatch(path: string, expected: string, value: unknown): Error {
   const what =
     value === null ? 'null' : value === undefined ? 'missing' : Array.isArray(value) ? 'an array' : `a ${typeof value}`;
   const given = typeof value === 'string' ? JSON.stringify(value.slice(0, 50)) : what;
@@ -52,7 +52,7 @@ export function bytesOf(value: unknown): Buffer | undefined {
 }
 
 /** Converts a bigint to a number if no precision is lost. */
-export const shortened = (value: bigint): number | bigint =>
+export const shorten = (value: bigint): number | bigint =>
   value >= Number.MIN_SAFE_INTEGER && value <= Number.MAX_SAFE_INTEGER ? Number(value) : value;
 
 /** Returns undefined unless the value is an integer that fits in `bits` bits. */

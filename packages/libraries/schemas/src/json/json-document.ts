@@ -170,14 +170,14 @@ function find(reference: string, from: Document, others: ReadonlyMap<string, Doc
   const document = own === undefined ? other : from;
   const start = own ?? other?.named.get(place) ?? other?.root;
   if (document !== undefined && start !== undefined) {
-    const found = fragment.startsWith('/') ? pointed(start, fragment) : fragment === '' ? start : undefined;
+    const found = fragment.startsWith('/') ? resolvePointer(start, fragment) : fragment === '' ? start : undefined;
     const node = found ?? document.named.get(`#${fragment}`);
     if (isNode(node)) return { node, document };
   }
   throw new Error(`cannot resolve $ref ${JSON.stringify(reference)}. Add it to the schema’s references`);
 }
 
-function pointed(start: Node, pointer: string): unknown {
+function resolvePointer(start: Node, pointer: string): unknown {
   let value: unknown = start;
   for (const part of pointer.slice(1).split('/')) {
     const key = decodeURIComponent(part).replaceAll('~1', '/').replaceAll('~0', '~');

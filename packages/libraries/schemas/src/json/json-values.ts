@@ -1,6 +1,6 @@
 /** Encodes and decodes JSON records that conform to a JSON schema. Numbers keep their full precision. */
 import { parseJson, stringifyJson } from '@barnabas/protocol';
-import { eitherOf, isFields } from '../codec/value-codec.js';
+import { formatAlternatives, isFields } from '../codec/value-codec.js';
 import type { FieldType, ValueCodec } from '../codec/value-codec.js';
 import type { SchemaSource } from '../schema.js';
 import { isObject, makeValidator, withKnownDraft } from './json-document.js';
@@ -52,7 +52,7 @@ function fieldsOf(given: unknown, root: unknown, depth: number): readonly (reado
   const { properties, allOf } = node;
   const own = Object.entries(isFields(properties) ? properties : {}).flatMap(([name, property]) => {
     const types = typesOf(property, root, 0);
-    return types === undefined ? [] : [[name, eitherOf(types)] as const];
+    return types === undefined ? [] : [[name, formatAlternatives(types)] as const];
   });
   return [...(Array.isArray(allOf) ? allOf : []).flatMap((part) => fieldsOf(part, root, depth + 1)), ...own];
 }
@@ -67,7 +67,7 @@ function typesOf(given: unknown, root: unknown, depth: number): readonly FieldTy
     return branches.includes(undefined) ? undefined : branches.flatMap((types) => types ?? []);
   }
   return [type].flat().flatMap((name): FieldType[] => {
-    if (name === 'array') return [{ items: eitherOf(typesOf(items, root, depth + 1) ?? []) }];
+    if (name === 'array') return [{ items: formatAlternatives(typesOf(items, root, depth + 1) ?? []) }];
     return name === 'null'
       ? []
       : [(['boolean', 'integer', 'number', 'string'] as const).find((item) => item === name) ?? 'any'];

@@ -7,7 +7,7 @@ import { timeOfField } from '@barnabas/common/text';
 import { common, parse, Root, Type } from 'protobufjs';
 import type { Enum, Field, MapField, NamespaceBase } from 'protobufjs';
 import { readIndexes, writeIndexes } from '../codec/framing.js';
-import { bytesOf, isFields, shortened, toInteger, within, wrong } from '../codec/value-codec.js';
+import { bytesOf, isFields, shorten, toInteger, within, typeMismatch } from '../codec/value-codec.js';
 import type { Fields, FieldType, ValueCodec } from '../codec/value-codec.js';
 import type { SchemaSource } from '../schema.js';
 import { KNOWN_FILES } from './proto-file.js';
@@ -90,7 +90,7 @@ function indexesOf(own: readonly Type[], message: string, name: string): readonl
 const UNSIGNED = /^(u|fixed)/;
 
 function toMessage(type: Type, value: unknown, path: string): Record<string, unknown> {
-  if (!isFields(value)) throw wrong(path, `an object (${type.name})`, value);
+  if (!isFields(value)) throw typeMismatch(path, `an object (${type.name})`, value);
   const entries = Object.entries(value).flatMap(([name, given]) => {
     const field = type.fields[name] ?? type.fieldsArray.find((field) => camelCase(field.name) === name);
     if (field === undefined) throw new Error(`Unknown field ${within(path, name)} in ${type.name}`);
@@ -105,16 +105,16 @@ const camelCase = (name: string): string =>
 
 function toField(field: Field, value: unknown, path: string): unknown {
   if (field.map) {
-    if (!isFields(value)) throw wrong(path, 'an object', value);
+    if (!isFields(value)) throw typeMismatch(path, 'an object', value);
     const entries = Object.entries(value).map(([key, item]) => {
       const isInteger = /int|fixed/.test((field as unknown as MapField).keyType);
-      if (isInteger && !/^-?\d+$/.test(key)) throw wrong(within(path, key), 'keyed by an integer', key);
+      if (isInteger && !/^-?\d+$/.test(key)) throw typeMismatch(within(path, key), 'keyed by an integer', key);
       return [key, toValue(field, item, within(path, key))];
     });
     return Object.fromEntries(entries);
   }
   if (!field.repeated) return toValue(field, value, path);
-  if (!Array.isArray(value)) throw wrong(path, 'an array', value);
+  if (!Array.isArray(value)) throw typeMismatch(path, 'an array', value);
   return value.map((item, index) => toValue(field, item, `${path}[${index}]`));
 }
 
@@ -128,28 +128,28 @@ function toValue({ type, resolvedType }: Field, value: unknown, path: string): u
     const { values } = resolvedType;
     if (typeof value === 'string' && values[value] !== undefined) return values[value];
     if (toInteger(value, 32) !== undefined) return value;
-    throw wrong(path, `one of ${Object.keys(values).join(', ')}`, value);
+    throw typeMismatch(path, `one of ${Object.keys(values).join(', ')}`, value);
   }
   switch (type) {
     case 'string':
       if (typeof value === 'string') return value;
-      throw wrong(path, 'a string', value);
+      throw typeMismatch(path, 'a string', value);
     case 'bool':
       if (typeof value === 'boolean') return value;
-      throw wrong(path, 'true or false', value);
+      throw typeMismatch(path, 'true or false', value);
     case 'float':
     case 'double':
       if (typeof value === 'number') return value;
-      throw wrong(path, 'a number', value);
+      throw typeMismatch(path, 'a number', value);
     case 'bytes': {
       const bytes = bytesOf(value);
       if (bytes !== undefined) return bytes;
-      throw wrong(path, 'base64-encoded bytes', value);
+      throw typeMismatch(path, 'base64-encoded bytes', value);
     }
     default: {
       const bits = type.endsWith('64') ? 64 : 32;
       const whole = toInteger(value, bits, UNSIGNED.test(type));
-      if (whole === undefined) throw wrong(path, `an integer (${type})`, value);
+      if (whole === undefined) throw typeMismatch(path, `an integer (${type})`, value);
       return bits === 64 ? String(whole) : Number(whole);
     }
   }
@@ -157,7 +157,7 @@ function toValue({ type, resolvedType }: Field, value: unknown, path: string): u
 
 function toTimestamp(value: unknown, path: string): object {
   const ms = value instanceof Date || typeof value === 'string' ? timeOfField(value) : undefined;
-  if (ms === undefined) throw wrong(path, 'a timestamp such as 2026-01-31T12:00:00Z', value);
+  if (ms === undefined) throw typeMismatch(path, 'a timestamp such as 2026-01-31T12:00:00Z', value);
   const seconds = Math.floor(ms / 1_000);
   return { seconds: String(seconds), nanos: (ms - seconds * 1_000) * 1e6 };
 }
@@ -186,5 +186,5 @@ function fromValue({ type, resolvedType }: Field, value: unknown): unknown {
   if (resolvedType instanceof Type) return fromMessage(resolvedType, value as Fields);
   if (resolvedType !== null) return (resolvedType as Enum).valuesById[Number(value)] ?? value;
   if (type === 'bytes') return Buffer.from(value as Uint8Array);
-  return type.endsWith('64') ? shortened(BigInt(String(value))) : value;
+  return type.endsWith('64') ? shorten(BigInt(String(value))) : value;
 }

@@ -26,7 +26,7 @@ export function reduction(reducer: (aggregate: unknown, value: unknown) => unkno
 const isNothing = (value: unknown): value is null | undefined => value === null || value === undefined;
 
 /** The old value for downstream operators. As in Kafka, a new aggregate's old value is its initial value. */
-const seen = (value: unknown, traits: TableTraits): unknown => (traits.sendsOldValues ? value : null);
+const oldValueIfSent = (value: unknown, traits: TableTraits): unknown => (traits.sendsOldValues ? value : null);
 
 export const aggregate = (store: string, { initializer, aggregator }: Aggregation, traits: TableTraits): AnyProcessor =>
   processor<unknown, unknown>((context) => {
@@ -38,7 +38,7 @@ export const aggregate = (store: string, { initializer, aggregator }: Aggregatio
       const before = old === undefined ? initializer() : old.value;
       const timestamp = Math.max(record.timestamp, old?.timestamp ?? -1);
       const newValue = aggregator(key, value, before) ?? null;
-      const change = { newValue, oldValue: seen(before, traits) };
+      const change = { newValue, oldValue: oldValueIfSent(before, traits) };
       putAndForward(context, values, record.withValue(change).withTimestamp(timestamp));
     };
   });
@@ -120,7 +120,7 @@ export const aggregateWindows = (
         values.put(key, newValue, window.start, timestamp);
         if (emit === 'on-window-close') closed.touched(key, window);
         else {
-          const update = { newValue, oldValue: seen(before, traits) };
+          const update = { newValue, oldValue: oldValueIfSent(before, traits) };
           context.forward(record.withKey(new Windowed(key, window)).withValue(update).withTimestamp(timestamp));
         }
       }

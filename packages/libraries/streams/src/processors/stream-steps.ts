@@ -35,10 +35,10 @@ function step<T>(
 /** Treats an `undefined` result as a tombstone, like null. */
 const orNull = (value: unknown): unknown => value ?? null;
 
-type Of<T> = (key: never, value: never) => MaybePromise<T>;
-const call = <T>(of: Of<T>, { key, value }: Any): MaybePromise<T> => of(key as never, value as never);
+type RecordFunction<T> = (key: never, value: never) => MaybePromise<T>;
+const call = <T>(of: RecordFunction<T>, { key, value }: Any): MaybePromise<T> => of(key as never, value as never);
 
-export const filter = (predicate: Of<boolean>, keeps: boolean): AnyProcessor =>
+export const filter = (predicate: RecordFunction<boolean>, keeps: boolean): AnyProcessor =>
   step(
     (record) => call(predicate, record),
     (forward, record, matches) => {
@@ -46,25 +46,25 @@ export const filter = (predicate: Of<boolean>, keeps: boolean): AnyProcessor =>
     },
   );
 
-export const mapValues = (mapper: Of<unknown>): AnyProcessor =>
+export const mapValues = (mapper: RecordFunction<unknown>): AnyProcessor =>
   step(
     (record) => call(mapper, record),
     (forward, record, value) => forward(record.withValue(orNull(value))),
   );
 
-export const map = (mapper: Of<KeyValue<unknown, unknown>>): AnyProcessor =>
+export const map = (mapper: RecordFunction<KeyValue<unknown, unknown>>): AnyProcessor =>
   step(
     (record) => call(mapper, record),
     (forward, record, [key, value]) => forward(record.withKey(orNull(key)).withValue(orNull(value))),
   );
 
-export const selectKey = (mapper: Of<unknown>): AnyProcessor =>
+export const selectKey = (mapper: RecordFunction<unknown>): AnyProcessor =>
   step(
     (record) => call(mapper, record),
     (forward, record, key) => forward(record.withKey(orNull(key))),
   );
 
-export const flatMap = (mapper: Of<Iterable<KeyValue<unknown, unknown>>>): AnyProcessor =>
+export const flatMap = (mapper: RecordFunction<Iterable<KeyValue<unknown, unknown>>>): AnyProcessor =>
   step(
     (record) => call(mapper, record),
     (forward, record, pairs) => {
@@ -72,7 +72,7 @@ export const flatMap = (mapper: Of<Iterable<KeyValue<unknown, unknown>>>): AnyPr
     },
   );
 
-export const flatMapValues = (mapper: Of<Iterable<unknown>>): AnyProcessor =>
+export const flatMapValues = (mapper: RecordFunction<Iterable<unknown>>): AnyProcessor =>
   step(
     (record) => call(mapper, record),
     (forward, record, values) => {
@@ -80,13 +80,13 @@ export const flatMapValues = (mapper: Of<Iterable<unknown>>): AnyProcessor =>
     },
   );
 
-export const peek = (action: Of<unknown>): AnyProcessor =>
+export const peek = (action: RecordFunction<unknown>): AnyProcessor =>
   step(
     (record) => call(action, record),
     (forward, record) => forward(record),
   );
 
-export const foreach = (action: Of<unknown>): AnyProcessor =>
+export const foreach = (action: RecordFunction<unknown>): AnyProcessor =>
   step(
     (record) => call(action, record),
     () => undefined,
@@ -100,7 +100,7 @@ export const passThrough = (): AnyProcessor =>
 
 /** Routes a record to the branch of the first matching predicate, or to `otherwise`. */
 export function branch(
-  branches: readonly { readonly predicate: Of<boolean>; readonly child: string }[],
+  branches: readonly { readonly predicate: RecordFunction<boolean>; readonly child: string }[],
   otherwise: () => string | undefined,
 ): AnyProcessor {
   const choose = (record: Any, from: number): MaybePromise<string | undefined> => {

@@ -30,7 +30,7 @@ export interface Suppression {
   readonly name?: string | undefined;
 }
 
-interface Held {
+interface SuppressedUpdate {
   readonly timestamp: number;
   readonly newValue: Uint8Array | null;
   /** The previously emitted value. Also null if an earlier release wrote the entry. */
@@ -115,7 +115,7 @@ const read = (serde: Serde<unknown>, bytes: Uint8Array | null): unknown =>
 const [HAS_NEW, HAS_PRIOR] = [1, 2];
 const HEAD_BYTES = 9;
 
-function encode({ timestamp, newValue, priorValue }: Held): Buffer {
+function encode({ timestamp, newValue, priorValue }: SuppressedUpdate): Buffer {
   const head = Buffer.alloc(HEAD_BYTES + (priorValue === null ? 0 : 4));
   head.writeDoubleBE(timestamp);
   head[8] = (newValue === null ? 0 : HAS_NEW) | (priorValue === null ? 0 : HAS_PRIOR);
@@ -123,7 +123,7 @@ function encode({ timestamp, newValue, priorValue }: Held): Buffer {
   return Buffer.concat([head, priorValue ?? Buffer.alloc(0), newValue ?? Buffer.alloc(0)]);
 }
 
-function decode(bytes: Buffer): Held {
+function decode(bytes: Buffer): SuppressedUpdate {
   const flags = bytes[8] ?? 0;
   const hasPrior = (flags & HAS_PRIOR) !== 0;
   const priorAt = HEAD_BYTES + (hasPrior ? 4 : 0);

@@ -24,7 +24,7 @@ export function processor<KIn, VIn>(
 }
 
 const isNothing = (value: unknown): value is null | undefined => value === null || value === undefined;
-const later = (record: { timestamp: number }, other: { timestamp: number } | undefined): number =>
+const laterTimestamp = (record: { timestamp: number }, other: { timestamp: number } | undefined): number =>
   Math.max(record.timestamp, other?.timestamp ?? -1);
 
 /** Writes a new value to the table's store, if any, and forwards the update unless the store reports it as expired. */
@@ -175,7 +175,7 @@ function forwardAggregate(
   old: ValueAndTimestamp<unknown> | undefined,
   traits: TableTraits,
 ): void {
-  const timestamp = later(record, old);
+  const timestamp = laterTimestamp(record, old);
   const oldValue = traits.sendsOldValues ? (old?.value ?? null) : null;
   putAndForward(context, values, record.withValue({ newValue, oldValue }).withTimestamp(timestamp));
 }
@@ -209,7 +209,7 @@ export const joinTables = (
       if (found === undefined && (needsOther || (isNothing(change.newValue) && isNothing(change.oldValue)))) return;
       const newValue = join(change.newValue, found?.value);
       const oldValue = traits.sendsOldValues ? join(change.oldValue, found?.value) : null;
-      context.forward(record.withValue({ newValue, oldValue }).withTimestamp(later(record, found)));
+      context.forward(record.withValue({ newValue, oldValue }).withTimestamp(laterTimestamp(record, found)));
     };
   });
 

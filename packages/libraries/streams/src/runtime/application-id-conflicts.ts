@@ -7,7 +7,7 @@
 import type { GroupDescription } from '@barnabas/client';
 import type { Notices } from './notices.js';
 
-export class OtherPrograms {
+export class ApplicationIdConflicts {
   /** Mismatches already reported, keyed by their topics. */
   readonly #reported = new Set<string>();
 

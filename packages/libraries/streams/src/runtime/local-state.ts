@@ -12,19 +12,19 @@ import type { GroupView, Instances } from './instances.js';
 import { DiskState } from './disk-state.js';
 import { describeChangelog, changelogName, sourceTopics, taskCount } from './internal-topics.js';
 import type { PartitionCounts, TopicNames } from './internal-topics.js';
-import { MovedState } from './state-cleanup.js';
+import { MigratedStateCleaner } from './state-cleanup.js';
 import type { CopyPosition, RestoreProgress, StreamsOptions } from './options.js';
 import type { Changelogs } from './restore.js';
 import { storeLocation } from './running-task.js';
 import { SourceStores } from './source-stores.js';
 import { expectedPartitions, Standbys } from './standbys.js';
-import type { CopiedTask } from './standbys.js';
+import type { StandbyTask } from './standbys.js';
 import type { TaskSet } from './task-set.js';
 import { Warmups } from './warmups.js';
 import type { IncomingTask, WarmupSettings } from './warmups.js';
 
 /** Interval at which on-disk state is reconciled with the current and expected tasks. */
-const UPKEEP_MS = 2_000;
+const MAINTENANCE_INTERVAL_MS = 2_000;
 
 export interface LocalStateParts {
   readonly topology: Topology;
@@ -56,7 +56,7 @@ export interface OwnMember {
 }
 
 /** A task that is due to move to this instance. */
-type Incoming = IncomingTask & CopiedTask;
+type Incoming = IncomingTask & StandbyTask;
 
 export class LocalState {
   /** The parent of the task directories. */
@@ -121,7 +121,7 @@ export class LocalState {
     const all = this.#parts.topology.subTopologies().filter(({ isGlobal }) => !isGlobal);
     const tasks = all.flatMap((sub) => tasksOf(sub, counts));
     const sizes = await this.#sizesOf(tasks);
-    const isReady = async (task: CopiedTask): Promise<boolean> =>
+    const isReady = async (task: StandbyTask): Promise<boolean> =>
       this.#warmups.isReady({ lag: sizes.get(task.taskId) ?? 0 }) ||
       // A store that cannot be opened, for example because another process is still exiting, counts as missing.
       this.#warmups.isReady({ lag: await this.#lagOnDisk(task).catch(() => Number.POSITIVE_INFINITY) });
@@ -135,7 +135,7 @@ export class LocalState {
    * Number of records by which the on-disk stores lag. Call only while no task is running, because a store cannot be
    * opened twice.
    */
-  async #lagOnDisk({ taskId, subTopology, partition }: CopiedTask): Promise<number> {
+  async #lagOnDisk({ taskId, subTopology, partition }: StandbyTask): Promise<number> {
     const { stores } = this.#parts.options;
     const existing = new Set(await stores.list(`${this.directory}/${taskId}`));
     let lag = 0;
@@ -180,10 +180,10 @@ export class LocalState {
         locations: sub.stores.map(({ name }) => storeLocation(this.directory, taskId, name)),
       })),
     );
-    const moved = new MovedState(states, stores, stateCleanupDelayMs, Date.now());
+    const moved = new MigratedStateCleaner(states, stores, stateCleanupDelayMs, Date.now());
     // Failed work is retried in the next interval.
     const check = () => void this.#check(tasks, counts, me, moved).catch(() => undefined);
-    this.#upkeep = setInterval(check, UPKEEP_MS);
+    this.#upkeep = setInterval(check, MAINTENANCE_INTERVAL_MS);
   }
 
   /** Stops periodic maintenance. Call `close` once the tasks are closed. */
@@ -196,7 +196,7 @@ export class LocalState {
     return this.#standbys.close();
   }
 
-  async #check(tasks: TaskSet, counts: PartitionCounts, me: OwnMember, moved: MovedState): Promise<void> {
+  async #check(tasks: TaskSet, counts: PartitionCounts, me: OwnMember, moved: MigratedStateCleaner): Promise<void> {
     const { numStandbyReplicas } = this.#parts.options;
     const isDue = me.epoch() > 0 && this.#warmups.isDue(me.epoch(), Date.now());
     const view = isDue || numStandbyReplicas > 0 ? await this.#parts.instances.seenBy(me.name()) : undefined;
@@ -232,7 +232,7 @@ export class LocalState {
     running: readonly string[],
   ): Promise<readonly Incoming[]> {
     const { topology, names } = this.#parts;
-    const found: CopiedTask[] = [];
+    const found: StandbyTask[] = [];
     for (const sub of topology.subTopologies()) {
       if (sub.isGlobal) continue;
       const shares = new Map(
@@ -251,7 +251,7 @@ export class LocalState {
     // The group moves tasks with the same partition number together, so replicate one number completely before the
     // next.
     found.sort((one, other) => one.partition - other.partition);
-    const lagOf = async (task: CopiedTask) => (running.includes(task.taskId) ? 0 : this.#standbys.lagOf(task));
+    const lagOf = async (task: StandbyTask) => (running.includes(task.taskId) ? 0 : this.#standbys.lagOf(task));
     const lags = await Promise.all(found.map(lagOf));
     const sizes = await this.#sizesOf(found.filter((_, index) => lags[index] === undefined));
     return found.map((task, index) => ({ ...task, lag: lags[index] ?? sizes.get(task.taskId) ?? 0 }));
@@ -264,7 +264,7 @@ export class LocalState {
   }
 
   /** Number of records in each task's changelogs, estimated from their offsets. */
-  async #sizesOf(tasks: readonly CopiedTask[]): Promise<ReadonlyMap<string, number>> {
+  async #sizesOf(tasks: readonly StandbyTask[]): Promise<ReadonlyMap<string, number>> {
     const logs = tasks.flatMap(({ taskId, subTopology, partition }) =>
       subTopology.stores.flatMap(({ name, source }) => {
         const topic = source?.topic ?? this.changelogOf(name);
@@ -285,7 +285,7 @@ export class LocalState {
   }
 }
 
-function tasksOf(subTopology: SubTopology, counts: PartitionCounts): readonly CopiedTask[] {
+function tasksOf(subTopology: SubTopology, counts: PartitionCounts): readonly StandbyTask[] {
   return Array.from({ length: taskCount(subTopology, counts) }, (_, partition) => ({
     taskId: `${subTopology.id}_${partition}`,
     subTopology,

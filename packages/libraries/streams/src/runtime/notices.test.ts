@@ -4,7 +4,7 @@ import { silentLogger } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { DeletedInputs } from './deleted-inputs.js';
 import { noticesOf, reportFailure } from './notices.js';
-import { OtherPrograms } from './application-id-conflicts.js';
+import { ApplicationIdConflicts } from './application-id-conflicts.js';
 import { waitForCluster } from './wait-for-cluster.js';
 
 const logged: string[] = [];
@@ -37,7 +37,7 @@ test('warns once of another program with the same application id and different t
   });
   let members = [member('apples', 'shop-counts-repartition')];
   const group = async () => ({ members }) as unknown as GroupDescription;
-  const others = new OtherPrograms('shop', group, notices);
+  const others = new ApplicationIdConflicts('shop', group, notices);
   await others.check(['shop-counts-repartition', 'apples']);
   expect(logged).toEqual([]);
   members = [...members, member('pears', 'shop-counts-repartition')];

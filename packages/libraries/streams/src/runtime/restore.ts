@@ -52,10 +52,10 @@ export async function restore(changelogs: Changelogs, restoration: Restoration):
   let replay: Replay | undefined;
   const reader = changelogs.reader();
   try {
-    const [first] = await orAborted(reader.beginningOffsets([from]), signal);
+    const [first] = await raceWithAbort(reader.beginningOffsets([from]), signal);
     const logStart = first?.offset ?? 0;
     let requestedAt = changelogs.now();
-    const { topicId, ...facts } = await orAborted(changelogs.describe(from), signal);
+    const { topicId, ...facts } = await raceWithAbort(changelogs.describe(from), signal);
     let { endOffset, deleteRetentionMs } = facts;
     if (!canContinue(state.position, { topicId, endOffset, deleteRetentionMs }, logStart, requestedAt))
       await state.reset();
@@ -81,11 +81,11 @@ export async function restore(changelogs: Changelogs, restoration: Restoration):
       if (isComplete && !isStandby) return;
       if (isComplete && changelogs.now() - requestedAt >= REFRESH_MS) {
         requestedAt = changelogs.now();
-        ({ endOffset, deleteRetentionMs } = await orAborted(changelogs.describe(from), signal));
+        ({ endOffset, deleteRetentionMs } = await raceWithAbort(changelogs.describe(from), signal));
         isComplete = false;
       }
       if (next === undefined) {
-        await orAborted(reader.assign([{ ...from, position: { offset: startOffset } }]), signal);
+        await raceWithAbort(reader.assign([{ ...from, position: { offset: startOffset } }]), signal);
         next = batches.next();
       }
       const read = await Promise.race([next, later(POLL_MS)]);
@@ -136,7 +136,7 @@ function canContinue(position: Position, changelog: ChangelogInfo, startOffset: 
 }
 
 /** Keeps an unresponsive cluster from blocking shutdown. */
-async function orAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+async function raceWithAbort<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
   const aborted = deferred<never>();
   const abort = () => aborted.reject(new StreamsError('ILLEGAL_STATE', 'The task was closed during state restoration'));
   signal.addEventListener('abort', abort, { once: true });

@@ -64,7 +64,7 @@ async function read(topic: string, count: number): Promise<readonly string[]> {
   return values;
 }
 
-async function untilHas(streams: Streams, store: string, key: string, value: unknown): Promise<void> {
+async function waitForStoreValue(streams: Streams, store: string, key: string, value: unknown): Promise<void> {
   const condition = () => streams.keyValueStore(store).some((part) => part.get(key) === value);
   await until(condition);
 }
@@ -112,7 +112,7 @@ test.each(['at_least_once', 'exactly_once_v2'] as const)(
   async (processingGuarantee) => {
     const first = await start(pricing(), 'a', { processingGuarantee });
     await send('prices', 'tea', '5');
-    await untilHas(first, 'prices', 'tea', '5');
+    await waitForStoreValue(first, 'prices', 'tea', '5');
     await send('orders', 'tea', 'one');
     expect(await read('out', 1)).toEqual(['one 5']);
     await first.close(5_000);
@@ -127,7 +127,7 @@ test.each(['at_least_once', 'exactly_once_v2'] as const)(
       'lost disk',
       { processingGuarantee, onRestore },
     );
-    await untilHas(second, 'prices', 'tea', '6');
+    await waitForStoreValue(second, 'prices', 'tea', '6');
     expect(seen).toEqual(['5', '6']);
     expect(restored.at(-1)).toMatchObject({ store: 'prices', startOffset: 0, offset: 1, endOffset: 1 });
     await second.close(5_000);
@@ -137,7 +137,7 @@ test.each(['at_least_once', 'exactly_once_v2'] as const)(
       'lost disk',
       { processingGuarantee },
     );
-    await untilHas(third, 'prices', 'tea', '6');
+    await waitForStoreValue(third, 'prices', 'tea', '6');
     expect(seen).toEqual(['5', '6']);
   },
 );
@@ -182,7 +182,7 @@ test('keeps existing topics and state without optimization, and uses fewer topic
   ];
   const first = await start(optimized(), 'a');
   await send('prices', 'tea', '5');
-  await untilHas(first, 'prices', 'tea', '5');
+  await waitForStoreValue(first, 'prices', 'tea', '5');
   await send('orders', 'x', 'tea');
   expect(await read('out', 1)).toEqual(['tea 5']);
   await first.close(5_000);
@@ -190,7 +190,7 @@ test('keeps existing topics and state without optimization, and uses fewer topic
   const second = await start(optimized({ topologyOptimization: 'none' }), 'lost disk');
   await send('orders', 'x', 'tea');
   expect(await read('out', 2)).toEqual(['tea 5', 'tea 5']);
-  await untilHas(second, 'counts', 'tea', 2);
+  await waitForStoreValue(second, 'counts', 'tea', 2);
   await second.close(5_000);
   expect(await ownTopics()).toEqual(always);
 
@@ -199,7 +199,7 @@ test('keeps existing topics and state without optimization, and uses fewer topic
   const third = await start(optimized({ topologyOptimization: 'all' }), 'a');
   await send('orders', 'x', 'tea');
   expect(await read('out', 3)).toEqual(['tea 5', 'tea 5', 'tea 5']);
-  await untilHas(third, 'counts', 'tea', 1);
+  await waitForStoreValue(third, 'counts', 'tea', 1);
   expect(await ownTopics()).toEqual(['app-counts-changelog', 'app-counts-repartition']);
 });
 

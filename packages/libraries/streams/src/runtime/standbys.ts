@@ -42,7 +42,7 @@ export function expectedPartitions(
 }
 
 /** A task whose state can be replicated. */
-export interface CopiedTask {
+export interface StandbyTask {
   readonly taskId: string;
   readonly subTopology: SubTopology;
   readonly partition: number;
@@ -62,7 +62,7 @@ type RestoreOffsets = Pick<RestoreProgress, 'startOffset' | 'offset' | 'endOffse
 /** Interval at which the replica of a store without a changelog catches up with its task. */
 const FOLLOW_MS = 5_000;
 
-interface Copy {
+interface StandbyCopy {
   readonly closing: AbortController;
   readonly states: Map<string, DiskState>;
   /** The position of each store. */
@@ -74,7 +74,7 @@ interface Copy {
 }
 
 export class Standbys {
-  readonly #copies = new Map<string, Copy>();
+  readonly #copies = new Map<string, StandbyCopy>();
 
   constructor(private readonly parts: StandbysParts) {}
 
@@ -83,12 +83,12 @@ export class Standbys {
   }
 
   /** Starts missing replicas and closes unwanted ones. Must not run while tasks are being added or removed. */
-  async update(wanted: readonly CopiedTask[]): Promise<void> {
+  async update(wanted: readonly StandbyTask[]): Promise<void> {
     const ids = new Set(wanted.map(({ taskId }) => taskId));
     await Promise.all(this.taskIds.filter((id) => !ids.has(id)).map((id) => this.release(id)));
     for (const task of wanted) {
       if (this.#copies.has(task.taskId)) continue;
-      const copy: Copy = {
+      const copy: StandbyCopy = {
         closing: new AbortController(),
         states: new Map(),
         reached: new Map(),
@@ -101,14 +101,14 @@ export class Standbys {
   }
 
   /** A replica's lag in records. Undefined if there is no replica or it has only just started. */
-  async lagOf({ taskId, subTopology }: CopiedTask): Promise<number | undefined> {
+  async lagOf({ taskId, subTopology }: StandbyTask): Promise<number | undefined> {
     const positions = await this.positions(taskId);
     if (positions.length === 0 || positions.length < this.#copied(subTopology).length) return undefined;
     return positions.reduce((sum, { offset, endOffset }) => sum + endOffset - offset, 0);
   }
 
   /** A view of a store's replica. Undefined if there is no replica or it has only just started. */
-  async storeOf({ taskId, subTopology }: CopiedTask, store: string): Promise<StateStore | undefined> {
+  async storeOf({ taskId, subTopology }: StandbyTask, store: string): Promise<StateStore | undefined> {
     const spec = subTopology.stores.find(({ name }) => name === store);
     const copy = this.#copies.get(taskId);
     const state = copy?.reached.has(store) === true ? copy.states.get(store) : undefined;
@@ -144,7 +144,7 @@ export class Standbys {
     await Promise.all(this.taskIds.map((id) => this.release(id)));
   }
 
-  async #copy({ taskId, subTopology, partition }: CopiedTask, copy: Copy): Promise<void> {
+  async #copy({ taskId, subTopology, partition }: StandbyTask, copy: StandbyCopy): Promise<void> {
     const { stores, locationOf, changelogs, changelogOf, onRestore, sources } = this.parts;
     const { signal } = copy.closing;
     const copies = this.#copied(subTopology).map(async (spec) => {

@@ -1,10 +1,10 @@
-import { MovedState } from './state-cleanup.js';
+import { MigratedStateCleaner } from './state-cleanup.js';
 
 test('deletes the state of a migrated task after the cleanup delay, and not earlier', async () => {
   const destroyed: string[] = [];
   const stores = { destroy: async (location: string) => void destroyed.push(location) };
   const tasks = ['0_0', '0_1'].map((taskId) => ({ taskId, locations: [`app/${taskId}/counts`] }));
-  const moved = new MovedState(tasks, stores, 100, 0);
+  const moved = new MigratedStateCleaner(tasks, stores, 100, 0);
   await moved.clean(new Set(['0_0', '0_1']), 90);
   await moved.clean(new Set(['0_0']), 189);
   expect(destroyed).toEqual([]);

@@ -7,7 +7,7 @@ export interface TaskState {
   readonly locations: readonly string[];
 }
 
-export class MovedState {
+export class MigratedStateCleaner {
   /** When each task was last owned. A task is removed once its state is deleted. */
   readonly #seenAt: Map<string, number>;
 

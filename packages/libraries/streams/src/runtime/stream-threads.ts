@@ -132,7 +132,7 @@ export class StreamThreads {
         `Cannot start the application in state ${this.#state}: it can be started only once`,
       );
     }
-    this.#become('REBALANCING');
+    this.#setState('REBALANCING');
     while (this.#threads.size < this.#count) this.#add();
   }
 
@@ -225,10 +225,10 @@ export class StreamThreads {
   #progress(): void {
     if (this.#state !== 'REBALANCING' && this.#state !== 'RUNNING') return;
     const isRunning = this.#ending.size === 0 && [...this.#threads.values()].every(({ state }) => state === 'RUNNING');
-    this.#become(isRunning ? 'RUNNING' : 'REBALANCING');
+    this.#setState(isRunning ? 'RUNNING' : 'REBALANCING');
   }
 
-  #become(state: StreamsState): void {
+  #setState(state: StreamsState): void {
     if (this.#state === state) return;
     this.#state = state;
     for (const listener of this.#listeners) listener(state);
@@ -243,11 +243,11 @@ export class StreamThreads {
   }
 
   async #close(timeoutMs: number, last: StreamsState, leaveGroup = false): Promise<void> {
-    this.#become(last === 'ERROR' ? 'ERROR' : 'PENDING_SHUTDOWN');
+    this.#setState(last === 'ERROR' ? 'ERROR' : 'PENDING_SHUTDOWN');
     await Promise.all([...this.#threads.values()].map((thread) => this.#end(thread, timeoutMs, leaveGroup)));
     await Promise.all(this.#ending);
     this.#threads.clear();
-    this.#become(last);
+    this.#setState(last);
   }
 
   async #end({ worker, exited }: Thread, timeoutMs: number, leaveGroup = false): Promise<void> {

@@ -59,7 +59,7 @@ function wordCount(): Topology {
 }
 
 /** Reads a topic until the latest values satisfy the condition. */
-async function newest(
+async function waitForLatest(
   topic: string,
   condition: (values: ReadonlyMap<string, number>) => boolean,
 ): Promise<ReadonlyMap<string, number>> {
@@ -84,13 +84,13 @@ test('counts words across a repartition topic, and resumes after a restart', asy
   const first = await start(wordCount());
   await produceLines('to be or not', 'to be');
   // Wait for all six words, or the second instance would process the remainder.
-  await newest('words', (values) => [...values.values()].reduce((sum, count) => sum + count, 0) === 6);
+  await waitForLatest('words', (values) => [...values.values()].reduce((sum, count) => sum + count, 0) === 6);
   await first.close(5_000);
   expect(first.state).toBe('NOT_RUNNING');
   const second = await start(wordCount());
   await produceLines('to go');
   expect(
-    Object.fromEntries(await newest('words', (values) => values.get('go') === 1 && values.get('to') === 3)),
+    Object.fromEntries(await waitForLatest('words', (values) => values.get('go') === 1 && values.get('to') === 3)),
   ).toEqual({ to: 3, be: 2, or: 1, not: 1, go: 1 });
   const counts = second.keyValueStore<string, number>('counts').map((store) => store.get('be'));
   expect(counts.filter((count) => count !== null)).toEqual([2]);
@@ -125,12 +125,12 @@ test('does not create output topics if that is disabled', async () => {
 test('restores state from the changelog after a disk is lost', async () => {
   const first = await start(wordCount());
   await produceLines('a a a b');
-  await newest('words', (values) => values.get('a') === 3 && values.get('b') === 1);
+  await waitForLatest('words', (values) => values.get('a') === 3 && values.get('b') === 1);
   await first.close(5_000);
   const restored: number[] = [];
   await start(wordCount(), 'other', { onRestore: ({ offset, endOffset }) => restored.push(endOffset - offset) });
   await produceLines('a');
-  expect((await newest('words', (values) => values.get('a') === 4)).get('b')).toBe(1);
+  expect((await waitForLatest('words', (values) => values.get('a') === 4)).get('b')).toBe(1);
   expect(Math.max(...restored)).toBeGreaterThan(0);
   expect(restored.at(-1)).toBe(0);
 });
@@ -143,7 +143,7 @@ test('rebuilds local state that is too old to catch up from the changelog', asyn
     const streams = await start(wordCount(), 'a', { onRestore: ({ startOffset }) => starts.push(startOffset) });
     await produceLines('b');
     runs += 1;
-    await newest('words', (values) => values.get('b') === runs);
+    await waitForLatest('words', (values) => values.get('b') === runs);
     await streams.close(5_000);
     return Math.max(...starts);
   };
@@ -162,7 +162,7 @@ test('restores every batch of a changelog', async () => {
   // Each word is committed separately, so it has its own batch.
   for (const word of words) {
     await produceLines(word);
-    await newest('words', (values) => values.has(word));
+    await waitForLatest('words', (values) => values.has(word));
   }
   await first.close(5_000);
   const second = await start(wordCount(), 'other');
@@ -216,9 +216,9 @@ test('joins tables by a foreign key regardless of their partitioning', async () 
   const rows = Array.from({ length: 8 }, (_, index) => `${index}`);
   for (const row of rows) await producer.send({ topic: 'customers', key: `c${row}`, value: row });
   for (const row of rows) await producer.send({ topic: 'orders', key: row, value: `c${row}` });
-  await newest('words', (values) => rows.every((row) => values.get(row) === Number(row) + 2));
+  await waitForLatest('words', (values) => rows.every((row) => values.get(row) === Number(row) + 2));
   await producer.send({ topic: 'customers', key: 'c3', value: '40' });
-  await newest('words', (values) => values.get('3') === 42);
+  await waitForLatest('words', (values) => values.get('3') === 42);
   await producer.close();
 });
 
@@ -277,7 +277,7 @@ test('the instance that owns a key serves queries for it, and other instances na
     }),
   );
   await produceLines('a b c d e f');
-  await newest('words', (values) => values.size === 6);
+  await waitForLatest('words', (values) => values.size === 6);
   const urls = servers.map(({ url }) => url);
   for (const key of 'abcdef') {
     // While the partition moves to the second instance, neither may have it.
@@ -307,14 +307,14 @@ test('a static member keeps its tasks across a restart', async () => {
   const options = { groupInstanceId: 'one', commitIntervalMs: 30_000 };
   const first = await start(wordCount(), 'a', options);
   await produceLines('a b');
-  await newest('words', (values) => values.size === 2);
+  await waitForLatest('words', (values) => values.size === 2);
   await first.close(5_000);
   const [group] = await client.admin().describeGroups(['app']);
   expect(group?.members).toMatchObject([{ instanceId: 'one', assignment: { length: 4 } }]);
   const starts: number[] = [];
   await start(wordCount(), 'a', { ...options, onRestore: ({ offset, endOffset }) => starts.push(endOffset - offset) });
   await produceLines('a');
-  expect(await newest('words', (values) => values.get('a') === 2)).toEqual(
+  expect(await waitForLatest('words', (values) => values.get('a') === 2)).toEqual(
     new Map([
       ['a', 2],
       ['b', 1],
@@ -326,11 +326,11 @@ test('a static member keeps its tasks across a restart', async () => {
 test('a static member that leaves permanently hands its tasks to other instances', async () => {
   const first = await start(wordCount(), 'a', { groupInstanceId: 'one' });
   await produceLines('a');
-  await newest('words', (values) => values.get('a') === 1);
+  await waitForLatest('words', (values) => values.get('a') === 1);
   await start(wordCount(), 'b', { groupInstanceId: 'two' });
   await first.close({ timeoutMs: 5_000, leaveGroup: true });
   await produceLines('a', 'a', 'a');
-  await newest('words', (values) => values.get('a') === 4);
+  await waitForLatest('words', (values) => values.get('a') === 4);
   const [group] = await client.admin().describeGroups(['app']);
   expect(group?.members.map(({ instanceId }) => instanceId)).toEqual(['two']);
 });
@@ -338,7 +338,7 @@ test('a static member that leaves permanently hands its tasks to other instances
 test('a task resumes from its standby replica after its instance leaves', async () => {
   const first = await start(wordCount(), 'a');
   await produceLines('a a b c d e');
-  await newest('words', (values) => values.get('a') === 2 && values.size === 5);
+  await waitForLatest('words', (values) => values.get('a') === 2 && values.size === 5);
   const copied = new Set<string>();
   let missing = 0;
   const onRestore = ({ taskId, isStandby, startOffset, offset, endOffset }: RestoreProgress) => {
@@ -350,21 +350,21 @@ test('a task resumes from its standby replica after its instance leaves', async 
   const before = missing;
   await first.close(5_000);
   await produceLines('a b');
-  await newest('words', (values) => values.get('a') === 3 && values.get('b') === 2);
+  await waitForLatest('words', (values) => values.get('a') === 3 && values.get('b') === 2);
   expect([copied.size > 0, missing]).toEqual([true, before]);
 });
 
 test('rejoins as a new member after the group removes it', async () => {
   const streams = await start(wordCount());
   await produceLines('a');
-  await newest('words', (values) => values.get('a') === 1);
+  await waitForLatest('words', (values) => values.get('a') === 1);
   // The next commit is the first request to detect the removal.
   for (const id of [...cluster.groups.group('app').members.keys()]) cluster.groups.group('app').remove(id);
   await produceLines('a');
-  await newest('words', (values) => values.get('a') === 2);
+  await waitForLatest('words', (values) => values.get('a') === 2);
   await until(() => cluster.groups.group('app').members.size === 1 || streams.state === 'ERROR');
   await produceLines('b');
-  await Promise.race([streams.failed, newest('words', (values) => values.get('b') === 1)]);
+  await Promise.race([streams.failed, waitForLatest('words', (values) => values.get('b') === 1)]);
   expect(streams.state).not.toBe('ERROR');
 });
 
@@ -415,7 +415,7 @@ test('reads repartition topics from the start, and lets a source override auto.o
     .to('words', long);
   await produceLines('a', 'a', 'b');
   await start(builder.build(), 'a', { autoOffsetReset: 'latest' });
-  await newest('words', (values) => values.get('a') === 2 && values.get('b') === 1);
+  await waitForLatest('words', (values) => values.get('a') === 2 && values.get('b') === 1);
 });
 
 test('reads all topics that match a pattern, including topics created later', async () => {
@@ -433,7 +433,7 @@ test('reads all topics that match a pattern, including topics created later', as
   await client.admin().createTopics([{ name: 'lines-2', partitions: 2 }]);
   const producer = client.producer();
   for (const topic of ['lines', 'lines-2', 'orders']) await producer.send({ topic, key: 'k', value: '' });
-  await newest('words', (values) => values.get('k') === 2);
+  await waitForLatest('words', (values) => values.get('k') === 2);
   await producer.close();
   expect(streams.metrics().tasks).toBe(2);
 });
@@ -504,7 +504,7 @@ test('rejects generated names when explicit names are required', () => {
 test('an instance whose state was deleted restores it from the changelogs', async () => {
   await produceLines('a a b');
   const first = await start(wordCount());
-  await newest('words', (values) => values.get('a') === 2 && values.get('b') === 1);
+  await waitForLatest('words', (values) => values.get('a') === 2 && values.get('b') === 1);
   await expect(first.cleanUp()).rejects.toThrow('Close it first');
   await first.close();
   const tasks = () => fs.readdirSync(path.join(directory, 'a', 'app')).filter((name) => name !== 'instance-id');
@@ -513,7 +513,7 @@ test('an instance whose state was deleted restores it from the changelogs', asyn
   expect(tasks()).toEqual([]);
   await produceLines('a');
   await start(wordCount());
-  await newest('words', (values) => values.get('a') === 3);
+  await waitForLatest('words', (values) => values.get('a') === 3);
 });
 
 test('creates internal topics with the given configuration', async () => {

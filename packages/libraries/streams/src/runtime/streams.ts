@@ -38,7 +38,7 @@ import type {
 import { committedOffsets, isMembershipError } from './membership.js';
 import { noticesOf, reportFailure } from './notices.js';
 import type { Notices } from './notices.js';
-import { OtherPrograms } from './application-id-conflicts.js';
+import { ApplicationIdConflicts } from './application-id-conflicts.js';
 import { Outputs, RecordsRejectedError } from './outputs.js';
 import type { Offsets } from './outputs.js';
 import { Queries } from './queries.js';
@@ -98,7 +98,7 @@ export class Streams {
   readonly #subTopologies: readonly SubTopology[];
   readonly #failure: Deferred<never> = deferred<never>();
   readonly #notices: Notices;
-  readonly #others: OtherPrograms;
+  readonly #others: ApplicationIdConflicts;
   readonly #deletedInputs: DeletedInputs;
   /** Whether the application has read `failed`, and so handles the failure itself. */
   #isWatched = false;
@@ -168,7 +168,7 @@ export class Streams {
       counts: () => this.#counts,
     });
     this.#notices = noticesOf(options);
-    this.#others = new OtherPrograms(options.applicationId, () => instances.group(), this.#notices);
+    this.#others = new ApplicationIdConflicts(options.applicationId, () => instances.group(), this.#notices);
     const listTopics = async () => (await this.#client.admin().listTopics()).map(({ name }) => name);
     this.#deletedInputs = new DeletedInputs(options.applicationId, listTopics, this.#notices);
     this.#metrics = new Counts(options.client.environment?.metrics ?? noMetrics);
@@ -208,7 +208,7 @@ export class Streams {
         `Cannot start the application in state ${this.#state}: it can be started only once`,
       );
     }
-    this.#become('REBALANCING');
+    this.#setState('REBALANCING');
     try {
       const { applicationId, replicationFactor, topicConfigs } = this.#options;
       const admin = this.#client.admin();
@@ -223,7 +223,7 @@ export class Streams {
         onEnd: (error) => void this.#fail(error),
       });
       await this.#globals.open();
-      if (this.#inputTopics().length === 0) this.#become('RUNNING');
+      if (this.#inputTopics().length === 0) this.#setState('RUNNING');
       else await this.#join();
     } catch (error) {
       await this.#fail(error, true);
@@ -553,11 +553,11 @@ export class Streams {
 
   #progress(): void {
     const isReady = this.#tasks?.areReady === true;
-    if (this.#state === 'REBALANCING' || this.#state === 'RUNNING') this.#become(isReady ? 'RUNNING' : 'REBALANCING');
+    if (this.#state === 'REBALANCING' || this.#state === 'RUNNING') this.#setState(isReady ? 'RUNNING' : 'REBALANCING');
     this.#schedule();
   }
 
-  #become(state: StreamsState): void {
+  #setState(state: StreamsState): void {
     if (this.#state === state) return;
     this.#state = state;
     for (const listener of this.#listeners) listener(state);
@@ -566,7 +566,7 @@ export class Streams {
   /** `isThrown` is true if the error is also thrown to the caller. */
   async #fail(error: unknown, isThrown = false): Promise<void> {
     if (this.#state === 'ERROR' || this.#closing !== undefined) return;
-    this.#become('ERROR');
+    this.#setState('ERROR');
     this.#failure.reject(error instanceof Error ? error : new Error(String(error)));
     this.#closing = this.#close(5_000, true);
     try {
@@ -577,7 +577,7 @@ export class Streams {
   }
 
   async #close(timeoutMs: number, isFailed: boolean, leavesGroup = false): Promise<void> {
-    if (!isFailed) this.#become('PENDING_SHUTDOWN');
+    if (!isFailed) this.#setState('PENDING_SHUTDOWN');
     clearInterval(this.#ticking);
     clearInterval(this.#checkTimer);
     this.#localState.stop();
@@ -590,7 +590,7 @@ export class Streams {
     await this.#client.close(0);
     // Abandon pending cluster requests, but always close the stores.
     if (outcome === 'late') await Promise.all([this.#tasks?.close(), this.#localState.close(), this.#globals?.close()]);
-    if (!isFailed) this.#become('NOT_RUNNING');
+    if (!isFailed) this.#setState('NOT_RUNNING');
   }
 
   async #leave(timeoutMs: number, isFailed: boolean, leavesGroup: boolean): Promise<void> {

@@ -4,7 +4,7 @@ import { TaskSet } from './task-set.js';
 const CLICKS = { topic: 'clicks', partition: 2 };
 
 /** A consumer that, like the real one, rejects calls for partitions that it has lost. */
-class LosingConsumer {
+class PartitionLosingConsumer {
   owned = [CLICKS];
   incarnation = 1;
   readonly calls: string[] = [];
@@ -23,7 +23,7 @@ test.each([
   ['before its task is created', true, ['pause 0', 'resume 0']],
   ['while its task starts', false, ['pause 1', 'resume 0']],
 ])('handles a partition that is lost %s', async (_, isEarly, calls) => {
-  const consumer = new LosingConsumer();
+  const consumer = new PartitionLosingConsumer();
   let started = () => {};
   const task = { start: () => new Promise<void>((resolve) => (started = resolve)), close: async () => {} };
   const failures: unknown[] = [];
@@ -47,7 +47,7 @@ test.each([
 });
 
 test('aborting a transaction closes all tasks, including those whose partitions were lost', async () => {
-  const consumer = Object.assign(new LosingConsumer(), { committed: async () => [], seek: () => {} });
+  const consumer = Object.assign(new PartitionLosingConsumer(), { committed: async () => [], seek: () => {} });
   const closed: string[] = [];
   const tasks = new TaskSet({
     subTopologies: [{ id: 0, nodes: [{ kind: 'source', topics: ['clicks'] }] }],
@@ -64,7 +64,7 @@ test('aborting a transaction closes all tasks, including those whose partitions 
 });
 
 test('does not commit a transaction under a membership that started after it', async () => {
-  const consumer = new LosingConsumer();
+  const consumer = new PartitionLosingConsumer();
   const committed: number[] = [];
   const tasks = new TaskSet({
     subTopologies: [{ id: 0, nodes: [{ kind: 'source', topics: ['clicks'] }] }],
@@ -93,7 +93,7 @@ test('does not commit a transaction under a membership that started after it', a
 });
 
 test('closing a task during restoration does not fail the application', async () => {
-  const consumer = Object.assign(new LosingConsumer(), { committed: async () => [], seek: () => {} });
+  const consumer = Object.assign(new PartitionLosingConsumer(), { committed: async () => [], seek: () => {} });
   const failures: unknown[] = [];
   const makeTask = () => {
     const restored = deferred<void>();

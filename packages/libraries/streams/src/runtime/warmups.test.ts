@@ -41,5 +41,5 @@ test('checks the group on a new epoch, while tasks are migrating, and after the 
 
 test.each([{ maxWarmupReplicas: 0 }, { acceptableRecoveryLag: -1 }, { probingRebalanceIntervalMs: 1_000 }])(
   'rejects the warmup options %j',
-  (wrong) => expect(() => new Warmups({ ...SETTINGS, ...wrong })).toThrow(Object.keys(wrong)[0]),
+  (typeMismatch) => expect(() => new Warmups({ ...SETTINGS, ...typeMismatch })).toThrow(Object.keys(typeMismatch)[0]),
 );

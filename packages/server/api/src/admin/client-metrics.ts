@@ -7,15 +7,15 @@ import type { Sample } from '@barnabas/common';
 /** Maximum values across all clients. */
 export const MAX_VALUES = 10_000;
 
-interface Pushed {
+interface PushedMetrics {
   readonly principal: string;
   readonly clientId: string;
   readonly values: ReadonlyMap<string, number>;
   readonly untilMs: number;
 }
 
-export class ClientValues {
-  readonly #clients = new Map<string, Pushed>();
+export class ClientMetricsStore {
+  readonly #clients = new Map<string, PushedMetrics>();
   #size = 0;
   #leftOut = 0;
 
@@ -35,7 +35,7 @@ export class ClientValues {
     return pushed !== undefined && pushed.untilMs > nowMs && pushed.principal !== principal;
   }
 
-  keep(instance: string, pushed: Pushed, nowMs: number): void {
+  keep(instance: string, pushed: PushedMetrics, nowMs: number): void {
     this.forget(instance);
     if (this.#size + pushed.values.size > MAX_VALUES) this.#expire(nowMs);
     if (this.#size + pushed.values.size > MAX_VALUES) {

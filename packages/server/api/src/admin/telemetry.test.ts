@@ -3,7 +3,7 @@ import type { Sample } from '@barnabas/common';
 import { noMetrics } from '@barnabas/common';
 import { internal, v1 } from '@barnabas/protocol';
 import { smallCluster, TestNetwork } from '@barnabas/metadata/testing';
-import { ClientValues, MAX_VALUES } from './client-metrics.js';
+import { ClientMetricsStore, MAX_VALUES } from './client-metrics.js';
 import { telemetry } from './telemetry.js';
 
 let network: TestNetwork;
@@ -41,11 +41,12 @@ function push(clientInstanceId = 'one', more: Partial<v1.PushTelemetryRequest> =
   return network.until(client.pushTelemetry({ ...request, ...more }, { onBehalfOf: caller }));
 }
 
-const shown = () => [...samples()].map(({ labels, value }) => `${labels['instance']} ${labels['metric']} ${value}`);
+const exposedMetrics = () =>
+  [...samples()].map(({ labels, value }) => `${labels['instance']} ${labels['metric']} ${value}`);
 
 test('requests and exposes no client metrics without a subscription', async () => {
   await expect(push()).resolves.toEqual({ pushIntervalMs: 60_000, requestedMetrics: [] });
-  expect(shown()).toEqual([]);
+  expect(exposedMetrics()).toEqual([]);
 });
 
 test('merges the subscriptions that match a client', async () => {
@@ -57,11 +58,11 @@ test('merges the subscriptions that match a client', async () => {
     match: 'client_software_version=1,client_instance_id=x',
   });
   await expect(push()).resolves.toEqual({ pushIntervalMs: 200, requestedMetrics: ['consumer.', 'producer.'] });
-  expect(shown()).toEqual(['one producer.record.send.total 7', 'one consumer.records.lag 3']);
+  expect(exposedMetrics()).toEqual(['one producer.record.send.total 7', 'one consumer.records.lag 3']);
   await expect(push('one', { clientSoftwareVersion: '12' })).resolves.toMatchObject({
     requestedMetrics: ['consumer.'],
   });
-  expect(shown()).toEqual(['one consumer.records.lag 3']);
+  expect(exposedMetrics()).toEqual(['one consumer.records.lag 3']);
   await expect(push('x')).resolves.toEqual({ pushIntervalMs: 100, requestedMetrics: ['*'] });
 });
 
@@ -70,11 +71,11 @@ test('drops the metrics of a client that terminates or stops pushing', async () 
   await push('one');
   await push('two');
   await push('one', { terminating: true });
-  expect(shown()).toHaveLength(2);
+  expect(exposedMetrics()).toHaveLength(2);
   network.time.advance(1_500);
-  expect(shown()).toHaveLength(2);
+  expect(exposedMetrics()).toHaveLength(2);
   network.time.advance(500);
-  expect(shown()).toEqual([]);
+  expect(exposedMetrics()).toEqual([]);
 });
 
 test('a user cannot replace or delete the metrics of another user', async () => {
@@ -84,10 +85,10 @@ test('a user cannot replace or delete the metrics of another user', async () => 
   const metrics = [{ name: 'producer.record.send.total', value: 8 }];
   await expect(push('one', { metrics }, 'eve')).rejects.toMatchObject(rejection);
   await expect(push('one', { terminating: true }, 'eve')).rejects.toMatchObject(rejection);
-  expect(shown()).toEqual(['one producer.record.send.total 7']);
+  expect(exposedMetrics()).toEqual(['one producer.record.send.total 7']);
   network.time.advance(2_000);
   await push('one', { metrics }, 'eve');
-  expect(shown()).toEqual(['one producer.record.send.total 8']);
+  expect(exposedMetrics()).toEqual(['one producer.record.send.total 8']);
 });
 
 test.each<[string, string, Partial<v1.PushTelemetryRequest>]>([
@@ -107,7 +108,7 @@ test.each<[string, string, Partial<v1.PushTelemetryRequest>]>([
 });
 
 test('drops new client metrics at capacity, until others expire', () => {
-  const kept = new ClientValues();
+  const kept = new ClientMetricsStore();
   const all = new Map(Array.from({ length: MAX_VALUES / 2 }, (_, index) => [`m${index}`, index]));
   const client = (untilMs: number) => ({ principal: 'User:ada', clientId: 'c', values: all, untilMs });
   kept.keep('one', client(10), 0);

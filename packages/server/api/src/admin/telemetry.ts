@@ -11,7 +11,7 @@ import { service } from '@barnabas/rpc';
 import type { ServiceRegistration } from '@barnabas/rpc';
 import type { MetadataSource } from '@barnabas/metadata';
 import { isWanted, mergeSubscriptions } from '@barnabas/metadata';
-import { ClientValues } from './client-metrics.js';
+import { ClientMetricsStore } from './client-metrics.js';
 import { assertLoaded } from '../metadata/views.js';
 
 export interface TelemetryOptions {
@@ -85,10 +85,10 @@ export function telemetry({ source, clock, metrics }: TelemetryOptions): Service
 }
 
 /** Roles in the same process share one metrics page. */
-const VALUES = new WeakMap<Metrics, ClientValues>();
+const VALUES = new WeakMap<Metrics, ClientMetricsStore>();
 
-function valuesOf(metrics: Metrics): ClientValues {
-  const values = VALUES.get(metrics) ?? new ClientValues();
+function valuesOf(metrics: Metrics): ClientMetricsStore {
+  const values = VALUES.get(metrics) ?? new ClientMetricsStore();
   VALUES.set(metrics, values);
   return values;
 }

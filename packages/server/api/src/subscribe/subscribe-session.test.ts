@@ -254,7 +254,7 @@ test('a subscription change that the group rejects has no effect', async () => {
 
 describe('a client that does not read', () => {
   /** A client whose transport buffer is full, with at least ten records of partition 0. */
-  async function notReading(start: Partial<v1.SubscribeStart> = {}): Promise<TestMember> {
+  async function openBlockedClient(start: Partial<v1.SubscribeStart> = {}): Promise<TestMember> {
     const value = Buffer.alloc(100_000, 1);
     const credit = { records: 1_000_000, bytes: 1_000_000_000 };
     const member = nodes.open({ creditMode: v1.CreditMode.EXPLICIT, credit, ...start });
@@ -266,7 +266,7 @@ describe('a client that does not read', () => {
   }
 
   test('pushes no more than the transport can buffer to a client that does not read', async () => {
-    const member = await notReading();
+    const member = await openBlockedClient();
     const pushed = nodes.counted('pushed_bytes_total');
     // The transport's buffer, and a message.
     expect(pushed).toBeGreaterThanOrEqual(1024 * 1024);
@@ -281,7 +281,7 @@ describe('a client that does not read', () => {
   });
 
   test('processes acknowledgements from a client that does not read', async () => {
-    const member = await notReading({ maxPollIntervalMs: 2_000, autoCommitIntervalMs: 1_000 });
+    const member = await openBlockedClient({ maxPollIntervalMs: 2_000, autoCommitIntervalMs: 1_000 });
     for (let done = 1; done <= 10; done += 1) {
       member.ack(0, done);
       await nodes.pass(1_000);
@@ -294,7 +294,7 @@ describe('a client that does not read', () => {
   });
 
   test('pauses requests from a client that does not read its responses, until it reads them', async () => {
-    const member = await notReading({ autoCommitIntervalMs: -1 });
+    const member = await openBlockedClient({ autoCommitIntervalMs: -1 });
     const requested = 5_000;
     for (let correlationId = 1; correlationId <= requested; correlationId += 1) {
       member.send({ $case: 'commit', commit: { correlationId, positions: [positionOf(0, correlationId)] } });

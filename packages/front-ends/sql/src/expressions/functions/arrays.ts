@@ -7,7 +7,7 @@ import type { SqlType } from '../../values/types.js';
 import { as, orderOf, placed, strict } from '../operands.js';
 import type { Compiled } from '../scope.js';
 import { checkCount, define, fixed } from './function-helpers.js';
-import type { FunctionDefinition, Make } from './function-helpers.js';
+import type { FunctionDefinition, FunctionFactory } from './function-helpers.js';
 
 const arrayOf = ({ type }: Compiled, at: number): SqlType => {
   if (type.kind === 'ARRAY') return type.element;
@@ -15,7 +15,7 @@ const arrayOf = ({ type }: Compiled, at: number): SqlType => {
   throw new SqlError(`expected an ARRAY, got ${typeText(type)}`, at);
 };
 
-export const length: Make = (given, at) => {
+export const length: FunctionFactory = (given, at) => {
   checkCount(given, 1, 1, at);
   const [value] = given as [Compiled];
   if (value.type.kind === 'ARRAY' || value.type.kind === 'JSON') {
@@ -27,7 +27,7 @@ export const length: Make = (given, at) => {
   return strict([as(value, VARCHAR, at)], BIGINT, ([text]) => [...(text as string)].length);
 };
 
-const contains: Make = (given, at) => {
+const contains: FunctionFactory = (given, at) => {
   checkCount(given, 2, 2, at);
   const [list, wanted] = given as [Compiled, Compiled];
   const array = placed(list, { kind: 'ARRAY', element: wanted.type }, at);
@@ -39,7 +39,7 @@ const contains: Make = (given, at) => {
   );
 };
 
-const toJsonText: Make = (given, at) => {
+const toJsonText: FunctionFactory = (given, at) => {
   checkCount(given, 1, 1, at);
   const [{ type }] = given as [Compiled];
   return strict(given, VARCHAR, ([value]) => stringifyJson(toJson(value, type)));
@@ -52,7 +52,7 @@ type List = readonly unknown[];
 
 /** Builds a function over an array's only dimension. */
 const counted =
-  (compute: (items: List) => number | undefined, parameters = 1): Make =>
+  (compute: (items: List) => number | undefined, parameters = 1): FunctionFactory =>
   (given, at) => {
     checkCount(given, 1, parameters, at);
     const [array] = given as [Compiled];
@@ -60,10 +60,10 @@ const counted =
     return strict([array], BIGINT, ([items]) => (Array.isArray(items) ? compute(items) : undefined));
   };
 
-const arrayLength: Make = (given, at) =>
+const arrayLength: FunctionFactory = (given, at) =>
   given.length === 1 ? length(given, at) : counted((items) => items.length || undefined, 2)(given, at);
 
-const positionIn: Make = (given, at) => {
+const positionIn: FunctionFactory = (given, at) => {
   checkCount(given, 2, 2, at);
   const [array, wanted] = given as [Compiled, Compiled];
   const type = arrayOf(array, at);
@@ -82,7 +82,7 @@ const positionIn: Make = (given, at) => {
   };
 };
 
-const joined: Make = (given, at) => {
+const joined: FunctionFactory = (given, at) => {
   checkCount(given, 2, 3, at);
   const [array, separator, nothing] = given as [Compiled, Compiled, Compiled?];
   const type = arrayOf(array, at);
@@ -98,7 +98,7 @@ const joined: Make = (given, at) => {
   };
 };
 
-const split: Make = (given, at) =>
+const split: FunctionFactory = (given, at) =>
   fixed(
     [VARCHAR, VARCHAR, VARCHAR],
     TEXTS,
@@ -109,7 +109,7 @@ const split: Make = (given, at) =>
     1,
   )(given, at);
 
-const jsonFunction = (compute: (value: unknown) => unknown, result: SqlType): Make =>
+const jsonFunction = (compute: (value: unknown) => unknown, result: SqlType): FunctionFactory =>
   fixed([JSON_TYPE], result, compute);
 
 function kindOf(value: unknown): string {
@@ -118,7 +118,7 @@ function kindOf(value: unknown): string {
   return typeof value === 'bigint' ? 'number' : typeof value;
 }
 
-const builtObject: Make = (given, at) => {
+const builtObject: FunctionFactory = (given, at) => {
   if (given.length % 2 !== 0) throw new SqlError('the arguments must be pairs of a name and a value', at);
   return {
     type: JSON_TYPE,
@@ -133,7 +133,7 @@ const builtObject: Make = (given, at) => {
 const jsonOf = ({ type, evaluate }: Compiled, row: Parameters<Compiled['evaluate']>[0]): unknown =>
   toJson(evaluate(row), type);
 
-const builtArray: Make = (given) => ({
+const builtArray: FunctionFactory = (given) => ({
   type: JSON_TYPE,
   evaluate: (row) => given.map((compiled) => jsonOf(compiled, row)),
 });
@@ -149,7 +149,7 @@ function atPath(value: unknown, path: List): unknown {
 }
 
 const pathOf =
-  (isText: boolean): Make =>
+  (isText: boolean): FunctionFactory =>
   (given, at) => {
     const [value, path] = given as [Compiled, Compiled];
     const steps = placed(
@@ -181,7 +181,7 @@ type Predicate = (a: unknown, b: unknown) => boolean;
 
 /** `listPredicate` compares arrays, in which a NULL element equals nothing. */
 const compared =
-  (listPredicate: (a: List, b: List) => boolean, ofJson: Predicate): Make =>
+  (listPredicate: (a: List, b: List) => boolean, ofJson: Predicate): FunctionFactory =>
   (given, at) => {
     const list = given.find(({ type }) => type.kind === 'ARRAY');
     const type = list?.type ?? JSON_TYPE;

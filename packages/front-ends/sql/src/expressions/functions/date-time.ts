@@ -29,8 +29,8 @@ import { quoted } from '../compare.js';
 import { as, strict, unified } from '../operands.js';
 import type { Compiled } from '../scope.js';
 import { checkCount, define, fixed } from './function-helpers.js';
-import type { FunctionDefinition, Make } from './function-helpers.js';
-import { shownTime } from './time-format.js';
+import type { FunctionDefinition, FunctionFactory } from './function-helpers.js';
+import { formatTimestamp } from './time-format.js';
 
 const UNIT_MS: Readonly<Record<string, number>> = {
   second: 1_000,
@@ -47,7 +47,7 @@ const unitOf = (text: string): string => text.toLowerCase().replace(/s$/, '');
 
 /** An unknown unit is an error if it is a literal, and yields NULL if it comes from a column. */
 const withUnit =
-  (units: readonly string[], make: Make): Make =>
+  (units: readonly string[], make: FunctionFactory): FunctionFactory =>
   (given, at, zone) => {
     const unit = given[0]?.text;
     if (unit !== undefined && !units.includes(unitOf(unit))) {
@@ -126,7 +126,7 @@ function zoneArgument(given: Compiled, at: number): Compiled {
 }
 
 /** Gives the local time of an instant in a zone, or the instant of a local time. */
-const atTimeZone: Make = (given, at, zone) => {
+const atTimeZone: FunctionFactory = (given, at, zone) => {
   checkCount(given, 2, 2, at);
   const [name, time] = given as [Compiled, Compiled];
   const type = timeType(time, zone);
@@ -139,7 +139,7 @@ const atTimeZone: Make = (given, at, zone) => {
   );
 };
 
-const truncate: Make = (given, at, zone) => {
+const truncate: FunctionFactory = (given, at, zone) => {
   checkCount(given, 2, 3, at);
   const [unit, time, name] = given as [Compiled, Compiled, Compiled?];
   const type = timeType(name === undefined ? time : undefined, zone);
@@ -153,7 +153,7 @@ const truncate: Make = (given, at, zone) => {
   });
 };
 
-const bin: Make = (given, at, zone) => {
+const bin: FunctionFactory = (given, at, zone) => {
   checkCount(given, 3, 3, at);
   const [stride, ...times] = given as [Compiled, Compiled, Compiled];
   const type = timeType(times[0], zone);
@@ -170,7 +170,7 @@ const bin: Make = (given, at, zone) => {
   });
 };
 
-const monthsLater: Make = (given, at, zone) => {
+const monthsLater: FunctionFactory = (given, at, zone) => {
   const type =
     variantOf(given[0]?.type ?? TIMESTAMP) === 'date' ? inZone(UTC_TIMESTAMP, zone) : timeType(given[0], zone);
   const own = isLocal(type) ? undefined : zone;
@@ -180,17 +180,17 @@ const monthsLater: Make = (given, at, zone) => {
   })(given, at);
 };
 
-const formatted: Make = (given, at, zone) => {
+const formatted: FunctionFactory = (given, at, zone) => {
   const type = timeType(given[0], zone);
   const own = isLocal(type) ? undefined : zone;
   return fixed([type, VARCHAR], VARCHAR, (time: number, pattern: string) =>
-    shownTime(new Date(toLocal(time, own)), pattern, () =>
+    formatTimestamp(new Date(toLocal(time, own)), pattern, () =>
       variantOf(type) === 'timestamp' ? '' : abbreviationAt(time, own),
     ),
   )(given, at);
 };
 
-const part: Make = (given, at, zone) => {
+const part: FunctionFactory = (given, at, zone) => {
   const isEpoch = unitOf(given[0]?.text ?? '') === 'epoch';
   if (isEpoch && given.length === 2) return epoch(given.slice(1), at, zone);
   const type = inZone(LOCAL_TIMESTAMP, zone);
@@ -204,7 +204,7 @@ const part: Make = (given, at, zone) => {
 };
 
 /** Seconds since the Unix epoch or in an interval, including the fraction. */
-const epoch: Make = (given, at, zone) => {
+const epoch: FunctionFactory = (given, at, zone) => {
   checkCount(given, 1, 1, at);
   const [value] = given as [Compiled];
   const ms =

@@ -7,13 +7,13 @@ import { as, strict } from '../operands.js';
 import type { Compiled } from '../scope.js';
 
 /** `zone` is the session's time zone, unless it is UTC. */
-export type Make = (given: readonly Compiled[], at: number, zone?: string) => Compiled;
+export type FunctionFactory = (given: readonly Compiled[], at: number, zone?: string) => Compiled;
 
 export interface FunctionDefinition {
   readonly name: string;
   readonly parameters: string;
   readonly text: string;
-  readonly make: Make;
+  readonly make: FunctionFactory;
 }
 
 /** A function whose parameters have fixed types. The last `optional` ones may be left out. */
@@ -22,7 +22,7 @@ export function fixed(
   result: SqlType,
   compute: (...values: never[]) => unknown,
   optional = 0,
-): Make {
+): FunctionFactory {
   return (given, at) => {
     checkCount(given, parameters.length - optional, parameters.length, at);
     const converted = given.map((compiled, index) => as(compiled, parameters[index] as SqlType, at));
@@ -38,7 +38,7 @@ export function checkCount(given: readonly unknown[], min: number, max: number, 
 
 /** Returns BIGINT for integers and DOUBLE otherwise. `computeBigInt` handles integers that need a bigint. */
 export const numeric =
-  (compute: (value: number) => number, computeBigInt: (value: bigint) => bigint = (value) => value): Make =>
+  (compute: (value: number) => number, computeBigInt: (value: bigint) => bigint = (value) => value): FunctionFactory =>
   (given, at) => {
     checkCount(given, 1, 1, at);
     const [value] = given as [Compiled];
@@ -51,13 +51,13 @@ export const numeric =
     return strict([number], number.type, ([one]) => compute(one as number));
   };
 
-export const double = (compute: (value: number) => number): Make =>
+export const double = (compute: (value: number) => number): FunctionFactory =>
   fixed([DOUBLE], DOUBLE, (value: number) => {
     const result = compute(value);
     return Number.isFinite(result) ? result : undefined;
   });
 
-export const define = (name: string, parameters: string, text: string, make: Make): FunctionDefinition => ({
+export const define = (name: string, parameters: string, text: string, make: FunctionFactory): FunctionDefinition => ({
   name,
   parameters,
   text,

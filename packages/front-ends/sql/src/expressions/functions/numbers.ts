@@ -5,17 +5,17 @@ import { calculate } from '../arithmetic.js';
 import { as, orderOf, strict, unified } from '../operands.js';
 import type { Compiled } from '../scope.js';
 import { checkCount, define, double, fixed, numeric } from './function-helpers.js';
-import type { FunctionDefinition, Make } from './function-helpers.js';
+import type { FunctionDefinition, FunctionFactory } from './function-helpers.js';
 
 /** Doubles round half to even. Exact numbers, such as literals, round half away from zero. */
-const rounded: Make = (given, at) => {
+const rounded: FunctionFactory = (given, at) => {
   const [value] = given;
   const isExact = value?.type.kind !== 'DOUBLE' || variantOf(value.type) === 'numeric';
   if (given.length !== 2) return numeric(isExact ? roundAway : roundEven)(given, at);
   return fixed([DOUBLE, BIGINT], NUMERIC, roundTo)(given, at);
 };
 
-const truncate: Make = (given, at) => {
+const truncate: FunctionFactory = (given, at) => {
   if (given.length !== 2) return numeric(Math.trunc)(given, at);
   return fixed([DOUBLE, BIGINT], NUMERIC, (value: number, digits: number) => {
     const shifted = Number(`${value}e${digits}`);
@@ -23,14 +23,14 @@ const truncate: Make = (given, at) => {
   })(given, at);
 };
 
-const remainder: Make = (given, at) => {
+const remainder: FunctionFactory = (given, at) => {
   checkCount(given, 2, 2, at);
   const [a, b] = given as [Compiled, Compiled];
   return calculate('%', a, b, at);
 };
 
 const extremum =
-  (sign: 1 | -1): Make =>
+  (sign: 1 | -1): FunctionFactory =>
   (given, at) => {
     checkCount(given, 1, Infinity, at);
     const values = unified(given, at);
@@ -45,7 +45,7 @@ const extremum =
     };
   };
 
-const coalesce: Make = (given, at) => {
+const coalesce: FunctionFactory = (given, at) => {
   checkCount(given, 1, Infinity, at);
   const values = unified(given, at);
   return {
@@ -60,7 +60,7 @@ const coalesce: Make = (given, at) => {
   };
 };
 
-const nullIf: Make = (given, at) => {
+const nullIf: FunctionFactory = (given, at) => {
   checkCount(given, 2, 2, at);
   const [value, other] = unified(given, at) as [Compiled, Compiled];
   return {
@@ -72,7 +72,7 @@ const nullIf: Make = (given, at) => {
   };
 };
 
-const isDistinct: Make = (given, at) => {
+const isDistinct: FunctionFactory = (given, at) => {
   checkCount(given, 2, 2, at);
   const [one, other] = unified(given, at) as [Compiled, Compiled];
   return {
@@ -157,7 +157,7 @@ export const NUMBER_OPERATORS: readonly FunctionDefinition[] = [
   ),
 ];
 
-function bits(compute: (a: bigint, b: bigint) => bigint): Make {
+function bits(compute: (a: bigint, b: bigint) => bigint): FunctionFactory {
   return (given, at) => {
     const values = given.map((compiled) => (isNumeric(compiled.type) ? compiled : as(compiled, BIGINT, at)));
     return strict(values, BIGINT, ([a, b]) => Number(compute(BigInt(a as number), BigInt(b as number))));

@@ -19,7 +19,7 @@ import type { SqlType } from '../../values/types.js';
 import { as } from '../operands.js';
 import type { Compiled } from '../scope.js';
 import { checkCount, define } from './function-helpers.js';
-import type { FunctionDefinition, Make } from './function-helpers.js';
+import type { FunctionDefinition, FunctionFactory } from './function-helpers.js';
 
 const MAX_NUMBERS = 1_000_000;
 const DAY_MS = 86_400_000;
@@ -27,7 +27,7 @@ const DAY_MS = 86_400_000;
 const set = (type: SqlType, evaluate: Compiled['evaluate']): Compiled => ({ type, isSet: true, evaluate });
 type List = readonly unknown[];
 
-const elements: Make = (given, at) => {
+const elements: FunctionFactory = (given, at) => {
   checkCount(given, 1, 1, at);
   const [{ type, evaluate }] = given as [Compiled];
   if (type.kind !== 'ARRAY' && type.kind !== 'JSON' && type.kind !== 'NULL')
@@ -36,14 +36,14 @@ const elements: Make = (given, at) => {
 };
 
 const jsonSetFunction =
-  (type: SqlType, listOf: (value: unknown) => List | undefined): Make =>
+  (type: SqlType, listOf: (value: unknown) => List | undefined): FunctionFactory =>
   (given, at) => {
     checkCount(given, 1, 1, at);
     const json = as(given[0] as Compiled, JSON_TYPE, at);
     return set(type, (row) => listOf(json.evaluate(row)) ?? []);
   };
 
-const series: Make = (given, at, zone) => {
+const series: FunctionFactory = (given, at, zone) => {
   checkCount(given, 2, 3, at);
   const isTimeSeries = given[0]?.type.kind === 'TIMESTAMP' || given[1]?.type.kind === 'TIMESTAMP';
   const [first, last] = given.map((compiled) => compiled.type) as [SqlType, SqlType];
@@ -80,7 +80,7 @@ const series: Make = (given, at, zone) => {
   });
 };
 
-const places: Make = (given) => {
+const places: FunctionFactory = (given) => {
   const [{ evaluate }] = given as [Compiled];
   return set(INTEGER, (row) => {
     const items = evaluate(row);
@@ -89,7 +89,7 @@ const places: Make = (given) => {
 };
 
 /** For information_schema: returns each element as x and its index as n. */
-const pairs: Make = (given, at) => {
+const pairs: FunctionFactory = (given, at) => {
   const { type, evaluate } = elements(given, at);
   const fields = [
     { name: 'x', type },

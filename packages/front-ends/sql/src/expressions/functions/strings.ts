@@ -4,7 +4,7 @@ import { cast } from '../../values/convert.js';
 import { BIGINT, BOOLEAN, VARCHAR } from '../../values/types.js';
 import type { Compiled, Row } from '../scope.js';
 import { checkCount, checkLength, define, fixed } from './function-helpers.js';
-import type { FunctionDefinition, Make } from './function-helpers.js';
+import type { FunctionDefinition, FunctionFactory } from './function-helpers.js';
 import { length } from './arrays.js';
 import { isSimilar, matches, replacedByPattern } from './regular-expressions.js';
 
@@ -14,14 +14,14 @@ const shown = ({ type, evaluate }: Compiled, row: Row): unknown => {
   return typeof value === 'boolean' ? (value ? 't' : 'f') : cast(value, type, VARCHAR);
 };
 
-const concat: Make = (given, at) => {
+const concat: FunctionFactory = (given, at) => {
   checkCount(given, 1, Infinity, at);
   // Unlike ||, and as in other databases, CONCAT skips NULLs.
   const evaluate: Compiled['evaluate'] = (row) => given.map((compiled) => shown(compiled, row) ?? '').join('');
   return { type: VARCHAR, evaluate };
 };
 
-const concatWith: Make = (given, at) => {
+const concatWith: FunctionFactory = (given, at) => {
   checkCount(given, 2, Infinity, at);
   const [separator, ...values] = given;
   return {
@@ -35,7 +35,7 @@ const concatWith: Make = (given, at) => {
   };
 };
 
-const trim = (isLeft: boolean, isRight: boolean): Make =>
+const trim = (isLeft: boolean, isRight: boolean): FunctionFactory =>
   fixed(
     [VARCHAR, VARCHAR],
     VARCHAR,
@@ -49,7 +49,7 @@ const trim = (isLeft: boolean, isRight: boolean): Make =>
     1,
   );
 
-const pad = (isLeft: boolean): Make =>
+const pad = (isLeft: boolean): FunctionFactory =>
   fixed(
     [VARCHAR, BIGINT, VARCHAR],
     VARCHAR,

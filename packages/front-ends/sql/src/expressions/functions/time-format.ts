@@ -4,7 +4,7 @@ const MONTHS = 'January February March April May June July August September Octo
 const DAYS = 'Sunday Monday Tuesday Wednesday Thursday Friday Saturday'.split(' ');
 const DAY_MS = 86_400_000;
 
-const two = (value: number): string => String(value).padStart(2, '0');
+const twoDigits = (value: number): string => String(value).padStart(2, '0');
 const name = (names: readonly string[], at: number): string => names[at] ?? '';
 
 /** The Thursday of a date's week, which determines the ISO year. */
@@ -14,22 +14,22 @@ const dayOfYear = (date: Date): number =>
 
 const PARTS: Readonly<Record<string, (date: Date, zone: () => string) => string>> = {
   YYYY: (date) => String(date.getUTCFullYear()).padStart(4, '0'),
-  YY: (date) => two(date.getUTCFullYear() % 100),
+  YY: (date) => twoDigits(date.getUTCFullYear() % 100),
   IYYY: (date) => String(thursdayOf(date).getUTCFullYear()),
-  MM: (date) => two(date.getUTCMonth() + 1),
+  MM: (date) => twoDigits(date.getUTCMonth() + 1),
   DDD: (date) => String(dayOfYear(date)).padStart(3, '0'),
-  DD: (date) => two(date.getUTCDate()),
+  DD: (date) => twoDigits(date.getUTCDate()),
   ID: (date) => String(date.getUTCDay() || 7),
   D: (date) => String(date.getUTCDay() + 1),
-  HH24: (date) => two(date.getUTCHours()),
-  HH12: (date) => two(date.getUTCHours() % 12 || 12),
-  HH: (date) => two(date.getUTCHours() % 12 || 12),
-  MI: (date) => two(date.getUTCMinutes()),
-  SS: (date) => two(date.getUTCSeconds()),
+  HH24: (date) => twoDigits(date.getUTCHours()),
+  HH12: (date) => twoDigits(date.getUTCHours() % 12 || 12),
+  HH: (date) => twoDigits(date.getUTCHours() % 12 || 12),
+  MI: (date) => twoDigits(date.getUTCMinutes()),
+  SS: (date) => twoDigits(date.getUTCSeconds()),
   MS: (date) => String(date.getUTCMilliseconds()).padStart(3, '0'),
   US: (date) => `${String(date.getUTCMilliseconds()).padStart(3, '0')}000`,
-  IW: (date) => two(Math.ceil(dayOfYear(thursdayOf(date)) / 7)),
-  WW: (date) => two(Math.ceil(dayOfYear(date) / 7)),
+  IW: (date) => twoDigits(Math.ceil(dayOfYear(thursdayOf(date)) / 7)),
+  WW: (date) => twoDigits(Math.ceil(dayOfYear(date) / 7)),
   Q: (date) => String(Math.floor(date.getUTCMonth() / 3) + 1),
   AM: (date) => (date.getUTCHours() < 12 ? 'AM' : 'PM'),
   PM: (date) => (date.getUTCHours() < 12 ? 'AM' : 'PM'),
@@ -55,7 +55,7 @@ const PARTS: Readonly<Record<string, (date: Date, zone: () => string) => string>
 const NAMES = Object.keys(PARTS).sort((a, b) => b.length - a.length);
 
 /** `date` holds the local time, and `zone` returns the zone's abbreviation. */
-export function shownTime(date: Date, pattern: string, zone: () => string): string {
+export function formatTimestamp(date: Date, pattern: string, zone: () => string): string {
   let [shown, isPlain] = ['', false];
   for (let index = 0; index < pattern.length; ) {
     const rest = pattern.slice(index);

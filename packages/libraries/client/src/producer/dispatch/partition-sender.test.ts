@@ -66,7 +66,7 @@ class Feed implements BatchFeed<Batch> {
   }
 }
 
-function make(names: string, isIdempotent = true, maxBatches = 5) {
+function createSender(names: string, isIdempotent = true, maxBatches = 5) {
   const feed = new Feed();
   const sender = new PartitionSender<Batch>('t', 0, feed, maxBatches);
   const batches = new Map([...names].map((name) => [name, new Batch(name, isIdempotent)]));
@@ -84,7 +84,7 @@ function make(names: string, isIdempotent = true, maxBatches = 5) {
 }
 
 test('sends batches in order, up to the in-flight limit', () => {
-  const { send, settle } = make('abcdefgh');
+  const { send, settle } = createSender('abcdefgh');
   expect(send(2)).toBe('ab');
   expect(send()).toBe('cde');
   expect(send()).toBe('');
@@ -93,7 +93,7 @@ test('sends batches in order, up to the in-flight limit', () => {
 });
 
 test('an unacknowledged batch holds the in-flight window, even if later batches have completed', () => {
-  const { send, settle } = make('abcdefgh');
+  const { send, settle } = createSender('abcdefgh');
   send();
   for (const name of 'bcde') settle(name, APPENDED);
   expect(send()).toBe('');
@@ -104,7 +104,7 @@ test('an unacknowledged batch holds the in-flight window, even if later batches 
 });
 
 test('after a failure, waits for all in-flight batches and then resends them in the original order', () => {
-  const { send, settle, sender } = make('abcde', true, 3);
+  const { send, settle, sender } = createSender('abcde', true, 3);
   send();
   settle('c', rejected);
   expect(sender.hasWork).toBe(false);
@@ -118,7 +118,7 @@ test('after a failure, waits for all in-flight batches and then resends them in 
 });
 
 test('attributes an error to a batch only if it is the oldest in flight', () => {
-  const { feed, send, settle } = make('abc');
+  const { feed, send, settle } = createSender('abc');
   const oldest: string[] = [];
   feed.verdict = (batch, _, isOldest) => {
     if (isOldest) oldest.push(batch.name);
@@ -132,7 +132,7 @@ test('attributes an error to a batch only if it is the oldest in flight', () => 
 });
 
 test('keeps non-idempotent batches in at most one in-flight request', () => {
-  const { send, settle } = make('abcd', false, Number.POSITIVE_INFINITY);
+  const { send, settle } = createSender('abcd', false, Number.POSITIVE_INFINITY);
   expect(send(2)).toBe('ab');
   expect(send()).toBe('');
   settle('a', APPENDED);
@@ -142,7 +142,7 @@ test('keeps non-idempotent batches in at most one in-flight request', () => {
 });
 
 test('resends non-idempotent batches one by one after their request fails permanently', () => {
-  const { send, settle, sender, batch } = make('abc', false, Number.POSITIVE_INFINITY);
+  const { send, settle, sender, batch } = createSender('abc', false, Number.POSITIVE_INFINITY);
   send(2);
   sender.unpack([batch('a'), batch('b')]);
   expect(send()).toBe('a');
@@ -155,7 +155,7 @@ test('resends non-idempotent batches one by one after their request fails perman
 });
 
 test('the halves of a split batch take its place in the queue', () => {
-  const { feed, send, settle } = make('abc', true, 3);
+  const { feed, send, settle } = createSender('abc', true, 3);
   const halves = [new Batch('1', true), new Batch('2', true)];
   send();
   settle('c', rejected);
@@ -166,7 +166,7 @@ test('the halves of a split batch take its place in the queue', () => {
 });
 
 test('keeps the order when the first half of a split batch is rejected and split again', () => {
-  const { feed, sender, send, settle } = make('abc', false);
+  const { feed, sender, send, settle } = createSender('abc', false);
   const quarters = [new Batch('1', false), new Batch('2', false)];
   const halves = [new Batch('x', false), new Batch('y', false)];
   const settleWith = (batch: Batch | undefined, outcome: AppendResult | BarnabasError): void =>
@@ -188,7 +188,7 @@ test('keeps the order when the first half of a split batch is rejected and split
 });
 
 test('applies the retry backoff to the same leader, but not to a new leader', () => {
-  const { sender, send, settle } = make('a');
+  const { sender, send, settle } = createSender('a');
   send();
   settle('a', rejected);
   expect(sender.isPausing(499, LEADER)).toBe(true);
@@ -198,7 +198,7 @@ test('applies the retry backoff to the same leader, but not to a new leader', ()
 
 test('adds no backoff for a batch that was rejected because of an earlier sequence gap', () => {
   const gap = new BarnabasError('OUT_OF_ORDER_SEQUENCE_NUMBER', 'gap');
-  const { feed, sender, send, settle } = make('abc');
+  const { feed, sender, send, settle } = createSender('abc');
   const halves = [new Batch('1', true), new Batch('2', true)];
   send();
   feed.verdict = () => ({ kind: 'replace', batches: halves });
@@ -213,7 +213,7 @@ test('adds no backoff for a batch that was rejected because of an earlier sequen
 });
 
 test('does not resend batches while the batch source is blocked', () => {
-  const { feed, send, settle } = make('a');
+  const { feed, send, settle } = createSender('a');
   send();
   settle('a', rejected);
   feed.isBlocked = true;
@@ -223,7 +223,7 @@ test('does not resend batches while the batch source is blocked', () => {
 });
 
 test('notifies the batch source when nothing is in flight, with the batches to resend', () => {
-  const { feed, send, settle } = make('abc');
+  const { feed, send, settle } = createSender('abc');
   send();
   settle('a', APPENDED);
   settle('b', rejected);
@@ -232,7 +232,7 @@ test('notifies the batch source when nothing is in flight, with the batches to r
 });
 
 test('fails an in-flight batch at its deadline, but waits for its response before sending more', () => {
-  const { feed, sender, send, settle, batch } = make('ab', true, 1);
+  const { feed, sender, send, settle, batch } = createSender('ab', true, 1);
   send();
   expect(sender.expire(999)).toBe(1_000);
   sender.expire(1_000);
@@ -245,7 +245,7 @@ test('fails an in-flight batch at its deadline, but waits for its response befor
 });
 
 test('expires a batch that is waiting for a retry', () => {
-  const { feed, sender, send, settle, batch } = make('a');
+  const { feed, sender, send, settle, batch } = createSender('a');
   send();
   settle('a', rejected);
   sender.expire(1_000);
@@ -258,7 +258,7 @@ test('expires a batch that is waiting for a retry', () => {
 });
 
 test('does not cite an earlier, recovered error in a later timeout message', () => {
-  const { sender, send, settle, batch } = make('ab', true, 1);
+  const { sender, send, settle, batch } = createSender('ab', true, 1);
   send();
   settle('a', rejected);
   send();
@@ -270,7 +270,7 @@ test('does not cite an earlier, recovered error in a later timeout message', () 
 });
 
 test('marks a batch as possibly written after an ambiguous error', () => {
-  const { send, settle, batch } = make('ab');
+  const { send, settle, batch } = createSender('ab');
   send();
   settle('a', new BarnabasError('NETWORK_EXCEPTION', 'gone'));
   settle('b', rejected);

@@ -4,7 +4,7 @@ import type { Schema, SchemaField } from '../../api.js';
 import { decimalFromBytes, decimalToBytes } from '../../data/decimal.js';
 import { isObject, LOGICAL, optional } from '../../data/schema.js';
 import type { Struct } from '../../data/schema.js';
-import { wrong } from '../converter.js';
+import { typeMismatch } from '../converter.js';
 import { avroName, MAP_ENTRY, UNION } from './avro-schema.js';
 import type { AvroObject, AvroSchema } from './avro-schema.js';
 
@@ -89,7 +89,7 @@ export class CodecFactory {
       read: (value) =>
         Object.fromEntries(fields.map((field) => [field.name, field.codec.read((value as Struct)[field.name])])),
       write: (value) => {
-        if (!isObject(value)) throw wrong(name, value);
+        if (!isObject(value)) throw typeMismatch(name, value);
         const byName = new Map(
           Object.entries(value).map(([key, member]) => [avroName(key).replaceAll('.', '_'), member]),
         );
@@ -114,7 +114,7 @@ export class CodecFactory {
       schema: { type: 'array', ...own(object), values: items.schema },
       read: (value) => (value as readonly unknown[]).map((item) => items.read(item)),
       write: (value) => {
-        if (!Array.isArray(value)) throw wrong('an array', value);
+        if (!Array.isArray(value)) throw typeMismatch('an array', value);
         return value.map((item) => items.write(item));
       },
     };
@@ -123,7 +123,7 @@ export class CodecFactory {
   #map(object: AvroObject, namespace: string): Codec {
     const values = this.make(object.values ?? 'null', namespace);
     const each = (value: unknown, change: (member: unknown) => unknown) => {
-      if (!isObject(value)) throw wrong('a map', value);
+      if (!isObject(value)) throw typeMismatch('a map', value);
       return Object.fromEntries(Object.entries(value).map(([key, member]) => [key, change(member)]));
     };
     return {
@@ -193,7 +193,7 @@ function firstThatTakes(
       // Try the next branch.
     }
   }
-  throw wrong(`one of ${branches.map(({ name }) => name).join(', ')}`, value);
+  throw typeMismatch(`one of ${branches.map(({ name }) => name).join(', ')}`, value);
 }
 
 /** A map with non-string keys is an array of pairs in Avro, and an object with stringified keys in Connect. */
@@ -218,7 +218,7 @@ function entries(object: AvroObject, items: Codec): Codec {
         }),
       ),
     write: (value) => {
-      if (!isObject(value)) throw wrong('a map', value);
+      if (!isObject(value)) throw typeMismatch('a map', value);
       return Object.entries(value).map(([key, member]) => items.write({ key: fromText(key), value: member }));
     },
   };
@@ -252,7 +252,7 @@ function plain(object: AvroObject): Codec {
   }
   return {
     schema,
-    read: type === 'long' ? shortened : type === 'float' ? (value) => numberOfFloat(Number(value)) : (value) => value,
+    read: type === 'long' ? shorten : type === 'float' ? (value) => numberOfFloat(Number(value)) : (value) => value,
     write: (value) => checked(type, value, object),
   };
 }
@@ -267,13 +267,13 @@ function decimal({ scale = 0, precision }: AvroObject, schema: Schema): Codec {
     read: (value) => decimalFromBytes(value as Buffer, scale),
     write: (value) => {
       const isNumber = ['string', 'number', 'bigint'].includes(typeof value) || value instanceof ExactNumber;
-      if (!isNumber) throw wrong('a decimal', value);
+      if (!isNumber) throw typeMismatch('a decimal', value);
       return decimalToBytes(String(value), scale);
     },
   };
 }
 
-const shortened = (value: unknown): unknown => (Number.isSafeInteger(Number(value)) ? Number(value) : value);
+const shorten = (value: unknown): unknown => (Number.isSafeInteger(Number(value)) ? Number(value) : value);
 
 /** Validates values that avsc would silently alter, or reject with a less helpful error. */
 function checked(type: string, value: unknown, { symbols, size }: Partial<AvroObject> = {}): unknown {
@@ -292,7 +292,7 @@ function checked(type: string, value: unknown, { symbols, size }: Partial<AvroOb
   } else if (typeof value === (type === 'boolean' ? 'boolean' : 'string')) {
     if (symbols === undefined || symbols.includes(value as string)) return value;
   }
-  throw wrong(symbols === undefined ? type : `one of ${symbols.join(', ')}`, value);
+  throw typeMismatch(symbols === undefined ? type : `one of ${symbols.join(', ')}`, value);
 }
 
 function own(object: AvroObject, name?: string): Partial<Schema> {

@@ -76,7 +76,7 @@ export function fromJsonSchema(
 ): Schema | undefined {
   const read = (json: unknown, depth: number): Schema | undefined => {
     if (!isObject(json) || depth > MAX_DEPTH) return undefined;
-    if (typeof json['$ref'] === 'string') return read(pointed(root, json['$ref']), depth + 1);
+    if (typeof json['$ref'] === 'string') return read(resolvePointer(root, json['$ref']), depth + 1);
     const branches = json['oneOf'] ?? json['anyOf'];
     if (Array.isArray(branches)) {
       const others = branches.filter((branch) => !isObject(branch) || branch['type'] !== 'null');
@@ -148,7 +148,7 @@ function fieldsOf(json: Struct, read: (property: unknown) => Schema | undefined)
   return fields.length === properties.length ? fields : undefined;
 }
 
-function pointed(root: unknown, reference: string): unknown {
+function resolvePointer(root: unknown, reference: string): unknown {
   if (!reference.startsWith('#')) return undefined;
   return reference
     .split('/')

@@ -6,7 +6,7 @@ import type { Schema, SchemaField } from '../../api.js';
 import { decimalFromBytes, decimalToBytes, plainDecimal } from '../../data/decimal.js';
 import { isObject, LOGICAL } from '../../data/schema.js';
 import type { Struct } from '../../data/schema.js';
-import { wrong } from '../converter.js';
+import { typeMismatch } from '../converter.js';
 import { protoName } from './proto-text.js';
 
 export interface Codec {
@@ -56,7 +56,7 @@ export function messageCodec(type: Type, outer: readonly Type[] = []): Codec {
     },
     read: (value) => Object.fromEntries(fields.map(({ name, codec }) => [name, codec.read((value as Struct)[name])])),
     write: (value) => {
-      if (!isObject(value)) throw wrong('a struct', value);
+      if (!isObject(value)) throw typeMismatch('a struct', value);
       const written: Record<string, unknown> = {};
       for (const [given, member] of Object.entries(value)) {
         if (member === null || member === undefined) continue;
@@ -79,7 +79,7 @@ function fieldCodec(field: Field, outer: readonly Type[]): Codec {
   if (field instanceof MapField) {
     const keys = SCALARS[field.keyType] ?? 'string';
     const each = (value: unknown, change: (member: unknown) => unknown) => {
-      if (!isObject(value)) throw wrong('a map', value);
+      if (!isObject(value)) throw typeMismatch('a map', value);
       return Object.fromEntries(Object.entries(value).map(([key, member]) => [key, change(member)]));
     };
     return {
@@ -93,7 +93,7 @@ function fieldCodec(field: Field, outer: readonly Type[]): Codec {
       schema: { type: 'array', values: codec.schema },
       read: (value) => ((value ?? []) as readonly unknown[]).map((item) => codec.read(item)),
       write: (value) => {
-        if (!Array.isArray(value)) throw wrong('an array', value);
+        if (!Array.isArray(value)) throw typeMismatch('an array', value);
         return value.map((item) => codec.write(item));
       },
     };
@@ -127,7 +127,7 @@ function valueCodec(field: Field, outer: readonly Type[]): Codec {
       read: (value) => (typeof value === 'number' ? (valuesById[value] ?? String(value)) : value),
       write: (value) => {
         const number = values[String(value)];
-        if (number === undefined) throw wrong(`one of ${Object.keys(values).join(', ')}`, value);
+        if (number === undefined) throw typeMismatch(`one of ${Object.keys(values).join(', ')}`, value);
         return number;
       },
     };
@@ -146,7 +146,7 @@ function scalarCodec(type: string): Codec {
       return Number.isSafeInteger(Number(long)) ? Number(long) : long;
     },
     write: (value) => {
-      if (schemaType.startsWith('int')) return whole(type, value);
+      if (schemaType.startsWith('int')) return integerCodec(type, value);
       const double = schemaType.startsWith('float') ? asDouble(value) : undefined;
       if (double !== undefined) return double;
       if (typeof value === 'bigint' || value instanceof ExactNumber) {
@@ -154,12 +154,12 @@ function scalarCodec(type: string): Codec {
       }
       if (schemaType === 'bytes' && value instanceof Uint8Array) return value;
       if (typeof value === schemaType) return value;
-      throw wrong(type, value);
+      throw typeMismatch(type, value);
     },
   };
 }
 
-function whole(type: string, value: unknown): unknown {
+function integerCodec(type: string, value: unknown): unknown {
   const bits = type.endsWith('64') ? 64 : 32;
   if (typeof value === 'bigint' || Number.isInteger(value)) {
     const number = BigInt(value as number | bigint);
@@ -168,7 +168,7 @@ function whole(type: string, value: unknown): unknown {
       return bits === 64 ? String(number) : Number(number);
     }
   }
-  throw wrong(type, value);
+  throw typeMismatch(type, value);
 }
 
 function logicalCodec(name: string): Codec | undefined {
@@ -180,7 +180,7 @@ function logicalCodec(name: string): Codec | undefined {
   const number = (parts: Struct, part: string) => Number(parts[part] ?? 0);
   const date = (value: unknown): Date => {
     if (value instanceof Date) return value;
-    throw wrong('a timestamp', value);
+    throw typeMismatch('a timestamp', value);
   };
   switch (name) {
     case '.google.protobuf.Timestamp':
@@ -223,7 +223,7 @@ function logicalCodec(name: string): Codec | undefined {
         (parts) => decimalFromBytes((parts['value'] ?? new Uint8Array()) as Uint8Array, number(parts, 'scale')),
         (value) => {
           const isNumber = ['string', 'number', 'bigint'].includes(typeof value) || value instanceof ExactNumber;
-          if (!isNumber) throw wrong('a decimal', value);
+          if (!isNumber) throw typeMismatch('a decimal', value);
           const text = plainDecimal(String(value));
           const scale = text.includes('.') ? text.length - text.indexOf('.') - 1 : 0;
           return { value: decimalToBytes(text, scale), scale, precision: text.replace(/\D/g, '').length };

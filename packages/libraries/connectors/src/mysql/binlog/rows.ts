@@ -8,7 +8,7 @@ import { columnContent } from './compressed.js';
 import { changedJsonText, jsonText } from './json.js';
 import type { LoggedColumn, TableMap } from './table-map.js';
 import { TYPE } from './table-map.js';
-import { clockText, dateText, datetimeText, decimalText, fractionText, packedClock, two } from './times.js';
+import { clockText, dateText, datetimeText, decimalText, fractionText, packedClock, twoDigits } from './times.js';
 
 export type LoggedRow = readonly unknown[];
 
@@ -159,7 +159,7 @@ function missing(type: string): never {
 }
 
 const decimalClock = (clock: number): string =>
-  `${two(Math.floor(clock / 1e4))}:${two(Math.floor(clock / 100) % 100)}:${two(clock % 100)}`;
+  `${twoDigits(Math.floor(clock / 1e4))}:${twoDigits(Math.floor(clock / 100) % 100)}:${twoDigits(clock % 100)}`;
 
 function timestampText(seconds: number): string {
   // MySQL's zero date.

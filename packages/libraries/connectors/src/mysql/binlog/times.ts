@@ -34,9 +34,9 @@ export function decimalText(bytes: Bytes, precision: number, scale: number): str
   return `${isNegative ? '-' : ''}${text}${fraction === '' ? '' : `.${fraction}`}`;
 }
 
-export const two = (number: number): string => String(number).padStart(2, '0');
+export const twoDigits = (number: number): string => String(number).padStart(2, '0');
 export const dateText = (year: number, month: number, day: number): string =>
-  `${String(year).padStart(4, '0')}-${two(month)}-${two(day)}`;
+  `${String(year).padStart(4, '0')}-${twoDigits(month)}-${twoDigits(day)}`;
 
 /** Formats `digits` fractional digits, which are stored big-endian in (digits + 1) / 2 bytes. */
 export function fractionText(stored: number, digits: number): string {
@@ -46,7 +46,7 @@ export function fractionText(stored: number, digits: number): string {
 }
 
 export function clockText(seconds: number): string {
-  return `${two(Math.floor(seconds / 3600))}:${two(Math.floor(seconds / 60) % 60)}:${two(seconds % 60)}`;
+  return `${twoDigits(Math.floor(seconds / 3600))}:${twoDigits(Math.floor(seconds / 60) % 60)}:${twoDigits(seconds % 60)}`;
 }
 
 /** The packed value has 17 bits for year and month, 5 for the day and 17 for the time. */
@@ -58,7 +58,7 @@ export function datetimeText(packed: number): string {
 
 /** The packed value has the hours in its upper bits, then 6 bits each for minutes and seconds. */
 export const packedClock = (packed: number): string =>
-  `${two(packed >> 12)}:${two((packed >> 6) & 63)}:${two(packed & 63)}`;
+  `${twoDigits(packed >> 12)}:${twoDigits((packed >> 6) & 63)}:${twoDigits(packed & 63)}`;
 
 /** Formats a temporal JSON value, which has the packed form in its upper bits and microseconds in the lower 24. */
 export function packedTime(type: number, value: bigint): string {

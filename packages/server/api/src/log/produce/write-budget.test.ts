@@ -23,14 +23,14 @@ const throttled = expect.objectContaining({
 const left = new BarnabasError('THROTTLING_QUOTA_EXCEEDED', 'left the line');
 
 /** A budget of 1,000 bytes, and a factory for its callers. */
-function thousand(more: { readonly streamBytes?: number; readonly callerBytes?: number } = {}) {
+function createBudget(more: { readonly streamBytes?: number; readonly callerBytes?: number } = {}) {
   const budget = new WriteBudget({ totalBytes: 1_000, streamBytes: 1_000, ...more });
   return { budget, caller: () => budget.of({}) };
 }
 
 describe('per-caller limits', () => {
   it('a stalled caller gets two thirds of the budget and the next two thirds of the rest, leaving some free', () => {
-    const { budget, caller } = thousand();
+    const { budget, caller } = createBudget();
     const fill = () => {
       const greedy = caller();
       while (greedy.admit(10) === undefined) greedy.take(10);
@@ -43,14 +43,14 @@ describe('per-caller limits', () => {
   });
 
   it('a caller cannot exceed its own limit, however much memory is free', () => {
-    const { caller } = thousand({ callerBytes: 100 });
+    const { caller } = createBudget({ callerBytes: 100 });
     const greedy = caller();
     greedy.take(95);
     expect(greedy.admit(10)).toBeDefined();
   });
 
   it('queues the requests of each caller in order, and rejects them when the queue is full', async () => {
-    const { budget, caller } = thousand();
+    const { budget, caller } = createBudget();
     const [greedy, modest] = [caller(), caller()];
     greedy.take(700);
     const entered: number[] = [];
@@ -68,7 +68,7 @@ describe('per-caller limits', () => {
   });
 
   it('admits a request larger than the budget when no other request is being written', () => {
-    const { caller } = thousand();
+    const { caller } = createBudget();
     const [large, other] = [caller(), caller()];
     expect(large.admit(5_000)).toBeUndefined();
     large.take(5_000);
@@ -76,7 +76,7 @@ describe('per-caller limits', () => {
   });
 
   it('a request that leaves the queue frees capacity for later requests', async () => {
-    const { budget, caller } = thousand();
+    const { budget, caller } = createBudget();
     const greedy = caller();
     greedy.take(600);
     const [large, small] = [greedy.admit(300), greedy.admit(10)];
@@ -89,7 +89,7 @@ describe('per-caller limits', () => {
   });
 
   it('fails queued requests when the node stops', async () => {
-    const { budget, caller } = thousand();
+    const { budget, caller } = createBudget();
     const greedy = caller();
     greedy.take(1_000);
     const waiting = greedy.admit(10)?.comes;
@@ -100,7 +100,7 @@ describe('per-caller limits', () => {
 
 describe('per-stream limits', () => {
   it('pauses a stream that exceeds its share, and resumes it at half of the share', () => {
-    const { caller } = thousand({ streamBytes: 100 });
+    const { caller } = createBudget({ streamBytes: 100 });
     const [greedy, modest] = [new Stream(), new Stream()];
     const owner = caller();
     const share = owner.stream(greedy);
@@ -114,7 +114,7 @@ describe('per-stream limits', () => {
   });
 
   it('pauses all streams of a caller that exceeds its share, including new ones, but no others', () => {
-    const { caller } = thousand();
+    const { caller } = createBudget();
     const [early, late, other] = [new Stream(), new Stream(), new Stream()];
     const greedy = caller();
     const share = greedy.stream(early);
@@ -127,7 +127,7 @@ describe('per-stream limits', () => {
   });
 
   it('resumes a paused stream when other callers release memory', () => {
-    const { caller } = thousand();
+    const { caller } = createBudget();
     const [first, second] = [caller(), caller()];
     const paused = new Stream();
     const share = second.stream(paused);
@@ -141,7 +141,7 @@ describe('per-stream limits', () => {
 
 describe('the total budget', () => {
   it('notifies once when the budget is empty, counting zero-byte requests too', () => {
-    const { budget, caller } = thousand();
+    const { budget, caller } = createBudget();
     let notifications = 0;
     budget.whenEmpty(() => (notifications += 1));
     expect(notifications).toBe(1);
@@ -160,7 +160,7 @@ describe('the total budget', () => {
   });
 
   it('does not notify a listener that has unsubscribed', () => {
-    const { budget, caller } = thousand();
+    const { budget, caller } = createBudget();
     const account = caller();
     account.take(1);
     const stop = budget.whenEmpty(() => {
@@ -172,10 +172,10 @@ describe('the total budget', () => {
   });
 
   it('detects that more memory is released than was acquired (B1)', () => {
-    const account = thousand().caller();
+    const account = createBudget().caller();
     account.take(2);
     expect(() => account.give(3)).toThrow('B1');
-    const weightless = thousand().caller();
+    const weightless = createBudget().caller();
     weightless.take(0);
     weightless.give(0);
     expect(() => weightless.give(0)).toThrow('B1');
@@ -189,7 +189,7 @@ describe('the total budget', () => {
     });
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 100 }), async (steps) => {
-        const { budget, caller } = thousand({ streamBytes: 300 });
+        const { budget, caller } = createBudget({ streamBytes: 300 });
         const callers = [0, 1, 2].map(() => {
           const stream = new Stream();
           const calls = caller();

@@ -177,7 +177,7 @@ export class Assignment {
     owned.retryAtMs = Infinity;
     owned.isPaused = false;
     owned.revocation = { deadlineMs, isDue: false, hasFailed: false };
-    this.#commits.takeBack(owned);
+    this.#commits.returnHeld(owned);
   }
 
   /** Releases the partition if nothing prevents that any longer. */

@@ -88,7 +88,7 @@ export class Commits {
       const { offset } = partition.position;
       const respond = this.#responder(requested, index);
       if (owned?.isAnnounced !== true || offset < 0) {
-        respond(offset < 0 ? illegalOffset(partition, offset) : notYours(partition), false);
+        respond(offset < 0 ? illegalOffset(partition, offset) : notOwnedError(partition), false);
         return;
       }
       if (mayRewind && offset < owned.progress.committedUntil) owned.progress.stepBack();
@@ -120,7 +120,7 @@ export class Commits {
    * With at-most-once delivery: drops held records that will not be pushed. Their position may already be committed, so
    * the commit is rewound to the end of the pushed records, and the next owner receives them.
    */
-  takeBack(owned: OwnedPartition): void {
+  returnHeld(owned: OwnedPartition): void {
     this.#state.dropHeld(owned, () => true);
     if (!owned.isCommittingAhead) return;
     owned.isCommittingAhead = false;
@@ -218,7 +218,7 @@ export function illegalOffset({ topic, partition }: TopicPartition, offset: numb
   );
 }
 
-function notYours({ topic, partition }: TopicPartition): BarnabasError {
+function notOwnedError({ topic, partition }: TopicPartition): BarnabasError {
   return new BarnabasError(
     'STALE_MEMBER_EPOCH',
     `Cannot commit ${topic}-${partition}: the partition is not assigned to this member`,

@@ -87,7 +87,7 @@ export class Reading {
   }
 
   /** With at-most-once delivery: refetches, after a delay, held records that could not be committed. */
-  takeBack(owned: OwnedPartition, error: BarnabasError, nowMs: number): void {
+  refetchHeld(owned: OwnedPartition, error: BarnabasError, nowMs: number): void {
     if (owned.held.every(({ isCommitted }) => isCommitted)) return;
     this.halt(owned);
     this.#state.dropHeld(owned, ({ isCommitted }) => !isCommitted);

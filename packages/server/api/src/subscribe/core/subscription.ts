@@ -316,7 +316,7 @@ export class Subscription {
     // If the outcome is unknown, commit again. If the commit was rejected, the held records will not be pushed, so
     // reading rewinds to the end of the pushed records to avoid skipping them.
     if (error.action !== 'fix-request' && error.errorName !== 'STALE_MEMBER_EPOCH') return;
-    this.#reading.takeBack(owned, error, nowMs);
+    this.#reading.refetchHeld(owned, error, nowMs);
   }
 
   /** With at-most-once delivery: commits the position of the next records before they are pushed. */
@@ -342,7 +342,7 @@ export class Subscription {
     this.#state.isClosing = true;
     for (const owned of this.#state.partitions) {
       this.#reading.halt(owned);
-      this.#commits.takeBack(owned);
+      this.#commits.returnHeld(owned);
     }
   }
 

@@ -7,7 +7,7 @@
  */
 import type { CreditAmount } from './types.js';
 
-interface Pushed {
+interface PushedMessage {
   readonly nextOffset: number;
   readonly records: number;
   readonly bytes: number;
@@ -18,7 +18,7 @@ const MAX_MESSAGES = 1_024;
 const NOTHING: CreditAmount = { records: 0, bytes: 0 };
 
 export class Unacknowledged {
-  #messages: Pushed[] = [];
+  #messages: PushedMessage[] = [];
   #records = 0;
   #bytes = 0;
 

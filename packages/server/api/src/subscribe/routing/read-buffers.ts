@@ -13,7 +13,7 @@ export interface ReadBufferLimits {
 /** Enough for a stream to make progress, one message at a time. */
 export const MIN_BYTES = 65_536;
 /** A stream gets at most this fraction of the free memory. */
-const PART = 1 / 16;
+const MAX_FREE_FRACTION = 1 / 16;
 
 export class ReadBuffers {
   #takenBytes = 0;
@@ -23,7 +23,7 @@ export class ReadBuffers {
   /** Allocates a new stream's buffer, and returns its size in bytes. */
   take(): number {
     const { streamBytes, totalBytes } = this.limits;
-    const part = Math.floor((totalBytes - this.#takenBytes) * PART);
+    const part = Math.floor((totalBytes - this.#takenBytes) * MAX_FREE_FRACTION);
     const bytes = Math.min(streamBytes, Math.max(MIN_BYTES, part));
     this.#takenBytes += bytes;
     return bytes;

@@ -15,13 +15,13 @@ export interface CachedProducer {
   readonly committedRequests: Uint8Array | undefined;
 }
 
-interface Idle extends CachedProducer {
+interface IdleEntry extends CachedProducer {
   readonly timer: Timer;
 }
 
 export class IdleProducers {
   /** Keyed by transactional id and timeout, least recently used first. */
-  readonly #idle = new Map<string, Idle>();
+  readonly #idle = new Map<string, IdleEntry>();
 
   constructor(private readonly timers: Timers) {}
 
