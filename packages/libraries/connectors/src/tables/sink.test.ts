@@ -159,17 +159,17 @@ test('distinguishes record errors from database errors by error code', () => {
   expect(others.map((code) => isDataError({ code }))).toEqual(others.map(() => false));
   const denied = (routine: string) => isDataError({ code: '42501', routine });
   expect([denied('ExecWithCheckOptions'), denied('aclcheck_error')]).toEqual([true, false]);
-  const isMysqlDataError = (errno: number, sqlState: string) => isMysqlDataError({ errno, sqlState });
+  const classifyMysql = (errno: number, sqlState: string) => isMysqlDataError({ errno, sqlState });
   expect([
-    isMysqlDataError(1406, '22001'),
-    isMysqlDataError(1644, '45000'),
-    isMysqlDataError(1526, 'HY000'),
-    isMysqlDataError(3105, 'HY000'),
+    classifyMysql(1406, '22001'),
+    classifyMysql(1644, '45000'),
+    classifyMysql(1526, 'HY000'),
+    classifyMysql(3105, 'HY000'),
   ]).toEqual([...[true, true, true, true]]);
   expect([
-    isMysqlDataError(1142, '42000'),
-    isMysqlDataError(1205, 'HY000'),
-    isMysqlDataError(1114, 'HY000'),
+    classifyMysql(1142, '42000'),
+    classifyMysql(1205, 'HY000'),
+    classifyMysql(1114, 'HY000'),
     isMysqlDataError({ errno: -104 }),
   ]).toEqual([...[false, false, false, false]]);
 });
