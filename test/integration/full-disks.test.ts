@@ -1,4 +1,4 @@
-/** Leadership while a disk is full, and afterwards. A full disk is simulated by a reserve that covers the whole disk. */
+/** Leadership while a disk is full, and afterwards. A reserve that covers the whole disk simulates a full one. */
 import type { RunningNode } from '@barnabas/node';
 import { Nodes, addressOf, readAll, until } from '../support/nodes';
 

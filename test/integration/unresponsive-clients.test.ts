@@ -1,5 +1,5 @@
 /**
- * Members whose hosts go silent: packets are dropped, but no connection closes. Each is removed from its group about one
+ * Members whose hosts go silent: packets are dropped, but no connection closes. Each leaves its group about one
  * session timeout after its last message, whether a node sends its heartbeats or it sends them itself.
  * Real processes. Needs a build.
  */

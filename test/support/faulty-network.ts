@@ -2,7 +2,7 @@
  * A proxy network between the nodes of a local cluster. It can be cut or slowed for each pair of nodes and each
  * direction. Every node advertises a proxy address, and connections to it are forwarded to the node's real listener.
  *
- * `identifyCaller` identifies the connecting node. Bytes from node A to node B use the link (A, B), regardless of which node
+ * `identifyCaller` names the connecting node. Bytes from node A to node B use the link (A, B), whichever node
  * opened the connection. A connection attempt across a cut link hangs until the link is restored, as its SYN would.
  */
 import { createServer, connect } from 'node:net';

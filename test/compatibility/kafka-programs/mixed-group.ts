@@ -1,6 +1,6 @@
 /**
  * One group with members on Kafka's consumer protocol (by name and by pattern), the classic protocol, and gRPC. One
- * is killed, a static one restarts, and the coordinator and the gateways move. Every record must be read by a member, and
+ * is killed, a static one restarts, and the coordinator and the gateways move. Every record must be read, and
  * the group's commits must reach the end.
  */
 import path from 'node:path';

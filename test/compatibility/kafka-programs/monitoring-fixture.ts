@@ -1,4 +1,4 @@
-/** A fixture for Kafka monitoring tools: a topic and a lagging group, with all brokers, one down, and after recovery. */
+/** A fixture for Kafka monitoring tools: a topic and a lagging group, before, during and after a broker outage. */
 import { Cluster } from './cluster.js';
 
 /** This name sorts before the internal topics. */

@@ -1,6 +1,6 @@
 /**
- * Measures the time from a record's acknowledgement until a member receives it. Unlike a gap (delivery-gaps.ts), this time does
- * not grow when a writer, a disk or the whole machine stalls, so it is attributable to the group.
+ * Measures the time from a record's acknowledgement until a member receives it. Unlike a gap (delivery-gaps.ts), this
+ * time does not grow when a writer, a disk or the whole machine stalls, so it is attributable to the group.
  */
 import type { GroupEvent } from './history.js';
 

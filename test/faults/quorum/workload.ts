@@ -195,7 +195,7 @@ export class Workload {
     }
   }
 
-  /** After a rejection, the next call goes to any controller. An error that a quorum fault cannot explain is a failure. */
+  /** After a rejection, the next call goes to any controller. An error that no quorum fault explains is a failure. */
   #learnFrom(error: unknown): void {
     if (!(error instanceof BarnabasError)) {
       this.faults.push(String(error));

@@ -1,4 +1,4 @@
-/** What people do with the console, in order: each step finds what the one before it has left. */
+/** The steps of the console suite, in order. Each step builds on the state that the previous one leaves. */
 import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -56,7 +56,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
     const tile = (title: string) => page.locator('.tile').filter({ hasText: title });
     await tile('Busiest topics').getByRole('link', { name: BIG }).waitFor();
     await tile('Recent changes').getByText('created with 6 partitions').waitFor();
-    // Brokers look at groups every half minute; the page asks every ten seconds.
+    // Brokers compute group lag every 30 s, and the page polls every 10 s.
     await tile('Highest consumer lag').getByText(HTML).waitFor({ timeout: 60_000 });
     const chart = page.getByRole('img', { name: /^Records\. produced: / });
     await chart.press('End');
@@ -145,7 +145,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
     await visitor.button('Search').click();
     await page.getByText(/^20 records;/).waitFor();
     assert.deepEqual(new Set(await page.locator('td.part:nth-child(6)').allTextContents()), new Set(['Praha']));
-    // Many records have the same time: the newest are those of all partitions.
+    // Many records share a timestamp, so the newest ones come from all partitions.
     const orders = new Set((await page.locator('td.part:nth-child(5)').allTextContents()).map(Number));
     const isWanted = (at: number) => at % 4 === 0 && `B-${at % 17}`.startsWith('B-1');
     const newest = Array.from({ length: 240 }, (_, at) => 239 - at).filter(isWanted);
@@ -210,7 +210,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
     const { page } = visitor;
     await visitor.go(`messages/${BIG}`);
     await page.getByText('100 records;').waitFor();
-    // In the page, so that it comes before the end of a search however quick that is.
+    // Runs in the page, so that it happens before the search ends, however fast the search is.
     await page.evaluate(`new MutationObserver((_, observer) => {
       if (!/0 records; [\\d,]+ of [\\d,]+ offsets/.test(document.querySelector('.status').textContent)) return;
       observer.disconnect();
@@ -220,7 +220,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
     await visitor.button('Search').click();
     await page.getByText('Stopped. 0 records.').waitFor();
     await visitor.button('Search').click();
-    // To its end: that takes as long as there are records.
+    // Waits for the search to finish, which takes time proportional to the number of records.
     await page.getByText('Search complete.').waitFor({ timeout: 30_000 + settings.records / 50 });
     await visitor.sees('No records match the filters.');
   },
@@ -256,7 +256,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
     const { page } = visitor;
     await visitor.go(`group/${encodeURIComponent(ODD)}`);
     assert.equal(await page.locator('h1').textContent(), ODD);
-    // What turns the direction of a name must not turn what stands behind it.
+    // A direction override in a name must not affect the text after it.
     assert.equal(await page.evaluate(`getComputedStyle(document.querySelector('h1')).unicodeBidi`), 'isolate');
     await visitor.go('groups');
     await page.getByRole('link', { name: ODD }).waitFor();
@@ -403,7 +403,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
   },
 };
 
-/** The screenshots of docs/console.md. They get a cluster of their own, without the hostile names and leftovers of STEPS. */
+/** The screenshots of docs/console.md. They use a separate cluster, without the hostile names and leftovers of STEPS. */
 export const PICTURES: Readonly<Record<string, Step>> = {
   async 'takes the screenshots'({ visitor, cluster }) {
     const { page } = visitor;

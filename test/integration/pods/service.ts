@@ -1,6 +1,6 @@
 /**
- * A local imitation of a Kubernetes Service, which forwards each connection to one endpoint. As in Kubernetes, a removed
- * endpoint keeps receiving connections for a while.
+ * A local imitation of a Kubernetes Service, which forwards each connection to one endpoint. A removed
+ * endpoint keeps receiving connections for a while, as in Kubernetes.
  */
 import { once } from 'node:events';
 import net from 'node:net';

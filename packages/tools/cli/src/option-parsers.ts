@@ -144,8 +144,8 @@ export function addConfigOptions<T = Readonly<Record<string, string>>>(
 }
 
 /**
- * Like `addConfigOptions`, for commands whose --config takes a file: a key=value argument is passed to --set. Call it after
- * adding the command's options.
+ * Like `addConfigOptions`, for commands whose --config takes a file: a key=value argument is passed to --set. Call it
+ * after adding the command's options.
  */
 export function addConfigOptionsWithFile<T>(
   command: Command,

@@ -51,7 +51,7 @@ export function plan(exists: boolean, parts: Partial<Omit<Plan, 'exists'>> = {})
 
 export type Texts = Readonly<Record<string, string>>;
 
-/** Returns the step that makes a resource's overrides match `wanted`. `preserved` keys are kept unless they are wanted. */
+/** Returns the step that makes a resource's overrides match `wanted`. `preserved` keys are kept unless wanted. */
 export function settingsStep(
   resource: ConfigResource,
   {
