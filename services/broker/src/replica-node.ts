@@ -8,6 +8,7 @@ import type { LogManager, LogManagerOptions } from '@barnabas/log';
 import { ProduceHandler, WriteBudget } from '@barnabas/api/log';
 import {
   JOURNAL_LEDGER_STORAGE_VERSION,
+  STATE_CHECKPOINTS_STORAGE_VERSION,
   STORAGE_VERSION,
   VALUE_FILES_STORAGE_VERSION,
   wasDeleted,
@@ -612,6 +613,8 @@ function logManagerOptions(
     },
     mayUseValueFiles: () => (follower.image.features.get(STORAGE_VERSION) ?? 0) >= VALUE_FILES_STORAGE_VERSION,
     mayUseJournalLedger: () => (follower.image.features.get(STORAGE_VERSION) ?? 0) >= JOURNAL_LEDGER_STORAGE_VERSION,
+    mayUseStateCheckpoints: () =>
+      (follower.image.features.get(STORAGE_VERSION) ?? 0) >= STATE_CHECKPOINTS_STORAGE_VERSION,
     onOffline,
   };
 }

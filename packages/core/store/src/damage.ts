@@ -16,7 +16,9 @@ import { setAside } from './set-aside.js';
 import { checkTable } from './table-blocks.js';
 import type { OpenOptions } from './types.js';
 import { isZero } from './unwritten-bytes.js';
-import { isValueFile } from './value-files/names.js';
+import { DiskValueFiles } from './value-files/disk-value-files.js';
+import { BEFORE_DATABASE, isValueFile, parseNames } from './value-files/names.js';
+import { hasEnd } from './value-files/recovery.js';
 import { filesOf, putsOf } from './write-batches.js';
 import { readLog } from './write-ahead-log.js';
 import type { LogContent } from './write-ahead-log.js';
@@ -146,7 +148,21 @@ function neighboursOf({ records }: LogContent, from: number): Neighbours {
 async function checkNoExistingData(location: string): Promise<void> {
   const names = (await ignoreMissing(readdir(location))) ?? [];
   const table = names.find((name) => isTable(name) || isValueFile(name));
-  if (table !== undefined) throw corrupt(location, `${table} exists, but CURRENT is missing`);
+  if (table === undefined || (await hasOnlyFirstValueFile(location, names))) return;
+  throw corrupt(location, `${table} exists, but CURRENT is missing`);
+}
+
+/** Whether the directory is that of a store whose database has yet to be created (StoreFactory.reserve). */
+export async function awaitsDatabase(location: string): Promise<boolean> {
+  const names = await readdir(location);
+  return names.length === 0 || (!names.includes('CURRENT') && (await hasOnlyFirstValueFile(location, names)));
+}
+
+/** That file gets its end frame before the new database takes any other write. */
+async function hasOnlyFirstValueFile(location: string, names: readonly string[]): Promise<boolean> {
+  const [first, second] = parseNames(names);
+  if (first?.number !== BEFORE_DATABASE || second !== undefined || names.some(isTable)) return false;
+  return !(await hasEnd(new DiskValueFiles(location), first));
 }
 
 export function isWriteAheadFile(name: string): boolean {

@@ -4,16 +4,17 @@ import { mkdir, mkdtemp, readdir, readFile, rename, rm, stat, statfs } from 'nod
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { Level } from './level.js';
-import { undoTornManifest, verifyIntegrity } from './damage.js';
+import { awaitsDatabase, undoTornManifest, verifyIntegrity } from './damage.js';
 import { StoreError } from './errors.js';
 import { DiskJournalFiles } from './journal/disk-journal-files.js';
 import { codeOf, toStoreError } from './level-errors.js';
 import { LevelStore } from './level-store.js';
 import { makeDirectory } from './make-directory.js';
 import { salvage } from './salvage.js';
+import { SharedSync } from './shared-sync.js';
 import type { DiskSpace, KeyValueStore, OpenOptions, SalvageOptions, StoreFactory } from './types.js';
 import { DiskValueFiles } from './value-files/disk-value-files.js';
-import { copyDatabase, sizeOfDatabase, syncFile, updateCopy } from './write-ahead-files.js';
+import { copyDatabase, fingerprintOfDatabase, sizeOfDatabase, syncFile, updateCopy } from './write-ahead-files.js';
 
 const MIB = 1024 * 1024;
 
@@ -29,9 +30,28 @@ const MAX_OPEN_FILES = 128;
 /** A running owner may replace files during the copy, which then restarts. */
 const COPY_ATTEMPTS = 3;
 
+/** The stores of a new topic are created together, and those of a deleted one renamed together. They share syncs. */
+const directorySyncs = new SharedSync((path) => syncFile(path, 'all'));
+
 export const levelStoreFactory: StoreFactory = {
   async open(location: string, options: OpenOptions = {}): Promise<KeyValueStore> {
     return new LevelStore(await openDatabase(location, options));
+  },
+
+  async reserve(location: string): Promise<void> {
+    try {
+      await makeDirectory(location, { make: (path) => mkdir(path), sync: (path) => directorySyncs.sync(path) });
+    } catch (error) {
+      throw toStoreError(error, location);
+    }
+  },
+
+  async fingerprintOf(location: string): Promise<string | undefined> {
+    try {
+      return await fingerprintOfDatabase(location);
+    } catch (error) {
+      throw toStoreError(error, location);
+    }
   },
 
   async openReadOnly(location: string): Promise<KeyValueStore> {
@@ -94,7 +114,7 @@ export const levelStoreFactory: StoreFactory = {
   async rename(from: string, to: string): Promise<void> {
     try {
       await rename(from, to);
-      await syncFile(dirname(to), 'all');
+      await directorySyncs.sync(dirname(to));
     } catch (error) {
       throw toStoreError(error, from);
     }
@@ -164,12 +184,12 @@ export const levelStoreFactory: StoreFactory = {
   },
 };
 
-async function openDatabase(location: string, options: OpenOptions): Promise<Level> {
-  const createIfMissing = options.createIfMissing ?? true;
+async function openDatabase(location: string, requested: OpenOptions): Promise<Level> {
   try {
-    // LevelDB creates the directory even if it may not create the database.
+    // This fails without a directory, which LevelDB would create even if it may not create the database.
+    const createIfMissing = requested.createIfMissing !== false || (await awaitsDatabase(location));
+    const options = { ...requested, createIfMissing };
     if (createIfMissing) await makeDirectory(location);
-    else await stat(location);
     // Check before constructing the database, which opens automatically and discards corrupt files.
     await verifyIntegrity(location, options);
     return await openLevel(location, options).catch(async (error: unknown) => {
@@ -210,7 +230,9 @@ async function requireDatabase(location: string): Promise<void> {
   if (!directory.isDirectory()) {
     throw new StoreError('not-a-directory', `${location} is not a directory`, location);
   }
-  await stat(join(location, 'CURRENT')).catch((error: unknown) => {
+  try {
+    if (!(await awaitsDatabase(location))) await stat(join(location, 'CURRENT'));
+  } catch (error) {
     throw toStoreError(error, location);
-  });
+  }
 }

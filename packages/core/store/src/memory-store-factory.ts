@@ -1,4 +1,5 @@
 /** Memory stores by location: a set of disks that outlives the stores opened on them. */
+import { createHash } from 'node:crypto';
 import type { Random } from '@barnabas/common';
 import { StoreError } from './errors.js';
 import { MemoryDisk, MemoryStore } from './memory-store.js';
@@ -22,6 +23,23 @@ export class MemoryStoreFactory implements StoreFactory {
     this.#open.set(location, store);
     this.#openings.set(location, (this.#openings.get(location) ?? 0) + 1);
     return store;
+  }
+
+  async reserve(location: string): Promise<void> {
+    if (this.#disks.has(location)) return;
+    this.#disks.set(location, new MemoryDisk());
+    this.#openings.delete(location);
+  }
+
+  /** Memory files have no modification times, so their contents are digested instead. */
+  async fingerprintOf(location: string): Promise<string | undefined> {
+    const [disk, openings] = [this.#disks.get(location), this.#openings.get(location) ?? 0];
+    if (disk === undefined) return undefined;
+    if (openings === 0 && disk.sizeInBytes === 0 && disk.valueFiles.size === 0) return '';
+    const hash = createHash('sha256').update(`${openings}`);
+    for (const { key, value } of disk.written.range({ chunkBytes: 1 })) hash.update(key).update(value);
+    for (const [name, { content }] of disk.valueFiles) hash.update(name).update(content);
+    return hash.digest('base64url');
   }
 
   async openReadOnly(location: string): Promise<KeyValueStore> {

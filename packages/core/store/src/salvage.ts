@@ -1,7 +1,7 @@
 /** Repairs a closed database that has failed its integrity check (damage.ts). Every changed file is kept as it was. */
 import { readdir, readFile, rename } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isDamaged, isTable, isWriteAheadFile, verifyIntegrity } from './damage.js';
+import { awaitsDatabase, isDamaged, isTable, isWriteAheadFile, verifyIntegrity } from './damage.js';
 import { recoverableRecords } from './damaged-writes.js';
 import { withoutFlips } from './flipped-bit.js';
 import { Level } from './level.js';
@@ -14,6 +14,7 @@ import { syncFile } from './write-ahead-files.js';
 
 /** Afterwards the database opens with all its intact data. The owner must determine what is missing. */
 export async function salvage(location: string, { correctsWrites = false }: SalvageOptions = {}): Promise<void> {
+  if (await awaitsDatabase(location)) return;
   for (const name of await readdir(location)) {
     if (isTable(name)) await repair(join(location, name), correctedTable);
     else if (/^MANIFEST-\d+$/.test(name)) await repair(join(location, name), correctedLog);

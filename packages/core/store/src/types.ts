@@ -131,6 +131,17 @@ export interface StoreFactory {
    * now. After a failure the store must be opened, and may or may not have the puts.
    */
   appendToClosed?(location: string, puts: readonly StoreOperation[], beginsStretch: boolean): Promise<void> | undefined;
+  /** Makes appendToClosed possible for a store whose files are synced, unless `isUnopened` is false by then. */
+  prepareClosedAppends?(location: string, isUnopened: () => boolean): Promise<void>;
+  /** Whether this factory has closed the store without an error, and no append to it has failed or is in flight. */
+  isClosedCleanly?(location: string): boolean;
+  /** Durably creates the location of a store, but no database in it. The first open does that. */
+  readonly reserve?: ((location: string) => Promise<void>) | undefined;
+  /**
+   * A text that changes whenever one of the store's files changes, appears or disappears. It is empty if the store has
+   * no files, and undefined if its location does not exist.
+   */
+  readonly fingerprintOf?: ((location: string) => Promise<string | undefined>) | undefined;
   /** Opens a private snapshot of the store. The original is not modified, and may be locked. */
   openReadOnly(location: string): Promise<KeyValueStore>;
   /** Removes the store, which must be closed. Removing a missing store has no effect. */

@@ -2,6 +2,7 @@
  * Syncs and copies LevelDB's files. NNNNNN.log holds recent writes, NNNNNN.ldb (or .sst) is an immutable table, and
  * CURRENT names the MANIFEST.
  */
+import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { copyFile, link, readdir, rm, stat, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -69,6 +70,19 @@ export async function sizeOfDatabase(location: string): Promise<number> {
   });
   const files = await Promise.all(names.map((name) => fileAt(join(location, name))));
   return files.reduce((sum, file) => sum + (file?.size ?? 0), 0);
+}
+
+/** Digests the name, size and modification time of each file. See StoreFactory.fingerprintOf. */
+export async function fingerprintOfDatabase(location: string): Promise<string | undefined> {
+  const all = await readdir(location).catch((error: unknown) => {
+    if (codeOf(error) === 'ENOENT') return undefined;
+    throw error;
+  });
+  if (all === undefined || all.length === 0) return all && '';
+  const names = all.filter((name) => !isOwn(name)).sort();
+  const files = await Promise.all(names.map((name) => stat(join(location, name), { bigint: true })));
+  const lines = files.map(({ size, mtimeNs }, index) => `${names[index]} ${size} ${mtimeNs}`);
+  return createHash('sha256').update(lines.join('\n')).digest('base64url');
 }
 
 /** Returns undefined if the file does not exist. */

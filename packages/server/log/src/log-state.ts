@@ -9,13 +9,26 @@
 import { assert } from '@barnabas/common';
 import type { BatchHeader, TransactionOutcome } from '@barnabas/protocol';
 import { LogTransactions } from './append/log-transactions.js';
+import type { TransactionsSnapshot } from './append/log-transactions.js';
 import { ProducerStates } from './append/producer-states.js';
+import type { ProducerEntry } from './append/producer-states.js';
 import type { RetentionView } from './retention/retention.js';
 import { SUMMARIES } from './segments/segment-end.js';
 import type { SegmentEnd } from './segments/segment-end.js';
-import { Segments } from './segments/segments.js';
-import type { SegmentSummary } from './segments/segments.js';
+import { ActiveSegment, Segments } from './segments/segments.js';
+import type { ActiveSegmentSnapshot, SegmentSummary } from './segments/segments.js';
 import type { EpochEndOffset, EpochStart } from './types.js';
+
+/** The whole state as plain data. It shares arrays with the state, so encode it before the next change. */
+export interface LogStateSnapshot {
+  readonly logStartOffset: number;
+  readonly closed: readonly SegmentSummary[];
+  readonly active: ActiveSegmentSnapshot;
+  readonly epochs: readonly EpochStart[];
+  readonly producers: readonly ProducerEntry[];
+  readonly endedProducers: readonly ProducerEntry[];
+  readonly transactions: TransactionsSnapshot;
+}
 
 export class LogState {
   #logStartOffset: number;
@@ -40,6 +53,30 @@ export class LogState {
       new ProducerStates(end?.producers),
       new LogTransactions(end?.transactions),
     );
+  }
+
+  static from(snapshot: LogStateSnapshot): LogState {
+    const segments = new Segments(snapshot.closed, snapshot.active.baseOffset);
+    segments.active = ActiveSegment.from(snapshot.active);
+    return new LogState(
+      snapshot.logStartOffset,
+      segments,
+      new LeaderEpochs(snapshot.epochs),
+      new ProducerStates(snapshot.producers, snapshot.endedProducers),
+      LogTransactions.from(snapshot.transactions),
+    );
+  }
+
+  snapshot(): LogStateSnapshot {
+    return {
+      logStartOffset: this.#logStartOffset,
+      closed: this.segments.closed,
+      active: this.segments.active.snapshot(),
+      epochs: this.epochs.starts,
+      producers: [...this.producers.entries()],
+      endedProducers: [...this.producers.endedEntries()],
+      transactions: this.transactions.snapshot(),
+    };
   }
 
   get logStartOffset(): number {

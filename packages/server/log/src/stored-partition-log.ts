@@ -13,7 +13,7 @@
 import { assert, EventQueue } from '@barnabas/common';
 import type { Clock, Logger, Timers } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
-import type { KeyValueStore } from '@barnabas/store';
+import type { KeyValueStore, NewSeal } from '@barnabas/store';
 import { planFollowerAppend, planLeaderAppend } from './append/append-plan.js';
 import type { PlannedBatch } from './append/append-plan.js';
 import { NEVER_CLEANED, truncatedTo } from './compaction/cleaner-checkpoint.js';
@@ -39,6 +39,7 @@ import { deleteFrom, recover, restartAt } from './recovery/recovery.js';
 import type { Recovered } from './recovery/recovery.js';
 import { reportRecovery } from './recovery/report-recovery.js';
 import type { Checkpointed } from './recovery/report-recovery.js';
+import { encodeStateCheckpoint } from './recovery/state-checkpoint.js';
 import { isDueToClose } from './retention/retention.js';
 import type { RetentionInput } from './retention/retention.js';
 import { SUMMARIES, encodeSegmentEnd } from './segments/segment-end.js';
@@ -86,6 +87,8 @@ export interface LogEnvironment {
   readonly remote: RemoteSegments | undefined;
   /** Persists the local log start offset. */
   readonly persistLocalStart: (offset: number) => Promise<void>;
+  /** Durably removes the checkpoint of the log's state. */
+  readonly forgetState: () => Promise<void>;
   readonly mayUseValueFiles: () => boolean;
   readonly onOffline: (log: PartitionLog, error: BarnabasError) => void;
 }
@@ -221,28 +224,35 @@ export class StoredPartitionLog implements PartitionLog {
         contentOf: (segment) => this.#waiting.in(segment),
       },
       Math.min(checkpointed.logStartOffset, this.logStartOffset),
+      recovered.isReclaimed === true,
     );
   }
 
-  /** Recovers the log. Throws KAFKA_STORAGE_ERROR, with the location, if its database is corrupt. */
+  /**
+   * Recovers the log from its database, unless its state has been `resumed`. Throws KAFKA_STORAGE_ERROR, with the
+   * location, if the database is corrupt.
+   */
   static async open(
     partition: TopicPartition,
     config: LogConfig,
     environment: LogEnvironment,
     checkpointed: Checkpointed,
     cleaner: CleanerCheckpoint = NEVER_CLEANED,
+    resumed?: Recovered,
   ): Promise<StoredPartitionLog> {
     const started = environment.clock.monotonic();
     try {
-      const recovered = await environment.store.use(async (store) => {
-        const found = await recover(store, {
-          logStartOffset: checkpointed.logStartOffset,
-          syncedTo: checkpointed.syncedTo,
-          now: environment.clock.now(),
-        });
-        await store.sync();
-        return found;
-      });
+      const recovered =
+        resumed ??
+        (await environment.store.use(async (store) => {
+          const found = await recover(store, {
+            logStartOffset: checkpointed.logStartOffset,
+            syncedTo: checkpointed.syncedTo,
+            now: environment.clock.now(),
+          });
+          await store.sync();
+          return found;
+        }));
       reportRecovery(partition, recovered, checkpointed, environment, started);
       const cleanedAsFar = truncatedTo(cleaner, recovered.state.logEndOffset);
       if (cleanedAsFar !== cleaner) await environment.persistCleaner(cleanedAsFar);
@@ -558,9 +568,19 @@ export class StoredPartitionLog implements PartitionLog {
     this.#health.handleWriteFailure(error);
   }
 
-  /** Runs `move`, which relocates the databases, while no structural change is in progress. */
-  relocate(move: () => Promise<void>): Promise<void> {
-    return this.#maintain(move);
+  /** Runs the job while no structural change is in progress. */
+  runExclusive(job: () => Promise<void>): Promise<void> {
+    return this.#maintain(job);
+  }
+
+  get mayCheckpoint(): boolean {
+    return this.offline === undefined && this.recoveryPoint === this.stableEndOffset;
+  }
+
+  /** Returns undefined if it is not known where the sealed database ends. */
+  encodeState(seal: NewSeal): Buffer | undefined {
+    if (seal.firstPendingKey === undefined && !this.#writer.isIdle) return undefined;
+    return encodeStateCheckpoint(seal, this.#state, this.#start.isReclaimed);
   }
 
   /** Flushes the log and writes a final segment end, so that no recovery is needed. The database can then be closed. */
@@ -619,6 +639,7 @@ export class StoredPartitionLog implements PartitionLog {
   /** Modifies the database and then recovers the state from it, so that no stale state can survive. */
   #modifyAndRecover(change: (store: KeyValueStore) => Promise<void>, newStart?: number): Promise<void> {
     return this.#maintain(async () => {
+      await this.environment.forgetState();
       await this.#writer.whileIdle(async () => {
         this.#health.checkUsable();
         const endBefore = this.logEndOffset;

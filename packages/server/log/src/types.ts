@@ -431,11 +431,16 @@ export interface LogManagerOptions {
   readonly mayUseValueFiles?: () => boolean;
   /** Whether the cluster's storage.version allows the checkpoints to list the journal's files. */
   readonly mayUseJournalLedger?: () => boolean;
+  /** Whether the cluster's storage.version allows logs to start from a checkpoint of their state, without a database. */
+  readonly mayUseStateCheckpoints?: () => boolean;
   /** Whether an accepted loss of unknown length leaves a large gap in the offsets (log-losses.ts). Defaults to true. */
   readonly skipsUnknownOffsets?: boolean;
   /** Called when a log goes offline because its disk failed or a stored batch is corrupt. */
   readonly onOffline?: (log: PartitionLog, error: BarnabasError) => void;
 }
+
+/** Identifies a log even if its topic's name is not known. */
+export type LogId = Pick<TopicPartition, 'topicId' | 'partition'>;
 
 /** Broker-wide size and time limits. */
 export interface LogLimits {
@@ -453,7 +458,7 @@ export interface LogLimits {
   readonly maxWriteBytes: number;
   /** Smaller writes are stored entirely in LevelDB. The batches of larger writes go to a value file. */
   readonly minValueFileBytes: number;
-  /** The approximate size of a directory's journal (barnabas.log.journal.bytes). With 0, each log syncs separately. */
+  /** The size of a directory's journal per 4,096 logs (barnabas.log.journal.bytes). With 0, each log syncs separately. */
   readonly journalBytes: number;
   /** The maximum segment size. Defaults to a fortieth of the disk. */
   readonly maxSegmentBytes?: number;

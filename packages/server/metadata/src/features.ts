@@ -39,14 +39,17 @@ export const KEPT_EPOCH_TRANSACTION_VERSION = 6;
 /**
  * The storage format of partition logs. 0: everything is in LevelDB. 1: the batches of large writes are in separate
  * value files, and small ones in a journal. 2: the checkpoints list the journal's files, which an earlier release would
- * remove without updating the list. This feature cannot be downgraded.
+ * remove without updating the list. 3: logs start from a checkpoint of their state, and may have no database yet. This
+ * feature cannot be downgraded.
  */
 export const STORAGE_VERSION = 'storage.version';
-export const SUPPORTED_STORAGE_VERSION = 2;
+export const SUPPORTED_STORAGE_VERSION = 3;
 /** The level at which batches may be stored in value files. */
 export const VALUE_FILES_STORAGE_VERSION = 1;
 /** The level at which brokers keep a ledger of their journal. */
 export const JOURNAL_LEDGER_STORAGE_VERSION = 2;
+/** The level at which brokers checkpoint the state of their logs. */
+export const STATE_CHECKPOINTS_STORAGE_VERSION = 3;
 
 /**
  * Kafka's streams.version. 1: streams groups. Earlier releases cannot read their records in __consumer_offsets, so this

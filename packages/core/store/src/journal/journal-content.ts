@@ -49,6 +49,8 @@ export interface ReadFile extends FoundFile {
 export interface FoundPuts {
   readonly sequence: number;
   readonly puts: readonly Entry[];
+  /** They are in their file's last write, so they may be only in the page cache, after a failed sync. */
+  readonly mayBeUnsynced: boolean;
 }
 
 export interface JournalContent {
@@ -79,11 +81,14 @@ export async function readJournal(files: JournalFiles, stamp: string | undefined
     nextSequence = Math.max(nextSequence, event.below);
   }
   const puts = new Map<string, FoundPuts[]>();
-  for (const event of events) {
-    if (event.kind !== 'puts' || event.sequence < (settled.get(event.store) ?? 0)) continue;
-    const known = puts.get(event.store);
-    if (known === undefined) puts.set(event.store, [event]);
-    else known.push(event);
+  for (const file of found) {
+    const lastAppend = file.events.findLast((event) => 'append' in event)?.append;
+    for (const event of file.events) {
+      if (event.kind !== 'puts' || event.sequence < (settled.get(event.store) ?? 0)) continue;
+      const known = puts.get(event.store) ?? [];
+      if (known.length === 0) puts.set(event.store, known);
+      known.push({ sequence: event.sequence, puts: event.puts, mayBeUnsynced: event.append === lastAppend });
+    }
   }
   // Any release would have created a missing store.
   const hasOtherStamp =

@@ -4,8 +4,10 @@
  */
 
 export interface JournalOptions {
-  /** The approximate size limit of the journal, on disk and in memory. 0 disables it. */
+  /** The approximate size limit of the journal, on disk and in memory, for up to 4,096 stores. 0 disables it. */
   readonly maxBytes: number;
+  /** With more stores the limit grows in proportion, up to this size. Defaults to `maxBytes`. */
+  readonly maxGrownBytes?: number;
   /** Appends up to this size always go to the journal. */
   readonly maxPutBytes: number;
   /** Larger appends go to the journal while at least this many stores receive such appends. */
@@ -14,6 +16,8 @@ export interface JournalOptions {
 
 /** At this size a sync of its own costs less than a second write. */
 const DIRECT_BYTES = 256 * 1024;
+/** Each flush costs a sync. A limit that grows with the stores keeps the flushes as large, and so as rare. */
+const STORES_PER_LIMIT = 4096;
 /** How many of the latest large appends are considered. */
 const WINDOW = 16;
 
@@ -24,10 +28,16 @@ export class JournalPolicy {
 
   constructor(private readonly options: JournalOptions) {}
 
+  /** The size limit while this many stores use the journal. */
+  maxBytesFor(stores: number): number {
+    const { maxBytes, maxGrownBytes = maxBytes } = this.options;
+    return Math.max(maxBytes, Math.min(maxGrownBytes, (maxBytes * stores) / STORES_PER_LIMIT));
+  }
+
   /** A full journal takes nothing. Appends then wait for their stores, which slows producers down. */
-  takes(store: string, appendBytes: number, journalBytes: number): boolean {
-    const { maxBytes, maxPutBytes, minAppends } = this.options;
-    if (journalBytes >= maxBytes || appendBytes >= DIRECT_BYTES) return false;
+  takes(store: string, appendBytes: number, isFull: boolean): boolean {
+    const { maxPutBytes, minAppends } = this.options;
+    if (isFull || appendBytes >= DIRECT_BYTES) return false;
     if (appendBytes <= maxPutBytes) return true;
     this.#recent.push(store);
     this.#count(store, 1);

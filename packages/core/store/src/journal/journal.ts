@@ -30,6 +30,8 @@ export interface StoreName {
 }
 
 export interface JournalEvents {
+  /** A write of this size is synced. */
+  readonly onWritten: (weight: number) => void;
   readonly onFileEnded: () => void;
   /** A write failed. Its records are rejected, and the next write begins a new file. */
   readonly onWriteFailed: (error: unknown) => void;
@@ -84,7 +86,7 @@ export class Journal {
   constructor(
     { files, content, ledger, nextFile }: JournalParts,
     /** The size at which a file ends. */
-    private readonly fileBytes: number,
+    private readonly fileBytes: () => number,
     private readonly events: JournalEvents,
   ) {
     this.#files = files;
@@ -207,9 +209,10 @@ export class Journal {
           group.covered?.reject(asError(error));
         },
       );
-      if (group.endsFile || current.weight >= this.fileBytes) await this.#end(true);
+      if (group.endsFile || current.weight >= this.fileBytes()) await this.#end(true);
       group.done.resolve();
       if (listed === undefined) group.covered?.resolve();
+      if (!this.#isClosed) this.events.onWritten(group.weight);
     } catch (error) {
       if (this.#current === undefined) this.#bytes -= group.weight;
       this.events.onWriteFailed(error);

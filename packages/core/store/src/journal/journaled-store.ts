@@ -20,12 +20,14 @@ export interface JournaledStoreOptions {
 
 /** Pending puts of this size are worth a write and a sync of their own. */
 const FLUSH_BYTES = 1024 * 1024;
+/** Such small appends are direct only while the journal is full, and opening their databases would make that worse. */
+const MAX_CLOSED_APPEND_BYTES = 8 * 1024;
 
 export class JournaledStore implements KeyValueStore {
   /** Direct appends in flight. Later appends follow them directly, so that the database gets its keys in order. */
   #directAppends = 0;
   /** Unsynced appends so far, and how many of them were synced since. The previous process may have left one. */
-  #unsynced = 1;
+  #unsynced: number;
   #syncedCount = 0;
   #lastJournaled: Promise<void> = Promise.resolve();
   #closing: Promise<void> | undefined;
@@ -33,12 +35,15 @@ export class JournaledStore implements KeyValueStore {
   constructor(
     private readonly database: WriteBackDatabase,
     private readonly options: JournaledStoreOptions,
-  ) {}
+  ) {
+    this.#unsynced = database.isResumed ? 0 : 1;
+  }
 
   async get(key: Uint8Array): Promise<Buffer | undefined> {
     this.#checkUsable();
     const [pending] = this.database.pending.readChunk({ gte: key, limit: 1, chunkBytes: 1 }).entries;
-    return pending?.key.equals(key) === true ? pending.value : this.database.read((store) => store.get(key));
+    if (pending?.key.equals(key) === true) return pending.value;
+    return this.database.stored.mayHave(key) ? this.database.read((store) => store.get(key)) : undefined;
   }
 
   getSync(): never {
@@ -53,10 +58,10 @@ export class JournaledStore implements KeyValueStore {
     for (let range = options; ; ) {
       this.#checkUsable();
       const boundary = pending.overlaps(range) ? pending.firstKey : undefined;
-      if (boundary === undefined) return this.database.read((store) => store.readChunk(range));
+      if (boundary === undefined) return this.#readStored(range);
       if (range.gte !== undefined && boundary.compare(range.gte) <= 0) return pending.readChunk(range);
       if (range.reverse === true) return { entries: pending.readChunk(range).entries, done: false };
-      const { entries } = await this.database.read((store) => store.readChunk({ ...range, lt: boundary }));
+      const { entries } = await this.#readStored({ ...range, lt: boundary });
       if (entries.length > 0) return { entries, done: false };
       range = { ...range, gte: boundary };
     }
@@ -96,7 +101,7 @@ export class JournaledStore implements KeyValueStore {
     this.#checkUsable();
     const unsynced = this.#unsynced;
     await this.#lastJournaled;
-    await this.database.write((store) => store.sync());
+    await this.database.sync();
     this.#syncedCount = unsynced;
   }
 
@@ -122,6 +127,13 @@ export class JournaledStore implements KeyValueStore {
     return this.#closing;
   }
 
+  async #readStored(range: ReadOptions): Promise<{ readonly entries: readonly Entry[]; readonly done: boolean }> {
+    const { database } = this;
+    return database.stored.overlaps(range)
+      ? database.read((store) => store.readChunk(range))
+      : { entries: [], done: true };
+  }
+
   async #appendDirectly(operations: readonly StoreOperation[], options: WriteOptions): Promise<void> {
     this.#checkUsable();
     const { database } = this;
@@ -131,8 +143,9 @@ export class JournaledStore implements KeyValueStore {
     const isOnly = ++this.#directAppends === 1;
     try {
       if (database.pending.length > 0 || !database.isIdle) await this.#flush();
-      if (isOnly && sync === 'this') await database.appendDirectly(operations, options.beginsStretch === true);
-      else await database.write((store) => store.write(operations, { ...options, sync }));
+      if (isOnly && sync === 'this')
+        await database.appendDirectly(operations, options.beginsStretch === true, MAX_CLOSED_APPEND_BYTES);
+      else await database.write((store) => store.write(operations, { ...options, sync }), operations);
     } finally {
       this.#directAppends--;
     }
@@ -144,7 +157,7 @@ export class JournaledStore implements KeyValueStore {
     this.#checkUsable();
     const { lowestKey } = this.database;
     if (lowestKey !== undefined && operations.some(({ key }) => lowestKey.compare(key) <= 0)) await this.#settle();
-    await this.database.write((store) => store.write(operations, options));
+    await this.database.write((store) => store.write(operations, options), operations);
   }
 
   readonly #flush = (): Promise<void> => this.database.enqueue(() => this.database.flush());

@@ -2,11 +2,13 @@
  * The stores of a directory and the journal that they share. Owns when pending puts are flushed and when the journal's
  * files are removed. Puts that a crash left in the journal are replayed when their store is opened.
  *
- * A database is flushed when it has 1 MiB pending (journaled-store.ts), when the journal is half full and its oldest
- * file holds puts of the database, and otherwise by maintain(), the longest waiting first.
+ * A database is flushed when it has 1 MiB pending (journaled-store.ts), once for each half of the journal that is
+ * written (flush-schedule.ts), and otherwise by maintain(), the longest waiting first. If that does not keep the journal
+ * below three quarters of its size, all databases with puts in its oldest file are flushed.
  */
 import { StoreError } from '../errors.js';
 import type { DiskSpace, KeyValueStore, OpenOptions, SalvageOptions, StoreFactory } from '../types.js';
+import { FlushSchedule } from './flush-schedule.js';
 import type { FoundFile } from './journal-content.js';
 import type { JournalLedger } from './journal-ledger.js';
 import { JournalPolicy } from './journal-policy.js';
@@ -15,24 +17,37 @@ import { Journal } from './journal.js';
 import type { JournalParts } from './journal.js';
 import { JournaledStore } from './journaled-store.js';
 import { ChunkPool } from './pending-puts.js';
+import { resume, seal } from './seals.js';
+import type { NewSeal, Seal } from './seals.js';
+import { StoredKeys } from './stored-keys.js';
 import { WriteBackDatabase } from './write-back-database.js';
 import type { DatabasePool, WriteBackParts } from './write-back-database.js';
 
 export interface JournalEnvironment {
   /** Creates the pool through which the databases are opened. */
-  readonly createPool: (databases: Pick<StoreFactory, 'open'>) => DatabasePool;
+  readonly createPool: (databases: Pick<StoreFactory, 'open'>, onClosed: (location: string) => void) => DatabasePool;
   /** False while the cluster may be rolled back to a release that does not replay the journal. */
   readonly isAllowed: () => boolean;
+  /** False while the cluster may be rolled back to a release that needs a database in every store (seals.ts). */
+  readonly maySeal?: () => boolean;
+  /** The files of this database may have changed, so its last seal is outdated. */
+  readonly onChanged?: (location: string) => void;
+  /** Lets the owner resume and flush a closed store whose puts would otherwise be replayed. Must not reject. */
+  readonly beforeReplay?: (location: string) => Promise<void>;
   /** Pending puts could not be written to this database. The journal keeps them. */
   readonly onFlushFailed: (location: string, error: unknown) => void;
   /** A file of the journal could not be written or removed. No acknowledged put is lost. */
   readonly onJournalFailed: (error: unknown) => void;
 }
 
-const FILES = 4;
+const FILES = 8;
+/** The shares of the journal's size: written between two flushes of a database, and filled before flushes are forced. */
+const [FLUSH_INTERVAL_SHARE, FORCED_FLUSH_SHARE] = [1 / 2, 3 / 4];
+/** The share that the puts of failing databases may take when they are copied forward. */
+const MAX_FAILING_SHARE = 1 / 4;
 /**
  * Concurrent flushes delay the journal's own syncs, so there are few at first. But each flush takes several turns of
- * the event loop, and on a busy broker few would not keep up. Their number therefore rises as the journal fills.
+ * the event loop, and on a busy broker few would not keep up. Their number therefore rises with the backlog.
  */
 const [MIN_CONCURRENT_FLUSHES, MAX_CONCURRENT_FLUSHES] = [4, 32];
 /** Limits the work of one maintain() on a broker with thousands of slow partitions. */
@@ -47,6 +62,9 @@ export class JournaledStores implements StoreFactory {
   readonly #open = new Set<WriteBackDatabase>();
   /** Databases whose last background flush failed. */
   readonly #failing = new Set<WriteBackDatabase>();
+  /** Databases that the schedule has made due, and how many of them are being flushed. */
+  readonly #due = new Set<WriteBackDatabase>();
+  readonly #flushingDue = new Set<Promise<void>>();
   readonly #parts: WriteBackParts;
   readonly #policy: JournalPolicy;
   readonly #ledger: JournalLedger;
@@ -58,11 +76,17 @@ export class JournaledStores implements StoreFactory {
     private readonly factory: StoreFactory,
     private readonly directory: string,
     found: JournalParts,
-    private readonly options: JournalOptions,
+    options: JournalOptions,
     private readonly environment: JournalEnvironment,
   ) {
     this.#ledger = found.ledger;
-    this.journal = new Journal(found, Math.ceil(options.maxBytes / FILES), {
+    this.journal = new Journal(found, () => Math.ceil(this.#maxBytes / FILES), {
+      onWritten: (weight) => {
+        this.#parts.schedule.advance(weight / (this.#maxBytes * FLUSH_INTERVAL_SHARE || 1), (due) =>
+          this.#due.add(due),
+        );
+        this.#flushDue();
+      },
       onFileEnded: () => {
         this.#maintenanceRunsOfFile = 0;
         void this.#release();
@@ -70,13 +94,22 @@ export class JournaledStores implements StoreFactory {
       onWriteFailed: environment.onJournalFailed,
     });
     this.#policy = new JournalPolicy(options);
-    const pool = environment.createPool({
-      open: (location, openOptions) => {
-        const { needsReplay, pending, createIfMissing } = this.#databaseAt(location);
-        return factory.open(location, { ...openOptions, createIfMissing, isBehind: needsReplay && pending.length > 0 });
-      },
-    });
-    this.#parts = { journal: this.journal, pool, factory, chunks: new ChunkPool(), dirty: new Set() };
+    const open = (location: string, openOptions?: OpenOptions): Promise<KeyValueStore> => {
+      const database = this.#databaseAt(location);
+      const { needsReplay, pending, createIfMissing } = database;
+      database.openedOrClosed();
+      return factory.open(location, { ...openOptions, createIfMissing, isBehind: needsReplay && pending.length > 0 });
+    };
+    this.#parts = {
+      journal: this.journal,
+      pool: environment.createPool({ open }, (location) => this.#databaseAt(location).openedOrClosed()),
+      factory,
+      chunks: new ChunkPool(),
+      dirty: new Set(),
+      schedule: new FlushSchedule(),
+      maySeal: environment.maySeal ?? (() => false),
+      onChanged: environment.onChanged ?? (() => undefined),
+    };
     for (const [name, puts] of found.content.puts) this.#databaseAt(`${directory}/${name}`).recover(puts);
   }
 
@@ -86,7 +119,8 @@ export class JournaledStores implements StoreFactory {
       if (this.#open.has(database)) throw new StoreError('locked', `${location} is in use: close it first`, location);
       database.createIfMissing = createIfMissing;
       try {
-        await (database.needsReplay ? database.replay() : database.read(() => Promise.resolve()));
+        if (database.needsReplay) await database.replay();
+        if (!database.isResumed) await database.read((store) => this.#findStoredKeys(database, store));
       } catch (error) {
         await this.#parts.pool.close(location);
         throw error;
@@ -97,11 +131,27 @@ export class JournaledStores implements StoreFactory {
       this.#open.add(database);
       return new JournaledStore(database, {
         isJournaled: (bytes) =>
-          this.environment.isAllowed() && this.#policy.takes(database.name.text, bytes, this.journal.bytes),
+          this.environment.isAllowed() &&
+          this.#policy.takes(database.name.text, bytes, this.journal.bytes >= this.#maxBytes),
         flushSoon: () => void this.#flush(database),
         close: () => database.enqueue(() => this.#close(database)),
       });
     });
+  }
+
+  /**
+   * Call it before open(). If it returns true, the store opens without its database, which is opened or created only
+   * when it is needed. See seals.ts.
+   */
+  resume(location: string, known: Seal | undefined): Promise<boolean> {
+    const database = this.#databaseAt(location);
+    return database.enqueue(async () => !this.#open.has(database) && resume(database, this.factory, known));
+  }
+
+  /** Calls `capture` with a seal of the store, if one can be taken now. See seals.ts. */
+  seal<T>(location: string, capture: (seal: NewSeal) => T): Promise<T | undefined> {
+    const database = this.#databaseAt(location);
+    return database.enqueue(() => seal(database, this.factory, capture));
   }
 
   /** The names of the stores that have puts in the journal only. */
@@ -126,7 +176,10 @@ export class JournaledStores implements StoreFactory {
   }
 
   salvage(location: string, options?: SalvageOptions): Promise<void> {
-    return this.#whileClosed(location, async () => this.factory.salvage?.(location, options));
+    return this.#whileClosed(location, async (database) => {
+      database.forgetFiles();
+      await this.factory.salvage?.(location, options);
+    });
   }
 
   list(directory: string): Promise<string[]> {
@@ -166,11 +219,24 @@ export class JournaledStores implements StoreFactory {
   /** Call it after all stores are closed. No journal remains, unless a database cannot take its pending puts. */
   async close(): Promise<void> {
     await this.#maintenance;
+    this.#due.clear();
     await this.#flushAll([...this.#parts.dirty], () => MAX_CONCURRENT_FLUSHES);
     await this.#releasing;
     await this.journal.close();
+    this.#due.clear();
+    await Promise.all(this.#flushingDue);
     await this.#releasing;
     await this.#release();
+  }
+
+  get #maxBytes(): number {
+    return this.#policy.maxBytesFor(Math.max(this.#open.size, this.#parts.dirty.size));
+  }
+
+  async #findStoredKeys(database: WriteBackDatabase, store: KeyValueStore): Promise<void> {
+    if (!this.#parts.maySeal()) return;
+    const { entries } = await store.readChunk({ keysOnly: true, limit: 1, chunkBytes: 1 });
+    database.stored = StoredKeys.from(entries[0]?.key);
   }
 
   async #close(database: WriteBackDatabase): Promise<void> {
@@ -196,7 +262,8 @@ export class JournaledStores implements StoreFactory {
     await this.#release();
     await this.#updateLedger();
     for (const [name, database] of this.#databases) {
-      const isNeeded = database.lowestKey !== undefined || database.needsReplay || this.#open.has(database);
+      const isKnown = database.isResumed || database.stored.gte.length > 0;
+      const isNeeded = isKnown || database.lowestKey !== undefined || database.needsReplay || this.#open.has(database);
       if (!isNeeded && database.isIdle) this.#databases.delete(name);
     }
   }
@@ -216,13 +283,13 @@ export class JournaledStores implements StoreFactory {
   }
 
   async #removeFiles(): Promise<void> {
-    const { journal, options } = this;
+    const { journal } = this;
     for (let file = journal.oldest; file !== undefined; file = journal.oldest) {
       if (this.#retaining(file).length > 0) {
-        if (journal.bytes < options.maxBytes / 2) return;
+        if (journal.bytes < this.#maxBytes * FORCED_FLUSH_SHARE) return;
         await this.#flushAll(this.#retaining(file), () => this.#concurrentFlushes);
         const failing = [...this.#parts.dirty].filter((database) => this.#failing.has(database));
-        if (failing.reduce((sum, { weight }) => sum + weight, 0) > options.maxBytes / FILES) return;
+        if (failing.reduce((sum, { weight }) => sum + weight, 0) > this.#maxBytes * MAX_FAILING_SHARE) return;
         for (const database of this.#retaining(file)) await database.enqueue(() => database.carryForward());
       }
       await journal.removeOldest();
@@ -239,9 +306,24 @@ export class JournaledStores implements StoreFactory {
     });
   }
 
-  /** The minimum while the journal is half full, and the maximum when it is three quarters full. */
+  #flushDue(): void {
+    for (const database of this.#due) {
+      if (this.#flushingDue.size >= this.#concurrentFlushes) return;
+      this.#due.delete(database);
+      if (database.pending.length === 0 || this.#failing.has(database)) continue;
+      const flush: Promise<void> = this.#flush(database).then(() => {
+        this.#flushingDue.delete(flush);
+        this.#flushDue();
+      });
+      this.#flushingDue.add(flush);
+    }
+  }
+
+  /** The minimum while flushes keep to their schedule, and the maximum when they lag or the journal is nearly full. */
   get #concurrentFlushes(): number {
-    const urgency = Math.min(1, Math.max(0, (4 * this.journal.bytes) / Math.max(1, this.options.maxBytes) - 2));
+    // An eighth of the databases is due for each sixteenth of the journal that is written.
+    const backlog = (8 * this.#due.size) / Math.max(1, this.#parts.dirty.size);
+    const urgency = Math.min(1, Math.max(backlog, (8 * this.journal.bytes) / Math.max(1, this.#maxBytes) - 6));
     return MIN_CONCURRENT_FLUSHES + urgency * (MAX_CONCURRENT_FLUSHES - MIN_CONCURRENT_FLUSHES);
   }
 
@@ -258,6 +340,8 @@ export class JournaledStores implements StoreFactory {
   /** Never rejects. A database that keeps failing is reported once, and goes to the end of the line. */
   async #flush(database: WriteBackDatabase): Promise<void> {
     try {
+      const isRecovered = database.needsReplay && database.failure === undefined && !this.#open.has(database);
+      if (isRecovered && !this.#failing.has(database)) await this.environment.beforeReplay?.(database.location);
       await database.enqueue(() => this.#flushNow(database));
       this.#failing.delete(database);
     } catch (error) {
@@ -270,7 +354,8 @@ export class JournaledStores implements StoreFactory {
   async #flushNow(database: WriteBackDatabase): Promise<void> {
     if (database.pending.length === 0) return;
     if (this.#open.has(database)) return database.flush();
-    await database.replay().finally(() => this.#parts.pool.close(database.location));
+    const flushing = database.needsReplay ? database.replay() : database.flush();
+    await flushing.finally(() => this.#parts.pool.close(database.location));
   }
 
   #whileClosed(location: string, job: (database: WriteBackDatabase) => Promise<void>): Promise<void> {

@@ -129,6 +129,11 @@ export class PendingPuts {
     for (const chunk of this.#chunks.splice(0, count)) this.pool.release(chunk);
   }
 
+  /** The number of puts with lower keys. */
+  countBelow(key: Uint8Array): number {
+    return this.#indexOf(key);
+  }
+
   /** Whether the range reaches the first pending key. */
   overlaps({ lt }: KeyRange): boolean {
     return this.length > 0 && (lt === undefined || this.#keyOf(0).compare(lt) < 0);

@@ -1,11 +1,12 @@
 /**
- * Appends to a store whose database is closed, by writing to a value file alone. That takes one sync, whereas opening
- * and closing LevelDB takes about ten. The file has no end frame, so the next open recovers it as it would after a crash
- * (recovery.ts), and only then does the database get the pointers.
+ * Appends to a store whose database is closed or not yet created, by writing to a value file alone. That takes one sync,
+ * whereas opening and closing LevelDB takes about ten. The file has no end frame, so the next open recovers it as it
+ * would after a crash (recovery.ts), and only then does the database get the pointers.
  *
  * V5 of value-file-store.ts does not hold for such a file: the store cannot notice that it is missing. A partition log
- * does, because it then ends below its checkpointed high watermark.
+ * does, because it then ends below its checkpoints.
  */
+import type { ConcurrencyLimit } from '@barnabas/common';
 import type { StoreOperation, ValueFiles } from '../types.js';
 import { encodeWrite, fitsInFile } from './frames.js';
 import type { Put } from './frames.js';
@@ -13,27 +14,39 @@ import { nameOf } from './names.js';
 
 /** Bounds the work of the next open, which reads the whole file. */
 const MAX_FILE_BYTES = 8 * 1024 * 1024;
+/** A new stretch continues a smaller file. Moving its values at a deletion costs less than opening the database now. */
+const MIN_STRETCH_BYTES = 256 * 1024;
+
+/** The number of the next value file, or the synced file that has no end frame. */
+export type AppendTarget = { readonly number: number } | { readonly name: string; readonly end: number };
 
 /** The value files of one store, from a clean close to the next open. */
 export class ClosedAppends {
-  #name: string | undefined;
-  #end = 0;
   #isAvailable = true;
   #writing: Promise<unknown> = Promise.resolve();
 
   constructor(
     private readonly files: ValueFiles,
-    /** The number of the store's next value file. */
-    private readonly number: number,
+    private target: AppendTarget,
+    /** Limits the files that all closed stores have open. */
+    private readonly writes: ConcurrencyLimit,
   ) {}
+
+  /** No append is in flight, and none has failed. */
+  get isAvailable(): boolean {
+    return this.#isAvailable;
+  }
 
   /** Resolves when the puts are synced. Returns undefined if the store must be opened for them. */
   append(operations: readonly StoreOperation[], beginsStretch: boolean): Promise<void> | undefined {
-    const needsNewFile = this.#name !== undefined && (beginsStretch || this.#end >= MAX_FILE_BYTES);
+    const end = 'end' in this.target ? this.target.end : 0;
+    // A single put is what a log writes when it is closed, which must not open thousands of databases.
+    const needsNewFile = end >= (beginsStretch && operations.length > 1 ? MIN_STRETCH_BYTES : MAX_FILE_BYTES);
     if (!this.#isAvailable || needsNewFile || !fitsInFile(operations)) return undefined;
     // It stays unavailable after a failure, until an open has recovered the file.
     this.#isAvailable = false;
-    const writing = this.#write(operations).then(() => {
+    const writing = this.writes.run(async () => {
+      await this.#write(operations);
       this.#isAvailable = true;
     });
     this.#writing = writing.catch(() => undefined);
@@ -46,13 +59,14 @@ export class ClosedAppends {
   }
 
   async #write(puts: readonly Put[]): Promise<void> {
-    const name = this.#name ?? nameOf(this.number, puts[0]?.key ?? Buffer.alloc(0)).name;
-    const file = await (this.#name === undefined ? this.files.create(name) : this.files.open(name));
-    this.#name = name;
-    const position = this.#end;
+    const { files, target } = this;
+    const isNew = 'number' in target;
+    const name = isNew ? nameOf(target.number, puts[0]?.key ?? Buffer.alloc(0)).name : target.name;
+    const position = isNew ? 0 : target.end;
+    const file = await (isNew ? files.create(name) : files.open(name));
     const values = puts.map(({ value }) => value).filter(({ length }) => length > 0);
     const chunks = [encodeWrite(puts, position, position), ...values];
     await file.write(chunks, position, { sync: true }).finally(() => file.close());
-    for (const { length } of chunks) this.#end += length;
+    this.target = { name, end: chunks.reduce((end, { length }) => end + length, position) };
   }
 }

@@ -10,6 +10,9 @@ export interface ValueFileName {
   readonly firstKey: Buffer;
 }
 
+/** The number of the file that takes a store's appends before its database is created. */
+export const BEFORE_DATABASE = 0;
+
 export const isValueFile = (name: string): boolean => NAME.test(name);
 
 export function nameOf(number: number, firstKey: Uint8Array): ValueFileName {

@@ -14,7 +14,7 @@ const MARKER = Buffer.from('f3a1c97b5e0d42', 'hex');
 const [MARKER_START, MARKER_END] = [MARKER.readUInt32BE(), MARKER.readUInt32BE(3)];
 const [LITERAL, POINTER] = [0, 1];
 const HEAD_BYTES = 8;
-const POINTER_BYTES = 24;
+export const POINTER_BYTES = 24;
 
 export function encodePointer({ file, position, length }: Pointer): Buffer {
   const bytes = Buffer.allocUnsafe(POINTER_BYTES);

@@ -5,19 +5,20 @@
 import type { KeyValueStore, ValueFiles } from '../types.js';
 import { findWrites } from './file-scan.js';
 import type { ValueFileName } from './names.js';
-import { literalOf } from './pointers.js';
+import { literalOf, pointerOf } from './pointers.js';
 
 const CHUNK_BYTES = 256 * 1024;
+/** Earlier releases copied all values below this size. */
+const MAX_COPIED_BYTES = 256;
 
-/** Whether the database has deleted or replaced any of the file's values below `minValueBytes`. Reads the whole file. */
+/** Whether the database has deleted or replaced any of the file's small values. Reads the whole file. */
 export async function hasDeletedSmallValues(
   store: KeyValueStore,
   files: ValueFiles,
-  { name }: ValueFileName,
-  minValueBytes: number,
+  { name, number }: ValueFileName,
 ): Promise<boolean> {
   const file = await files.open(name);
-  const { writes } = await findWrites(file, minValueBytes).finally(() => file.close());
+  const { writes } = await findWrites(file, MAX_COPIED_BYTES).finally(() => file.close());
   const small = writes.flatMap(({ values }) => values.filter(({ bytes }) => bytes !== undefined));
   const [first] = small;
   if (first === undefined) return false;
@@ -28,7 +29,8 @@ export async function hasDeletedSmallValues(
       const expected = small[next];
       if (expected === undefined) return false;
       if (key.compare(expected.key) < 0) continue;
-      if (!key.equals(expected.key) || expected.bytes?.equals(literalOf(value)) !== true) return true;
+      const isKept = pointerOf(value)?.file === number || expected.bytes?.equals(literalOf(value)) === true;
+      if (!key.equals(expected.key) || !isKept) return true;
       next++;
     }
   }

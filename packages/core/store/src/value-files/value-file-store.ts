@@ -397,8 +397,7 @@ export class ValueFileStore implements KeyValueStore {
       if (left.count === (await this.#writtenTo(name))) {
         // This check reads the whole file. Deleting the oldest keys does not justify that for the files after them.
         const mayHaveChanged = range.gte !== undefined || this.#postponed.has(name.number) || overlap(own, range);
-        const { files, minValueBytes } = this.parts;
-        if (!mayHaveChanged || !(await hasDeletedSmallValues(this.#store, files, name, minValueBytes))) continue;
+        if (!mayHaveChanged || !(await hasDeletedSmallValues(this.#store, this.parts.files, name))) continue;
       }
       await remove();
       if (MOVE_SPACE_FACTOR * left.bytes > (this.parts.usableBytes() ?? Infinity)) {

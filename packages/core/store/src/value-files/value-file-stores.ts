@@ -12,9 +12,11 @@ import type {
 } from '../types.js';
 import { levelStoreFactory } from '../level-store-factory.js';
 import { ClosedAppends } from './closed-appends.js';
+import type { AppendTarget } from './closed-appends.js';
 import { LostValues } from './lost-values.js';
-import { parseNames } from './names.js';
+import { BEFORE_DATABASE, parseNames } from './names.js';
 import type { ValueFileName } from './names.js';
+import { POINTER_BYTES } from './pointers.js';
 import { hasEnd, recoverLast, rewriteEnd } from './recovery.js';
 import { ValueFileStore } from './value-file-store.js';
 
@@ -25,14 +27,18 @@ export interface ValueFileOptions {
   readonly minWriteBytes: number;
 }
 
-/** Smaller values of an append stay in the database. */
-const MIN_VALUE_BYTES = 256;
+/** A smaller value of an append is copied into the database, where it takes no more space than a pointer would. */
+const MIN_VALUE_BYTES = POINTER_BYTES + 1;
+const MAX_CONCURRENT_CLOSED_APPENDS = 32;
 /** Opening a store reads its write-ahead files into memory. */
 const MAX_CONCURRENT_OPENS = 8;
 
 export class ValueFileStores implements StoreFactory {
+  readonly reserve: StoreFactory['reserve'];
+  readonly fingerprintOf: StoreFactory['fingerprintOf'];
   readonly #minValueBytes: number;
   readonly #opens = new ConcurrencyLimit(MAX_CONCURRENT_OPENS);
+  readonly #closedWrites = new ConcurrencyLimit(MAX_CONCURRENT_CLOSED_APPENDS);
   /** Stores whose files were checked at an earlier open. A busy broker closes and reopens stores all the time. */
   readonly #checked = new Set<string>();
   /** Stores that this factory has closed cleanly, and that nothing has touched since. */
@@ -42,6 +48,8 @@ export class ValueFileStores implements StoreFactory {
     private readonly factory: StoreFactory,
     private readonly options: ValueFileOptions,
   ) {
+    this.reserve = factory.reserve?.bind(factory);
+    this.fingerprintOf = factory.fingerprintOf?.bind(factory);
     this.#minValueBytes = Math.min(options.minWriteBytes, MIN_VALUE_BYTES);
   }
 
@@ -54,6 +62,18 @@ export class ValueFileStores implements StoreFactory {
 
   appendToClosed(location: string, puts: readonly StoreOperation[], beginsStretch: boolean): Promise<void> | undefined {
     return this.options.isAllowed() ? this.#closed.get(location)?.append(puts, beginsStretch) : undefined;
+  }
+
+  async prepareClosedAppends(location: string, isUnopened: () => boolean): Promise<void> {
+    await this.#endClosedAppends(location);
+    const files = this.factory.valueFiles?.(location);
+    if (files === undefined) return;
+    const target = await this.#closedWrites.run(() => this.#appendTargetOf(location, files));
+    if (isUnopened()) this.#closed.set(location, new ClosedAppends(files, target, this.#closedWrites));
+  }
+
+  isClosedCleanly(location: string): boolean {
+    return this.#closed.get(location)?.isAvailable === true;
   }
 
   async openReadOnly(location: string): Promise<KeyValueStore> {
@@ -150,12 +170,21 @@ export class ValueFileStores implements StoreFactory {
       else if (last !== undefined) await rewriteEnd(files, last);
       if (!acceptsLoss && !this.#checked.has(location)) await new LostValues(store, files, names, location).check();
       this.#checked.add(location);
-      const onClosed = (next: number): void => void this.#closed.set(location, new ClosedAppends(files, next));
+      const onClosed = (number: number): void =>
+        void this.#closed.set(location, new ClosedAppends(files, { number }, this.#closedWrites));
       return this.#over(store, files, location, names, this.options.isAllowed, acceptsLoss ? undefined : onClosed);
     } catch (error) {
       await store.close();
       throw error;
     }
+  }
+
+  async #appendTargetOf(location: string, files: ValueFiles): Promise<AppendTarget> {
+    const last = parseNames(await files.list()).at(-1);
+    if (last === undefined) return { number: (await this.stampOf(location)) === undefined ? BEFORE_DATABASE : 1 };
+    if (await hasEnd(files, last)) return { number: last.number + 1 };
+    const file = await files.open(last.name);
+    return { name: last.name, end: await file.size().finally(() => file.close()) };
   }
 
   async #endClosedAppends(location: string): Promise<void> {

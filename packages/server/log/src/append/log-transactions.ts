@@ -38,6 +38,11 @@ export interface TransactionsAtEnd {
   readonly segments: readonly AbortedSegment[];
 }
 
+/** The whole transaction state. `aborted` lists those of the active segment. */
+export interface TransactionsSnapshot extends TransactionsAtEnd {
+  readonly decided: readonly AbortedTransaction[];
+}
+
 /** The number of closed segments whose lists stay in memory, because their segment ends may still be in flight. */
 const MAX_CACHED_LISTS = 16;
 
@@ -53,6 +58,17 @@ export class LogTransactions {
   constructor(end?: TransactionsAtEnd) {
     for (const { producerId, firstOffset } of end?.open ?? []) this.#open.set(producerId, firstOffset);
     this.#segments = [...(end?.segments ?? [])];
+  }
+
+  static from(snapshot: TransactionsSnapshot): LogTransactions {
+    const transactions = new LogTransactions(snapshot);
+    transactions.#decided = [...snapshot.decided];
+    transactions.#aborted = [...snapshot.aborted];
+    return transactions;
+  }
+
+  snapshot(): TransactionsSnapshot {
+    return { open: this.open, aborted: this.#aborted, segments: this.#segments, decided: this.#decided };
   }
 
   /** The open transactions, by ascending first offset. */

@@ -103,6 +103,11 @@ export class LogWriter {
     return this.#unstableBytes;
   }
 
+  /** No write is queued or in flight. */
+  get isIdle(): boolean {
+    return this.#running === undefined && this.#queue.length === 0;
+  }
+
   get isSaturated(): boolean {
     return this.#unstableBytes > this.options.maxUnstableBytes;
   }

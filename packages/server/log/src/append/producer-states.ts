@@ -61,7 +61,8 @@ export class ProducerStates {
   /** Each producer's entry as of its last transaction with batches in this log. Segment ends do not store it. */
   readonly #ended = new Map<number, ProducerEntry>();
 
-  constructor(entries: Iterable<ProducerEntry> = []) {
+  constructor(entries: Iterable<ProducerEntry> = [], ended: Iterable<ProducerEntry> = []) {
+    for (const entry of ended) this.#ended.set(entry.producerId, entry);
     for (const entry of entries) this.#entries.set(entry.producerId, copyOf(entry));
   }
 
@@ -72,6 +73,10 @@ export class ProducerStates {
   /** The next append may modify these entries, and the one that `entry` returns. */
   entries(): Iterable<ProducerEntry> {
     return this.#entries.values();
+  }
+
+  endedEntries(): Iterable<ProducerEntry> {
+    return this.#ended.values();
   }
 
   entry(producerId: number): ProducerEntry | undefined {

@@ -1,21 +1,20 @@
 /**
  * The checkpoint database of a log directory. It holds the directory's cluster and node id, the clean shutdown marker,
- * and the values that are updated in place: high watermarks, log start offsets and compaction progress. These would
- * break the append-only key order of a partition's own database.
+ * and the values that are updated in place: high watermarks, log start offsets, compaction progress and the logs'
+ * states. These would break the append-only key order of a partition's own database.
  *
  * The open database also locks the directory, because LevelDB rejects a second process.
- *
- * After a failed write, for example on a full disk, LevelDB keeps appending after the partial entry, and the next open
- * finds corruption there. The database is therefore reopened before the next write.
  */
 import type { Clock, Logger } from '@barnabas/common';
 import { decodeCleanerCheckpoint, encodeCleanerCheckpoint } from '../compaction/cleaner-checkpoint.js';
 import type { CleanerCheckpoint } from '../compaction/cleaner-checkpoint.js';
+import { CheckpointDatabase } from './checkpoint-database.js';
 import { openCheckpointStore } from './checkpoint-repair.js';
 import type { OpenedCheckpoints } from './checkpoint-repair.js';
 import { BarnabasError, crc32c } from '@barnabas/protocol';
 import { StoreError } from '@barnabas/store';
 import type { KeyValueStore, LedgerEntries, StoreErrorKind, StoreFactory, StoreOperation } from '@barnabas/store';
+import type { LogId } from '../types.js';
 
 export interface Checkpoint {
   readonly highWatermark: number;
@@ -87,18 +86,8 @@ export class Checkpoints {
   /** The values on disk, so that only changes are written. */
   readonly #written = new Map<string, Checkpoint>();
 
-  /** A write has failed since the database was opened. */
-  #isTorn = false;
-  #failure: StoreErrorKind | undefined;
-  #opening: Promise<KeyValueStore> | undefined;
-  #lastWrite: Promise<void> = Promise.resolve();
-  #isClosed = false;
-
   private constructor(
-    /** Undefined until the database has been reopened successfully. */
-    private current: KeyValueStore | undefined,
-    private readonly reopen: () => Promise<KeyValueStore>,
-    private readonly directory: string,
+    private readonly database: CheckpointDatabase,
     private readonly cleanShutdown: CleanShutdown,
     public directoryId: string | undefined,
     /** Whether the directory had no owner before. */
@@ -142,7 +131,14 @@ export class Checkpoints {
       const directoryId = await directoryIdOf(store, options.newDirectoryId);
       const mark = decodeMark(await store.get(MARK_KEY));
       const shutdown = await takeCleanShutdown(store, isRepaired);
-      return new Checkpoints(store, open, directory, shutdown, directoryId, isNew, mark, isRepaired);
+      return new Checkpoints(
+        new CheckpointDatabase(store, open, directory),
+        shutdown,
+        directoryId,
+        isNew,
+        mark,
+        isRepaired,
+      );
     } catch (error) {
       await store.close();
       throw error;
@@ -151,7 +147,7 @@ export class Checkpoints {
 
   /** Why the latest write has failed, if it has. The broker writes its mark every few seconds. */
   get failure(): StoreErrorKind | undefined {
-    return this.#failure;
+    return this.database.failure;
   }
 
   /** The broker epoch under which this directory was last closed cleanly; -1 if it was not. */
@@ -166,7 +162,7 @@ export class Checkpoints {
 
   async read(topicId: string, partition: number): Promise<Checkpoint> {
     const key = keyFor(topicId, partition);
-    const value = await this.#get(Buffer.from(key));
+    const value = await this.database.get(Buffer.from(key));
     const checkpoint = value === undefined ? undefined : decode(value);
     if (checkpoint !== undefined) this.#written.set(key, checkpoint);
     return checkpoint ?? NOTHING;
@@ -189,34 +185,53 @@ export class Checkpoints {
       changed.set(key, checkpoint);
     }
     if (operations.length === 0 && !options.sync) return;
-    await this.#write(operations, options);
+    await this.database.write(operations, options);
     for (const [key, checkpoint] of changed) this.#written.set(key, checkpoint);
   }
 
   async readCleaner(topicId: string, partition: number): Promise<CleanerCheckpoint> {
-    return decodeCleanerCheckpoint(await this.#get(cleanerKeyFor(topicId, partition)));
+    return decodeCleanerCheckpoint(await this.database.get(cleanerKeyFor(topicId, partition)));
   }
 
   /** Synced, because subsequent steps depend on it. */
   async writeCleaner(topicId: string, partition: number, checkpoint: CleanerCheckpoint): Promise<void> {
     const value = encodeCleanerCheckpoint(checkpoint);
-    await this.#write([{ type: 'put', key: cleanerKeyFor(topicId, partition), value }], { sync: true });
+    await this.database.write([{ type: 'put', key: cleanerKeyFor(topicId, partition), value }], { sync: true });
   }
 
   /** The local log start offset. Earlier batches are in remote storage. */
   async readLocalStart(topicId: string, partition: number): Promise<number> {
-    const value = await this.#get(tierKeyFor(topicId, partition));
+    const value = await this.database.get(tierKeyFor(topicId, partition));
     return /^\d+$/.test(value?.toString() ?? '') ? Number(value?.toString()) : 0;
   }
 
   /** Synced, because the batches below the offset are deleted next. */
   async writeLocalStart(topicId: string, partition: number, offset: number): Promise<void> {
     const operation = { type: 'put', key: tierKeyFor(topicId, partition), value: Buffer.from(`${offset}`) } as const;
-    await this.#write([operation], { sync: true });
+    await this.database.write([operation], { sync: true });
+  }
+
+  /** See recovery/state-checkpoint.ts. */
+  readState({ topicId, partition }: LogId): Promise<Buffer | undefined> {
+    return this.database.get(stateKeyFor(topicId, partition));
+  }
+
+  /** Not synced. It is ordered before every later write, even if the caller does not wait for it. */
+  writeState({ topicId, partition }: LogId, value: Buffer): Promise<void> {
+    return this.database.write([{ type: 'put', key: stateKeyFor(topicId, partition), value }], { sync: false });
+  }
+
+  /** Synced, because the log is truncated next. */
+  forgetState({ topicId, partition }: LogId): Promise<void> {
+    return this.database.write([{ type: 'del', key: stateKeyFor(topicId, partition) }], { sync: true });
+  }
+
+  sync(): Promise<void> {
+    return this.database.write([], { sync: true });
   }
 
   async readSet(): Promise<DirectorySet | undefined> {
-    const value = await this.#get(DIRECTORY_SET_KEY);
+    const value = await this.database.get(DIRECTORY_SET_KEY);
     const set = parsed(value) as Partial<DirectorySet> | undefined;
     return typeof set?.id === 'string' && Array.isArray(set.members) ? { id: set.id, members: set.members } : undefined;
   }
@@ -224,8 +239,8 @@ export class Checkpoints {
   /** Synced, because the id is reported to the controllers. */
   async writeSet(set: DirectorySet): Promise<void> {
     const value = Buffer.from(JSON.stringify(set));
-    if ((await this.#get(DIRECTORY_SET_KEY))?.equals(value) === true) return;
-    await this.#write([{ type: 'put', key: DIRECTORY_SET_KEY, value }], { sync: true });
+    if ((await this.database.get(DIRECTORY_SET_KEY))?.equals(value) === true) return;
+    await this.database.write([{ type: 'put', key: DIRECTORY_SET_KEY, value }], { sync: true });
   }
 
   /** Synced. The controller knows the set's id, or the directory's own id if it was never in a set. */
@@ -239,17 +254,17 @@ export class Checkpoints {
   /** Synced. Controllers then no longer rely on the directory's earlier contents. */
   async replaceDirectoryId(id: string): Promise<void> {
     await this.#doubtAllLogs();
-    await this.#write([{ type: 'put', key: DIRECTORY_ID_KEY, value: Buffer.from(id) }], { sync: true });
+    await this.database.write([{ type: 'put', key: DIRECTORY_ID_KEY, value: Buffer.from(id) }], { sync: true });
     this.directoryId = id;
   }
 
   /** The logs that have a checkpoint, as `topicId/partition`. */
   async readLogIds(): Promise<Iterable<string>> {
-    return (await this.#readGroup('log')).keys();
+    return (await this.database.readGroup('log')).keys();
   }
 
   async readDoubt(topicId: string, partition: number): Promise<Doubt | undefined> {
-    const value = (await this.#get(doubtKeyFor(topicId, partition)))?.toString();
+    const value = (await this.database.get(doubtKeyFor(topicId, partition)))?.toString();
     return DOUBTS.find((doubt) => doubt === value);
   }
 
@@ -257,19 +272,19 @@ export class Checkpoints {
   async writeDoubts(
     logs: readonly { readonly topicId: string; readonly partition: number; readonly doubt: Doubt | undefined }[],
   ): Promise<void> {
-    await this.#write(
+    await this.database.write(
       logs.map(({ topicId, partition, doubt }) => changeOf(doubtKeyFor(topicId, partition), doubt)),
       { sync: true },
     );
   }
 
   readJournalLedger(): Promise<LedgerEntries> {
-    return this.#readGroup('journal');
+    return this.database.readGroup('journal');
   }
 
   /** Synced. Undefined removes an entry. */
   async writeJournalLedger(changes: ReadonlyMap<string, string | undefined>): Promise<void> {
-    await this.#write(
+    await this.database.write(
       [...changes].map(([key, value]) => changeOf(Buffer.from(`journal/${key}`), value)),
       { sync: true },
     );
@@ -280,12 +295,12 @@ export class Checkpoints {
     const text = Buffer.from(JSON.stringify(mark));
     const crc = Buffer.alloc(4);
     crc.writeUInt32BE(crc32c(text));
-    await this.#write([{ type: 'put', key: MARK_KEY, value: Buffer.concat([crc, text]) }], { sync: true });
+    await this.database.write([{ type: 'put', key: MARK_KEY, value: Buffer.concat([crc, text]) }], { sync: true });
   }
 
   /** The logs whose move to this directory has started, and whether each copy is complete. */
   async readIncomingMoves(): Promise<readonly Arrival[]> {
-    return [...(await this.#readGroup('arrival'))].map(([id, value]) => {
+    return [...(await this.database.readGroup('arrival'))].map(([id, value]) => {
       const [topicId = '', partition] = id.split('/');
       return { topicId, partition: Number(partition), isWhole: value === WHOLE };
     });
@@ -294,7 +309,7 @@ export class Checkpoints {
   /** Synced. Marks the local copy as invalid until `commitIncomingMove` is called. */
   async beginIncomingMove(topicId: string, partition: number): Promise<void> {
     const value = Buffer.from('begun');
-    await this.#write([{ type: 'put', key: incomingMoveKeyFor(topicId, partition), value }], { sync: true });
+    await this.database.write([{ type: 'put', key: incomingMoveKeyFor(topicId, partition), value }], { sync: true });
   }
 
   /**
@@ -305,21 +320,21 @@ export class Checkpoints {
       { type: 'put', key: incomingMoveKeyFor(topicId, partition), value: Buffer.from(WHOLE) },
     ];
     for (const key of keysOf(topicId, partition)) {
-      const value = await from.#get(key);
+      const value = await from.database.get(key);
       operations.push(value === undefined ? { type: 'del', key } : { type: 'put', key, value });
     }
-    await this.#write(operations, { sync: true });
+    await this.database.write(operations, { sync: true });
     await this.read(topicId, partition);
   }
 
   /** Ends a move, once either the source copy or the incomplete local copy has been removed. */
   async endIncomingMove(topicId: string, partition: number): Promise<void> {
-    await this.#write([{ type: 'del', key: incomingMoveKeyFor(topicId, partition) }], { sync: true });
+    await this.database.write([{ type: 'del', key: incomingMoveKeyFor(topicId, partition) }], { sync: true });
   }
 
   async forget(topicId: string, partition: number): Promise<void> {
     this.#written.delete(keyFor(topicId, partition));
-    await this.#write(
+    await this.database.write(
       keysOf(topicId, partition).map((key) => ({ type: 'del', key })),
       { sync: false },
     );
@@ -328,75 +343,20 @@ export class Checkpoints {
   /** Records a clean shutdown. Everything must be on disk, and nothing may be written afterwards. */
   async recordCleanShutdown(brokerEpoch: number, syncedLogs: readonly string[]): Promise<void> {
     const value = Buffer.from(JSON.stringify({ brokerEpoch, syncedLogs }));
-    await this.#write([{ type: 'put', key: CLEAN_SHUTDOWN_KEY, value }], { sync: true });
+    await this.database.write([{ type: 'put', key: CLEAN_SHUTDOWN_KEY, value }], { sync: true });
   }
 
-  async close(): Promise<void> {
-    this.#isClosed = true;
-    await this.#lastWrite;
-    await this.#opening?.catch(() => undefined);
-    await this.current?.close();
+  close(): Promise<void> {
+    return this.database.close();
   }
 
   async #doubtAllLogs(): Promise<void> {
-    const doubted = await this.#readGroup('doubt');
+    const doubted = await this.database.readGroup('doubt');
     const ids = [...(await this.readLogIds())].filter((id) => doubted.get(id) !== 'journal');
-    await this.#write(
+    await this.database.write(
       ids.map((id) => changeOf(Buffer.from(`doubt/${id}`), 'disk' satisfies Doubt)),
       { sync: true },
     );
-  }
-
-  /** The entries whose keys begin with `group/`, by the rest of their keys. */
-  async #readGroup(group: string): Promise<Map<string, string>> {
-    const found = new Map<string, string>();
-    const range = { gte: Buffer.from(`${group}/`), lt: Buffer.from(`${group}0`), chunkBytes: 64 * 1024 };
-    for await (const entries of (await this.#store()).read(range)) {
-      for (const { key, value } of entries) found.set(key.toString().slice(group.length + 1), value.toString());
-    }
-    return found;
-  }
-
-  async #get(key: Uint8Array): Promise<Buffer | undefined> {
-    return (await this.#store()).get(key);
-  }
-
-  /** Serializes writes, so that none is appended after a failed one. */
-  #write(operations: readonly StoreOperation[], options: { readonly sync: boolean }): Promise<void> {
-    const written = this.#lastWrite.then(async () => {
-      const store = this.#isTorn ? await this.#reopenStore() : await this.#store();
-      try {
-        await store.write(operations, options);
-        this.#failure = undefined;
-      } catch (error) {
-        this.#isTorn = true;
-        this.#failure = error instanceof StoreError ? error.kind : 'io';
-        throw error;
-      }
-    });
-    this.#lastWrite = written.catch(() => undefined);
-    return written;
-  }
-
-  async #store(): Promise<KeyValueStore> {
-    return this.#opening ?? this.current ?? this.#reopenStore();
-  }
-
-  #reopenStore(): Promise<KeyValueStore> {
-    this.#opening ??= this.#reopened().finally(() => {
-      this.#opening = undefined;
-    });
-    return this.#opening;
-  }
-
-  async #reopened(): Promise<KeyValueStore> {
-    const before = this.current;
-    if (this.#isClosed) throw new StoreError('closed', `the database of ${this.directory} is closed`, this.directory);
-    this.current = undefined;
-    await before?.close().catch(() => undefined);
-    this.current = await this.reopen();
-    this.#isTorn = false;
-    return this.current;
   }
 }
 
@@ -445,6 +405,10 @@ function tierKeyFor(topicId: string, partition: number): Buffer {
   return Buffer.from(`tier/${topicId}/${partition}`);
 }
 
+function stateKeyFor(topicId: string, partition: number): Buffer {
+  return Buffer.from(`state/${topicId}/${partition}`);
+}
+
 function doubtKeyFor(topicId: string, partition: number): Buffer {
   return Buffer.from(`doubt/${topicId}/${partition}`);
 }
@@ -469,6 +433,7 @@ function keysOf(topicId: string, partition: number): readonly Buffer[] {
     cleanerKeyFor(topicId, partition),
     tierKeyFor(topicId, partition),
     doubtKeyFor(topicId, partition),
+    stateKeyFor(topicId, partition),
   ];
 }
 

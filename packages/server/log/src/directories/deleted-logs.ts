@@ -3,12 +3,11 @@
  * assigns to this broker. It is kept for longer, and restored if its partition is assigned here again. The damaged
  * copies of a log are kept until the log itself is deleted.
  */
+import { ConcurrencyLimit } from '@barnabas/common';
 import type { Clock, Logger, Timer, Timers } from '@barnabas/common';
 import type { StoreFactory } from '@barnabas/store';
 import { failedStorage, nameOf } from '../storage-errors.js';
-import type { TopicPartition } from '../types.js';
-
-type LogId = Pick<TopicPartition, 'topicId' | 'partition'>;
+import type { LogId, TopicPartition } from '../types.js';
 
 export interface DeletedLogsOptions {
   readonly factory: Pick<StoreFactory, 'destroy' | 'rename'>;
@@ -32,6 +31,9 @@ const DAY_MS = 24 * 3_600_000;
 
 export class DeletedLogs {
   readonly #timers = new Set<Timer>();
+  /** Removing all partitions of a topic at once would take the threads and the disk that appends need. */
+  readonly #removals = new ConcurrencyLimit(1);
+  #isClosed = false;
   /** The locations of stray logs, by log. */
   readonly #strays = new Map<string, Set<string>>();
   /** The locations of damaged copies, by log. */
@@ -69,7 +71,10 @@ export class DeletedLogs {
   }
 
   destroyAfter(location: string, delayMs: number): void {
-    this.#after(delayMs, () => void this.destroy(location));
+    this.#after(
+      delayMs,
+      () => void this.#removals.run(async () => (this.#isClosed ? undefined : this.destroy(location))),
+    );
   }
 
   /** Each timer waits at most a day, because the clock may be adjusted and timer delays are limited. */
@@ -115,6 +120,7 @@ export class DeletedLogs {
 
   /** Cancels the pending removals. The next startup resumes them. */
   close(): void {
+    this.#isClosed = true;
     for (const timer of this.#timers) timer.cancel();
   }
 

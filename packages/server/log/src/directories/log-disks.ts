@@ -22,6 +22,7 @@ import type { StoredLogManager } from './stored-log-manager.js';
 import type {
   DeleteLogOptions,
   LogDirectory,
+  LogId,
   LogLimits,
   LogManager,
   LogManagerOptions,
@@ -38,8 +39,6 @@ const FILES_PER_DATABASE = 9;
 const OPEN_FILES_SHARE = 0.6;
 
 const DISK_ERRORS: ReadonlySet<unknown> = new Set(['io', 'no-space', 'not-found', 'not-a-directory', 'locked']);
-
-type LogId = Pick<TopicPartition, 'topicId' | 'partition'>;
 
 /** Opens the logs of a broker in `directory` and `moreDirectories`. Throws as openLogManager does. */
 export async function openLogDisks(options: LogManagerOptions): Promise<LogManager> {

@@ -33,8 +33,10 @@ export function findJournalOf(
 ): Promise<FoundJournal | undefined> {
   const { journalBytes, maxJournaledBytes, minJournaledWrites } = { ...DEFAULT_LOG_LIMITS, ...limits };
   const { totalBytes = Infinity } = factory.diskNow?.(directory) ?? {};
+  const maxGrownBytes = Math.floor(totalBytes * MAX_JOURNAL_SHARE);
   return findJournal(factory, directory, `${directory}/${CHECKPOINTS}`, {
-    maxBytes: Math.min(journalBytes, Math.floor(totalBytes * MAX_JOURNAL_SHARE)),
+    maxBytes: Math.min(journalBytes, maxGrownBytes),
+    maxGrownBytes,
     maxPutBytes: maxJournaledBytes,
     minAppends: minJournaledWrites,
   });
@@ -93,7 +95,7 @@ export async function beginJournal(
   journal: FoundJournal,
   checkpoints: Checkpoints,
   options: LogManagerOptions,
-  onFlushFailed: (location: string, error: unknown) => void,
+  owner: Required<Pick<JournalEnvironment, 'onFlushFailed' | 'onChanged' | 'beforeReplay' | 'maySeal'>>,
 ): Promise<LogJournal> {
   const { directory, logger, clock, mayUseValueFiles = () => true, mayUseJournalLedger = () => true } = options;
   const { maxOpenDatabases } = { ...DEFAULT_LOG_LIMITS, ...options.limits };
@@ -105,14 +107,14 @@ export async function beginJournal(
     write: checkpoints.writeJournalLedger.bind(checkpoints),
   };
   const environment: JournalEnvironment = {
-    createPool: (factory) => {
-      const pool = openStoresOf(factory, options, maxOpenDatabases);
+    createPool: (factory, onClosed) => {
+      const pool = openStoresOf(factory, options, maxOpenDatabases, onClosed);
       pools.push(pool);
       return pool;
     },
     // Every release that reads value files also replays the journal.
     isAllowed: mayUseValueFiles,
-    onFlushFailed,
+    ...owner,
     onJournalFailed: (error) => {
       if (clock.monotonic() - reportedAtMs < REPORT_INTERVAL_MS) return;
       reportedAtMs = clock.monotonic();
@@ -133,6 +135,7 @@ export function openStoresOf(
   factory: Pick<StoreFactory, 'open'>,
   { clock, timers, logger, limits }: LogManagerOptions,
   maxOpen: number,
+  onClosed?: (location: string) => void,
 ): OpenStores {
   const { idleCloseMs, writeBufferBytes, totalWriteBufferBytes } = { ...DEFAULT_LOG_LIMITS, ...limits };
   const onCloseError = (location: string, error: unknown): void =>
@@ -154,6 +157,7 @@ export function openStoresOf(
     idleCloseMs,
     writeBufferBytes,
     totalWriteBufferBytes,
+    onClosed,
     onCloseError,
   });
 }

@@ -24,6 +24,8 @@ export interface OpenStoresOptions {
   readonly idleCloseMs: number;
   readonly writeBufferBytes: number;
   readonly totalWriteBufferBytes: number;
+  /** A database was closed, with or without an error. */
+  readonly onClosed?: ((location: string) => void) | undefined;
   /** A close failed; the database counts as closed. */
   readonly onCloseError: (location: string, error: unknown) => void;
 }
@@ -65,6 +67,12 @@ export class OpenStores {
 
   get isFull(): boolean {
     return this.#open.size >= this.options.maxOpen;
+  }
+
+  /** True while the database is opening, and false once it is closing. */
+  isOpen(location: string): boolean {
+    const open = this.#open.get(location);
+    return open !== undefined && open.closed === undefined;
   }
 
   handle(location: string): StoreHandle {
@@ -175,6 +183,7 @@ export class OpenStores {
       this.options.onCloseError(open.location, error);
     }
     this.#remove(open);
+    this.options.onClosed?.(open.location);
   }
 
   /** Resolves when a database became unused or was closed. */

@@ -5,10 +5,9 @@
  * database that locks the directory, and the shared resources: the database pool and the tail cache. It does not decide
  * which logs should exist: the broker compares storedLogs() with its metadata.
  */
-import { ConcurrencyLimit } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
-import { levelStoreFactory, StoreError, ValueFileStores } from '@barnabas/store';
+import { levelStoreFactory, ValueFileStores } from '@barnabas/store';
 import type { DiskSpace, StoreFactory } from '@barnabas/store';
 import { Checkpoints } from './checkpoints.js';
 import { DeletedLogs } from './deleted-logs.js';
@@ -30,21 +29,19 @@ import { beginJournal, findJournalOf, openStoresOf } from './log-journal.js';
 import type { LogJournal } from './log-journal.js';
 import { DEFAULT_LOG_LIMITS } from '../log-limits.js';
 import { LogLosses } from '../recovery/log-losses.js';
-import type { Expected } from '../recovery/log-losses.js';
 import { logMetrics, sampleLogs } from '../log-metrics.js';
-import { repairLog } from '../recovery/repair-log.js';
 import type { LogMetrics } from '../log-metrics.js';
 import type { OpenStores } from './open-stores.js';
-import { verifyLastSegment } from '../recovery/recovery.js';
-import { corruptLog, failedStorage, nameOf, noSuchDirectory, moveInDoubt } from '../storage-errors.js';
-import { CorruptEntry } from '../read/stored-batches.js';
-import { StoredPartitionLog } from '../stored-partition-log.js';
-import type { LogEnvironment } from '../stored-partition-log.js';
+import { LogOpener } from './log-opener.js';
+import { StateCheckpointer } from './state-checkpointer.js';
+import { failedStorage, nameOf, noSuchDirectory, moveInDoubt } from '../storage-errors.js';
+import type { LogEnvironment, StoredPartitionLog } from '../stored-partition-log.js';
 import { TailCache } from '../read/tail-cache.js';
 import type {
   DeleteLogOptions,
   DescribedLog,
   LogDirectory,
+  LogId,
   LogLimits,
   LogManager,
   LogManagerOptions,
@@ -72,9 +69,15 @@ export async function openDirectory(options: LogManagerOptions): Promise<StoredL
   const journal = await findJournalOf(directory, factory, options);
   const encrypted = encrypt(factory, directory);
   const checkpoints = await Checkpoints.open(encrypted, directory, options, journal?.openLock.bind(journal));
-  // The journal reports failures only for logs that were used, so the manager exists by then.
-  const onFlushFailed = (location: string, error: unknown): void => manager.flushFailed(location, error);
-  const journaled = journal && (await beginJournal(journal, checkpoints, options, onFlushFailed));
+  // The journal reports these only for logs that were used, so the manager exists by then.
+  const journaled =
+    journal &&
+    (await beginJournal(journal, checkpoints, options, {
+      maySeal: options.mayUseStateCheckpoints ?? (() => true),
+      onFlushFailed: (location, error) => manager.flushFailed(location, error),
+      onChanged: (location) => manager.filesChanged(location),
+      beforeReplay: (location) => manager.flushUnopened(location),
+    }));
   const stores = journaled === undefined ? encrypted : encrypt(journaled.stores, directory);
   const manager: StoredLogManager = new StoredLogManager(options, stores, checkpoints, journaled);
   await manager.sweepIncomingMoves();
@@ -89,10 +92,8 @@ export async function openDirectory(options: LogManagerOptions): Promise<StoredL
 const MIN_SEGMENTS_PER_DISK = 40;
 const MIN_SEGMENT_BYTES = 1024 * 1024;
 
-type LogId = Pick<TopicPartition, 'topicId' | 'partition'>;
-
-/** Each recovery holds a few MiB of batches in memory. */
-const MAX_CONCURRENT_RECOVERIES = 8;
+/** State checkpoints follow a change within a tenth of the interval of the other checkpoints. */
+const STATE_ROUNDS_PER_INTERVAL = 20;
 
 export class StoredLogManager implements LogManager {
   readonly directory: string;
@@ -100,7 +101,9 @@ export class StoredLogManager implements LogManager {
   readonly #limits: LogLimits;
   readonly #stores: OpenStores;
   readonly #cache: TailCache;
-  readonly #recoveries = new ConcurrencyLimit(MAX_CONCURRENT_RECOVERIES);
+  readonly #opener: LogOpener;
+  /** Undefined without a journal. */
+  readonly #states: StateCheckpointer | undefined;
   readonly #metrics: LogMetrics;
   readonly #deleted: DeletedLogs;
   readonly #losses: LogLosses;
@@ -147,6 +150,24 @@ export class StoredLogManager implements LogManager {
       isStored: async ({ topicId, partition }) => (await this.#find(topicId, partition)) !== undefined,
       forgetCheckpoint: ({ topicId, partition }) => checkpoints.forget(topicId, partition),
     });
+    const { directory, clock, timers, logger } = options;
+    this.#states =
+      journaled &&
+      new StateCheckpointer({
+        ...{ directory, clock, timers, logger, checkpoints },
+        stores: journaled.stores,
+        logAt: (location) => this.#logAt(location),
+        quietMs: this.#limits.checkpointIntervalMs / STATE_ROUNDS_PER_INTERVAL,
+      });
+    this.#opener = new LogOpener({
+      ...{ directory, clock, logger, factory, checkpoints },
+      stores: this.#stores,
+      losses: this.#losses,
+      deleted: this.#deleted,
+      resumable: () => (this.#usesStateCheckpoints ? journaled?.stores : undefined),
+      isStored: async ({ topicId, partition }) => (await this.#find(topicId, partition)) !== undefined,
+      persistOffsets: (log) => this.#writeCheckpoints([log], true),
+    });
     sampleLogs(options.metrics, () => this.stats());
     this.#scheduleCheckpoint();
   }
@@ -158,53 +179,13 @@ export class StoredLogManager implements LogManager {
       if (known !== undefined) return known;
       if (this.isUndecided(partition)) throw moveInDoubt(partition);
       const home = new LogHome<StoredLogManager>(this);
-      const log = await this.#recoveries
-        .run(() => this.#recover(partition, config, options, home))
-        .catch((error: unknown) => {
-          throw error instanceof StoreError ? failedStorage(partition, error) : error;
-        });
+      const log = await this.#opener.open(partition, config, options, this.#environmentOf(partition, home));
       this.#logs.set(idOf(partition), log);
       this.#logHomes.set(idOf(partition), home);
+      const location = this.#location(directoryName(partition));
+      if (this.journaled?.databases.isOpen(location) === true) this.filesChanged(location);
       return log;
     });
-  }
-
-  async #recover(
-    partition: TopicPartition,
-    config: LogConfig,
-    options: OpenLogOptions,
-    home: LogHome<StoredLogManager>,
-  ): Promise<StoredPartitionLog> {
-    const { acceptLoss = false } = options;
-    const location = this.#location(directoryName(partition));
-    await this.#deleted.restoreStray(partition, location);
-    const expected = await this.#losses.expect(partition, config, options);
-    const { checkpoint } = expected;
-    if (acceptLoss) await this.#repair(expected);
-    const cleaner = await this.checkpoints.readCleaner(partition.topicId, partition.partition);
-    const environment = this.#environmentOf(partition, home);
-    let log: StoredPartitionLog | undefined;
-    try {
-      // Without a checkpoint it is not known which batches were deleted on purpose.
-      if (!acceptLoss && checkpoint.highWatermark > 0) {
-        const storedFrom = Math.max(checkpoint.logStartOffset, checkpoint.localStartOffset);
-        await environment.store.use((store) => verifyLastSegment(store, storedFrom));
-      }
-      log = await StoredPartitionLog.open(partition, config, environment, checkpoint, cleaner);
-      this.#losses.verify(log, expected);
-      // If the first records were lost, the log starts after them now.
-      if (acceptLoss) await this.#writeCheckpoints([log], true);
-      await this.#losses.opened(expected);
-      return log;
-    } catch (cause) {
-      await log?.abandon();
-      // A database whose write has failed takes no more until it is reopened.
-      await this.#stores.close(location);
-      let error = cause instanceof StoreError ? failedStorage(partition, cause) : cause;
-      if (cause instanceof CorruptEntry) error = corruptLog(partition, cause.offset, cause.message, cause);
-      await this.#losses.failed(expected, error);
-      throw error;
-    }
   }
 
   /** Builds a log's environment, which routes each operation to the log's current directory. */
@@ -235,6 +216,9 @@ export class StoredLogManager implements LogManager {
       persistLogStart: () => home.use((owner) => owner.#writeCheckpoints([owner.#requireLog(partition)], true)),
       persistCleaner: (checkpoint) => home.use((owner) => owner.checkpoints.writeCleaner(topicId, number, checkpoint)),
       remote: this.options.remote,
+      // Even without a journal: an earlier run may have had one.
+      forgetState: () =>
+        home.use(async (owner) => (this.#mayHaveStates ? owner.checkpoints.forgetState(partition) : undefined)),
       persistLocalStart: (offset) => home.use((owner) => owner.checkpoints.writeLocalStart(topicId, number, offset)),
       onOffline: (failed, error) => {
         home.current.#hasFailed = true;
@@ -332,13 +316,48 @@ export class StoredLogManager implements LogManager {
 
   /** Records could not be moved from the journal to this database. The journal keeps them. */
   flushFailed(location: string, error: unknown): void {
-    const parsed = parseDirectoryName(location.slice(this.directory.length + 1));
     this.options.logger.error('Failed to move records from the journal to a partition log', {
       location,
       error,
       action: 'check the disk; the journal keeps the records, and the broker retries',
     });
-    if (parsed !== undefined) this.#logs.get(idOf(parsed))?.writeFailed(error);
+    this.#logAt(location)?.writeFailed(error);
+  }
+
+  /** The files of this database may have changed. */
+  filesChanged(location: string): void {
+    if (this.#usesStateCheckpoints) this.#states?.changed(location);
+  }
+
+  /** Flushes the journal's records of a log that has not been opened, without its database if possible. Never rejects. */
+  async flushUnopened(location: string): Promise<void> {
+    const log = this.#parse(location);
+    if (log === undefined || !this.#usesStateCheckpoints) return;
+    await this.#runSerialized(log, async () => {
+      if (this.#logs.has(idOf(log))) return;
+      const flushed = await this.#opener.flushUnopened(log, location);
+      if (flushed !== undefined) await this.#states?.write(location, flushed);
+      // The journal then replays whatever is left, and reports its failure.
+    }).catch(() => undefined);
+  }
+
+  get #mayHaveStates(): boolean {
+    return this.options.mayUseStateCheckpoints?.() ?? true;
+  }
+
+  get #usesStateCheckpoints(): boolean {
+    return this.journaled !== undefined && this.#mayHaveStates;
+  }
+
+  #parse(location: string): TopicPartition | undefined {
+    return parseDirectoryName(location.slice(this.directory.length + 1));
+  }
+
+  #logAt(location: string): StoredPartitionLog | undefined {
+    const parsed = this.#parse(location);
+    const log = parsed && this.#logs.get(idOf(parsed));
+    // A deleted or stray copy has the same id.
+    return log !== undefined && location === this.#location(directoryName(log)) ? log : undefined;
   }
 
   async storedLogs(): Promise<readonly StoredLog[]> {
@@ -466,7 +485,7 @@ export class StoredLogManager implements LogManager {
         return other;
       };
       if (open === undefined || home === undefined) await move();
-      else await open.relocate(() => home.move(move));
+      else await open.runExclusive(() => home.move(move));
       if (failure !== undefined) throw failure.error;
     });
   }
@@ -507,14 +526,18 @@ export class StoredLogManager implements LogManager {
     this.#closed = true;
     this.#checkpointTimer?.cancel();
     this.#deleted.close();
+    this.#states?.stop();
     await Promise.allSettled(this.#changing.values());
     const logs = [...this.#logs.values()];
     const results = await Promise.allSettled(logs.map((log) => log.close()));
     await this.#writeCheckpoints(logs, true);
     await this.#stores.closeAll();
     await this.journaled?.stores.close();
+    // The journal may have opened further stores to flush them.
+    await this.#stores.closeAll();
     await this.journaled?.databases.closeAll();
     const failed = results.find((result) => result.status === 'rejected');
+    if (failed === undefined) await this.#states?.finish();
     if (failed === undefined && !this.#hasFailed && cleanShutdownEpoch !== undefined) {
       const relaxed = logs.filter(({ config }) => config.flushMessages !== 1).map(idOf);
       await this.checkpoints.recordCleanShutdown(cleanShutdownEpoch, [...this.checkpoints.syncedLogs, ...relaxed]);
@@ -540,27 +563,6 @@ export class StoredLogManager implements LogManager {
       if (original !== undefined) this.#deleted.addDamaged(original, location);
       if (parsed?.isDeleted === true) await this.#deleted.destroy(location);
       if (parsed?.strayUntil !== undefined) this.#deleted.addStray({ ...parsed, location, until: parsed.strayUntil });
-    }
-  }
-
-  /** Fills the gaps in a log, so that the remaining records can be opened. */
-  async #repair(expected: Expected): Promise<void> {
-    const { partition } = expected;
-    const location = this.#location(directoryName(partition));
-    try {
-      await this.#stores.close(location);
-      const isStored = (await this.#find(partition.topicId, partition.partition)) !== undefined;
-      if (isStored) await this.factory.salvage?.(location);
-      const options = this.#losses.repairOf(expected, isStored);
-      const lost = await this.#stores.handle(location).use((store) => repairLog(store, options));
-      this.options.logger.warn('Brought a partition log back online without its lost records', {
-        partition: nameOf(partition),
-        lost: lost.map(({ from, to }) => `${from} to ${to - 1}`).join(', ') || 'unknown',
-        action: 'none; the loss was accepted',
-      });
-    } catch (error) {
-      await this.#stores.close(location);
-      throw failedStorage(partition, error);
     }
   }
 

@@ -10,8 +10,10 @@ import type { Checkpoints, Doubt } from '../directories/checkpoints.js';
 import type { LogConfig } from '../log-config.js';
 import type { RepairOptions } from './repair-log.js';
 import type { Checkpointed } from './report-recovery.js';
+import { decodeStateCheckpoint, sealedOffsetOf } from './state-checkpoint.js';
+import type { StateCheckpoint } from './state-checkpoint.js';
 import { corruptLog, lostEnd } from '../storage-errors.js';
-import type { OpenLogOptions, PartitionLog, TopicPartition } from '../types.js';
+import type { LogId, OpenLogOptions, PartitionLog, TopicPartition } from '../types.js';
 
 /**
  * The offsets that a log skips if its last records are lost after a crash. The checkpoint is some seconds older than
@@ -26,8 +28,6 @@ export const OFFSETS_PER_EPOCH = 10_000_000_000;
 /** Keeps that offset far below 2^53. */
 const MAX_COUNTED_EPOCH = 10_000;
 
-type LogId = Pick<TopicPartition, 'topicId' | 'partition'>;
-
 /** What is known about a log before it is opened. */
 export interface Expected {
   readonly partition: TopicPartition;
@@ -35,6 +35,7 @@ export interface Expected {
   /** Whether everything below the checkpointed high watermark was synced. */
   readonly isSynced: boolean;
   readonly doubt: Doubt | undefined;
+  readonly state: StateCheckpoint | undefined;
   readonly options: OpenLogOptions;
 }
 
@@ -51,18 +52,28 @@ export class LogLosses {
     const { checkpoints } = this;
     const { topicId, partition: number } = partition;
     this.#incomplete.delete(idOf(partition));
-    const offsets = await checkpoints.read(topicId, number);
-    const localStartOffset = await checkpoints.readLocalStart(topicId, number);
-    const doubt = await checkpoints.readDoubt(topicId, number);
+    const [offsets, localStartOffset, doubt, state] = await Promise.all([
+      checkpoints.read(topicId, number),
+      checkpoints.readLocalStart(topicId, number),
+      checkpoints.readDoubt(topicId, number),
+      this.readState(partition),
+    ]);
+    const knownSyncedTo = Math.max(offsets.highWatermark, sealedOffsetOf(state));
     const isSynced = config.flushMessages === 1 || checkpoints.syncedLogs.has(idOf(partition));
     // Everything in the journal was synced, so a gap is no longer a sign of unsynced writes.
-    const syncedTo = doubt === 'gap' || doubt === 'journal' ? Infinity : isSynced ? offsets.highWatermark : undefined;
-    return { partition, checkpoint: { ...offsets, localStartOffset, syncedTo }, isSynced, doubt, options };
+    const syncedTo = doubt === 'gap' || doubt === 'journal' ? Infinity : isSynced ? knownSyncedTo : undefined;
+    return { partition, checkpoint: { ...offsets, localStartOffset, syncedTo }, isSynced, doubt, state, options };
+  }
+
+  /** A repaired database may have lost the removal of a state checkpoint, so it has none that can be trusted. */
+  async readState(log: LogId): Promise<StateCheckpoint | undefined> {
+    return this.checkpoints.isRepaired ? undefined : decodeStateCheckpoint(await this.checkpoints.readState(log));
   }
 
   /** How to repair a log whose loss is accepted. `isStored` is false if the log has no directory. */
-  repairOf({ checkpoint, doubt, options }: Expected, isStored: boolean): RepairOptions {
-    const { highWatermark, localStartOffset } = checkpoint;
+  repairOf({ checkpoint, doubt, state, options }: Expected, isStored: boolean): RepairOptions {
+    const { localStartOffset } = checkpoint;
+    const highWatermark = Math.max(checkpoint.highWatermark, sealedOffsetOf(state));
     const isDiskLost = doubt === 'disk' || (!isStored && highWatermark === 0);
     const epochs = this.skipsUnknownOffsets && isDiskLost ? Math.min(options.leaderEpoch ?? 0, MAX_COUNTED_EPOCH) : 0;
     const committedTo = Math.max(highWatermark, epochs * OFFSETS_PER_EPOCH);
@@ -72,7 +83,7 @@ export class LogLosses {
   }
 
   /** Throws KAFKA_STORAGE_ERROR if a recovered log cannot be complete. */
-  verify(log: PartitionLog, { isSynced, doubt, options }: Expected): void {
+  verify(log: PartitionLog, { isSynced, doubt, state, options }: Expected): void {
     const { logEndOffset, latestEpoch, checkpointedHighWatermark: committed } = log;
     const { leaderEpoch = Infinity, acceptLoss = false } = options;
     // A batch's CRC does not cover its epoch. Left to the next append, the mismatch would be a fatal broker fault.
@@ -92,6 +103,9 @@ export class LogLosses {
         committed,
         `all offsets below ${committed} were committed, so files are missing`,
       );
+    const sealed = sealedOffsetOf(state);
+    if (logEndOffset < sealed)
+      throw lostEnd(log, logEndOffset, sealed, `all offsets below ${sealed} were in its files, so files are missing`);
   }
 
   /** The log is about to be used. */

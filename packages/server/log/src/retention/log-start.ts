@@ -40,13 +40,12 @@ export interface StartAfterRetention extends RetentionResult {
 }
 
 export class LogStart {
-  /** False until disk space below the log start has been reclaimed once: a crash may have interrupted a deletion. */
-  #isReclaimed = false;
-
   constructor(
     private readonly parts: LogStartParts,
     /** The log start offset that is known to be checkpointed. */
     private durable: number,
+    /** False until disk space below the log start has been reclaimed once: a crash may have interrupted a deletion. */
+    public isReclaimed: boolean,
   ) {}
 
   /** Resolves once the new log start is durable, so that no crash can restore the records below it. */
@@ -88,11 +87,11 @@ export class LogStart {
   }
 
   async #reclaimOnce(): Promise<void> {
-    if (this.#isReclaimed) return;
+    if (this.isReclaimed) return;
     const { closed, active } = this.parts.state().segments;
     const { baseOffset } = closed[0] ?? active;
     if (baseOffset > 0) await this.parts.store.use((store) => store.compactRange({ lt: keyAt(baseOffset) }));
-    this.#isReclaimed = true;
+    this.isReclaimed = true;
   }
 
   /** Deletes the keys of the segments that end at or below the log start, and then reclaims their disk space. */
@@ -109,7 +108,7 @@ export class LogStart {
       await store.clear(below);
       await store.compactRange(below);
     });
-    this.#isReclaimed = true;
+    this.isReclaimed = true;
     return dropped;
   }
 }

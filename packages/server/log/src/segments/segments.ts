@@ -64,6 +64,12 @@ function writtenMs({ timestampType, baseTimestamp, maxTimestamp }: BatchHeader):
   return mayBeDelayed && baseTimestamp !== -1 ? baseTimestamp : maxTimestamp;
 }
 
+export interface ActiveSegmentSnapshot extends SegmentSummary {
+  readonly batches: number;
+  readonly writtenMs: number;
+  readonly timeIndex: TimeIndexSnapshot;
+}
+
 export class ActiveSegment {
   sizeInBytes = 0;
   batches = 0;
@@ -75,11 +81,26 @@ export class ActiveSegment {
   endOffset: number;
   recordCount = 0;
   #appendTimes: { firstAppendMs: number; lastAppendMs: number } | undefined;
-  readonly timeIndex = new TimeIndex();
 
-  constructor(readonly baseOffset: number) {
+  constructor(
+    readonly baseOffset: number,
+    readonly timeIndex = new TimeIndex(),
+  ) {
     this.endOffset = baseOffset;
     this.maxTimestampBatch = baseOffset;
+  }
+
+  static from(snapshot: ActiveSegmentSnapshot): ActiveSegment {
+    const { baseOffset, timeIndex, firstAppendMs, lastAppendMs, ...counters } = snapshot;
+    const segment = Object.assign(new ActiveSegment(baseOffset, new TimeIndex(timeIndex)), counters);
+    if (firstAppendMs !== undefined && lastAppendMs !== undefined)
+      segment.#appendTimes = { firstAppendMs, lastAppendMs };
+    return segment;
+  }
+
+  snapshot(): ActiveSegmentSnapshot {
+    const { batches, writtenMs: latestWriteMs, timeIndex } = this;
+    return { ...this.summary(), batches, writtenMs: latestWriteMs, timeIndex: timeIndex.snapshot() };
   }
 
   get isEmpty(): boolean {
@@ -203,6 +224,11 @@ export interface TimeIndexEntry {
   readonly baseOffset: number;
 }
 
+export interface TimeIndexSnapshot {
+  readonly entries: readonly TimeIndexEntry[];
+  readonly lastPosition: number;
+}
+
 /** Kafka's index.interval.bytes is 4 KiB. A search reads at most this much of a segment, mostly from memory. */
 const INTERVAL_BYTES = 1024 * 1024;
 
@@ -214,8 +240,17 @@ const INTERVAL_BYTES = 1024 * 1024;
  * that entry are earlier too.
  */
 export class TimeIndex {
-  readonly #entries: TimeIndexEntry[] = [];
-  #lastPosition = 0;
+  readonly #entries: TimeIndexEntry[];
+  #lastPosition: number;
+
+  constructor(snapshot?: TimeIndexSnapshot) {
+    this.#entries = [...(snapshot?.entries ?? [])];
+    this.#lastPosition = snapshot?.lastPosition ?? 0;
+  }
+
+  snapshot(): TimeIndexSnapshot {
+    return { entries: this.#entries, lastPosition: this.#lastPosition };
+  }
 
   get entries(): readonly TimeIndexEntry[] {
     return this.#entries;
