@@ -231,7 +231,8 @@ async function requireDatabase(location: string): Promise<void> {
     throw new StoreError('not-a-directory', `${location} is not a directory`, location);
   }
   try {
-    if (!(await awaitsDatabase(location))) await stat(join(location, 'CURRENT'));
+    const hasValuesOnly = (await readdir(location)).length > 0 && (await awaitsDatabase(location));
+    if (!hasValuesOnly) await stat(join(location, 'CURRENT'));
   } catch (error) {
     throw toStoreError(error, location);
   }

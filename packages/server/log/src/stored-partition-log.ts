@@ -588,7 +588,8 @@ export class StoredPartitionLog implements PartitionLog {
     if (this.offline === undefined && !this.#health.isClosed) {
       await this.#maintain(async () => {
         await this.#writer.flush();
-        if (!this.#state.segments.active.isEmpty) await this.#closeSegment();
+        if (this.#state.segments.active.isEmpty) return;
+        await this.#writer.finish(this.logEndOffset, this.#encodedSegmentEnd(this.environment.clock.now()));
       }).catch((error: unknown) => {
         // If the log is offline, the cause has already been reported.
         if (this.offline === undefined) throw error;

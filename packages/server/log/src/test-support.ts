@@ -68,6 +68,7 @@ export async function readAll(
 export interface WorldOptions {
   readonly factory?: StoreFactory;
   readonly encrypt?: LogManagerOptions['encrypt'];
+  readonly mayUseStateCheckpoints?: () => boolean;
   readonly directory?: string;
   readonly limits?: Partial<LogLimits>;
   readonly logger?: Logger;
@@ -95,13 +96,15 @@ export class World {
     const logger: Logger = { ...silentLogger, warn: (message) => this.warnings.push(message) };
     this.#manager ??= await openLogManager({
       clock: this.time,
-      timers: this.time,
+      // The timers of a crashed broker never fire.
+      timers: { after: (delayMs, run) => this.time.after(delayMs, () => generation === this.#generation && run()) },
       logger: this.options.logger ?? logger,
       metrics: noMetrics,
       directory: this.directory,
       clusterId: owner.clusterId ?? 'cluster-a',
       nodeId: owner.nodeId ?? 1,
       factory: this.options.factory ?? this.memory,
+      mayUseStateCheckpoints: this.options.mayUseStateCheckpoints ?? (() => true),
       ...(this.options.encrypt === undefined ? {} : { encrypt: this.options.encrypt }),
       // Disable the journal, which would repair the corruption that tests inject into a log's database.
       limits: { journalBytes: 0, minJournaledWrites: 1, ...this.options.limits },

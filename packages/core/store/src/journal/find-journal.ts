@@ -7,6 +7,7 @@
  */
 import { basename, dirname, resolve } from 'node:path';
 import { assert } from '@barnabas/common';
+import { MemoryStoreFactory } from '../memory-store-factory.js';
 import type { JournalFiles, KeyValueStore, StoreFactory, StoreOperation } from '../types.js';
 import { OPENING, readJournal } from './journal-content.js';
 import type { JournalContent } from './journal-content.js';
@@ -78,13 +79,21 @@ export async function findJournal(
       }
       if (report.isOutdated) {
         for (const { name } of content.files) await files.remove(name);
-        content = { ...content, files: [], puts: new Map() };
+        content = { ...content, files: [], puts: new Map(), unsyncedSettled: [] };
       }
       const lastName = [...filesIn(ledgerStore.entries).keys(), ...content.files.map(({ name }) => name)].sort().at(-1);
       const found = { files, content, ledger, nextFile: Number(lastName ?? 0) + 1 };
       stores = new JournaledStores(factory, directory, found, options, environment);
+      const { journal } = stores;
+      const { unsyncedSettled } = content;
       content = undefined;
-      await stores.journal.begin(await stamp());
+      await Promise.all([
+        journal.begin(await stamp()),
+        // The puts that these records cancel are not replayed now, so a power loss must not bring them back.
+        ...unsyncedSettled.map(({ store, below }) =>
+          journal.settled({ text: store, bytes: Buffer.from(store) }, below),
+        ),
+      ]);
       await files.remove(OPENING);
       return stores;
     },
@@ -116,8 +125,11 @@ export function withJournal(factory: StoreFactory, lock: string): StoreFactory {
     const [directory, name] = [dirname(resolve(location)), basename(resolve(location))];
     const files = factory.journalFiles?.(directory);
     // The journal first: a running broker moves puts from there to the database.
-    const content = files && (await readJournal(files, await factory.stampOf?.(`${directory}/${lock}`)));
-    const copy = await factory.openReadOnly(location);
+    const stamp = await factory.stampOf?.(`${directory}/${lock}`);
+    const content = files && (await readJournal(files, stamp));
+    // Until its first flush, a store is only an empty directory.
+    const isEmpty = stamp !== undefined && (await factory.fingerprintOf?.(location).catch(() => undefined)) === '';
+    const copy = await (isEmpty ? new MemoryStoreFactory().open(location) : factory.openReadOnly(location));
     try {
       for (const { puts } of (content?.hasOtherStamp === false ? content.puts.get(name) : undefined) ?? []) {
         await copy.write(

@@ -58,6 +58,8 @@ export interface JournalContent {
   readonly files: readonly ReadFile[];
   /** Each store's puts in order, excluding those that are settled. */
   readonly puts: ReadonlyMap<string, readonly FoundPuts[]>;
+  /** The settled records in the last write of a file, which may be only in the page cache. */
+  readonly unsyncedSettled: readonly { readonly store: string; readonly below: number }[];
   /** Higher than every sequence used so far. */
   readonly nextSequence: number;
   /** Another program, perhaps a release without a journal, has opened the directory since the journal was written. */
@@ -81,9 +83,11 @@ export async function readJournal(files: JournalFiles, stamp: string | undefined
     nextSequence = Math.max(nextSequence, event.below);
   }
   const puts = new Map<string, FoundPuts[]>();
+  const unsyncedSettled: { readonly store: string; readonly below: number }[] = [];
   for (const file of found) {
     const lastAppend = file.events.findLast((event) => 'append' in event)?.append;
     for (const event of file.events) {
+      if (event.kind === 'settled' && event.append === lastAppend) unsyncedSettled.push(event);
       if (event.kind !== 'puts' || event.sequence < (settled.get(event.store) ?? 0)) continue;
       const known = puts.get(event.store) ?? [];
       if (known.length === 0) puts.set(event.store, known);
@@ -93,7 +97,7 @@ export async function readJournal(files: JournalFiles, stamp: string | undefined
   // Any release would have created a missing store.
   const hasOtherStamp =
     beginStamp !== undefined && stamp !== undefined && beginStamp !== stamp && !names.includes(OPENING);
-  return { files: found, puts, nextSequence, hasOtherStamp };
+  return { files: found, puts, unsyncedSettled, nextSequence, hasOtherStamp };
 }
 
 function parseFile(name: string, stored: Buffer): ReadFile {

@@ -14,8 +14,6 @@ import { nameOf } from './names.js';
 
 /** Bounds the work of the next open, which reads the whole file. */
 const MAX_FILE_BYTES = 8 * 1024 * 1024;
-/** A new stretch continues a smaller file. Moving its values at a deletion costs less than opening the database now. */
-const MIN_STRETCH_BYTES = 256 * 1024;
 
 /** The number of the next value file, or the synced file that has no end frame. */
 export type AppendTarget = { readonly number: number } | { readonly name: string; readonly end: number };
@@ -39,9 +37,7 @@ export class ClosedAppends {
 
   /** Resolves when the puts are synced. Returns undefined if the store must be opened for them. */
   append(operations: readonly StoreOperation[], beginsStretch: boolean): Promise<void> | undefined {
-    const end = 'end' in this.target ? this.target.end : 0;
-    // A single put is what a log writes when it is closed, which must not open thousands of databases.
-    const needsNewFile = end >= (beginsStretch && operations.length > 1 ? MIN_STRETCH_BYTES : MAX_FILE_BYTES);
+    const needsNewFile = 'end' in this.target && (beginsStretch || this.target.end >= MAX_FILE_BYTES);
     if (!this.#isAvailable || needsNewFile || !fitsInFile(operations)) return undefined;
     // It stays unavailable after a failure, until an open has recovered the file.
     this.#isAvailable = false;

@@ -48,8 +48,8 @@ export class ValueFileStores implements StoreFactory {
     private readonly factory: StoreFactory,
     private readonly options: ValueFileOptions,
   ) {
-    this.reserve = factory.reserve?.bind(factory);
-    this.fingerprintOf = factory.fingerprintOf?.bind(factory);
+    this.reserve = factory.reserve && (async (location) => factory.reserve?.(location));
+    this.fingerprintOf = factory.fingerprintOf && (async (location) => factory.fingerprintOf?.(location));
     this.#minValueBytes = Math.min(options.minWriteBytes, MIN_VALUE_BYTES);
   }
 

@@ -82,6 +82,7 @@ export class LogWriter {
   #failure: Error | undefined;
   /** Set while whileIdle() runs a truncation or another change. No write may start. */
   #isHeld = false;
+  #isFinishing = false;
 
   constructor(
     private readonly options: LogWriterOptions,
@@ -137,6 +138,12 @@ export class LogWriter {
       void Promise.resolve().then(() => this.#writeOverlapping());
     }
     return group.done.promise;
+  }
+
+  /** Writes the segment end of a log that is being closed. It starts no new file, which would open a closed database. */
+  finish(endOffset: number, segmentEnd: Buffer): Promise<void> {
+    this.#isFinishing = true;
+    return this.enqueue(endOffset, segmentEnd, []);
   }
 
   /** Resolves when everything enqueued so far is stable. */
@@ -281,7 +288,7 @@ export class LogWriter {
 
   #store(group: Group, sync: boolean): Promise<void> {
     group.beganMs = this.options.clock.monotonic();
-    const options = { sync, appends: true, beginsStretch: group.segmentEnd !== undefined };
+    const options = { sync, appends: true, beginsStretch: group.segmentEnd !== undefined && !this.#isFinishing };
     return this.options.store.use((store) => store.write(this.#operations(group), options));
   }
 

@@ -20,6 +20,7 @@ export class CheckpointDatabase {
   #failure: StoreErrorKind | undefined;
   #opening: Promise<KeyValueStore> | undefined;
   #nextWrite: WriteGroup | undefined;
+  #unfinishedGroups = 0;
   #lastWrite: Promise<void> = Promise.resolve();
   #isClosed = false;
 
@@ -65,13 +66,15 @@ export class CheckpointDatabase {
 
   #newGroup(): WriteGroup {
     const group: WriteGroup = { operations: [], sync: false, written: this.#lastWrite.then(() => this.#commit(group)) };
-    this.#nextWrite = group;
-    this.#lastWrite = group.written.catch(() => undefined);
+    if (this.#unfinishedGroups++ > 0) this.#nextWrite = group;
+    const finished = (): void => void this.#unfinishedGroups--;
+    this.#lastWrite = group.written.then(finished, finished);
     return group;
   }
 
-  async #commit({ operations, sync }: WriteGroup): Promise<void> {
-    this.#nextWrite = undefined;
+  async #commit(group: WriteGroup): Promise<void> {
+    const { operations, sync } = group;
+    if (this.#nextWrite === group) this.#nextWrite = undefined;
     const store = this.#isTorn ? await this.#reopenStore() : await this.#store();
     try {
       await store.write(operations, { sync });

@@ -186,6 +186,9 @@ test('places a new log in another directory if the chosen disk has failed', asyn
   const openStore = memory.open.bind(memory);
   memory.open = (location, options) =>
     location.startsWith('/b/') ? Promise.reject(new StoreError('io', 'EIO', location)) : openStore(location, options);
+  const reserve = memory.reserve.bind(memory);
+  memory.reserve = (location) =>
+    location.startsWith('/b/') ? Promise.reject(new StoreError('io', 'EIO', location)) : reserve(location);
   await Promise.all([0, 1, 2, 3].map((partition) => write(logs, partition, 'a')));
   expect(await directoriesOf(logs)).toEqual({ 0: 'a', 1: 'a', 2: 'a', 3: 'a' });
 });

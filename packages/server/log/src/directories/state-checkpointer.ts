@@ -45,6 +45,8 @@ export class StateCheckpointer {
   readonly #seals = new ConcurrencyLimit(MAX_CONCURRENT_SEALS);
   #timer: Timer | undefined;
   #isStopped = false;
+  #hasUnsynced = false;
+  #hasReported = false;
 
   constructor(private readonly options: StateCheckpointerOptions) {}
 
@@ -62,27 +64,21 @@ export class StateCheckpointer {
   /** Writes the outdated checkpoints at a shutdown. The logs and their databases must be closed. */
   async finish(): Promise<void> {
     const logs = [...this.#outdated.keys()].map((location) => [location, this.options.logAt(location)] as const);
-    await this.#syncAfter(logs.map(async ([location, log]) => log !== undefined && this.write(location, log)));
+    await this.#syncAfter(logs.map(async ([location, log]) => log && this.write(location, log)));
   }
 
-  /** Queues a checkpoint for writing, and returns whether it could be taken. The state must not be changing meanwhile. */
-  async write(location: string, log: CheckpointedLog): Promise<boolean> {
+  /** Queues a checkpoint for writing, if it can be taken now. No structural change may be in progress. */
+  async write(location: string, log: CheckpointedLog): Promise<void> {
     const { stores, checkpoints, clock, quietMs } = this.options;
-    if (!log.mayCheckpoint) return false;
-    const isTaken = await this.#seals.run(() =>
-      stores.seal(location, (seal) => {
-        const bytes = log.encodeState(seal);
-        if (bytes === undefined) {
-          this.changed(location);
-          return false;
-        }
-        const pauseMs = bytes.length / MAX_BYTES_PER_MS;
-        if (pauseMs > quietMs) this.#notBeforeMs.set(location, clock.monotonic() + pauseMs);
-        checkpoints.writeState(log, bytes).catch(this.#report);
-        return true;
-      }),
-    );
-    return isTaken === true;
+    const capture = (seal: NewSeal): void => {
+      const bytes = log.encodeState(seal);
+      if (bytes === undefined) return this.changed(location);
+      const pauseMs = bytes.length / MAX_BYTES_PER_MS;
+      if (pauseMs > quietMs) this.#notBeforeMs.set(location, clock.monotonic() + pauseMs);
+      checkpoints.writeState(log, bytes).catch(this.#report);
+      this.#hasUnsynced = true;
+    };
+    if (log.mayCheckpoint) await this.#seals.run(() => stores.seal(location, capture));
   }
 
   #schedule(): void {
@@ -102,29 +98,27 @@ export class StateCheckpointer {
     });
   }
 
-  async #writeOpen(location: string): Promise<boolean> {
+  async #writeOpen(location: string): Promise<void> {
     const { logAt } = this.options;
     const log = logAt(location);
-    let isWritten = false;
-    const job = async (): Promise<void> => {
-      // The log may have moved to another directory meanwhile.
-      isWritten = log !== undefined && logAt(location) === log && (await this.write(location, log));
-    };
+    // The log may move to another directory before the job runs.
+    const job = async (): Promise<void> =>
+      log !== undefined && logAt(location) === log ? this.write(location, log) : undefined;
     // A log reports its own disk failures. One that is being closed gets its checkpoint in finish().
     await log?.runExclusive(job).catch(() => this.#isStopped && this.changed(location));
-    return isWritten;
   }
 
   /** The checkpoints also reveal lost files, so they should survive a power loss. */
-  async #syncAfter(writes: readonly Promise<boolean>[]): Promise<void> {
+  async #syncAfter(writes: readonly Promise<void>[]): Promise<void> {
     try {
-      if ((await Promise.all(writes)).includes(true)) await this.options.checkpoints.sync();
+      await Promise.all(writes);
+      if (!this.#hasUnsynced) return;
+      this.#hasUnsynced = false;
+      await this.options.checkpoints.sync();
     } catch (error) {
       this.#report(error);
     }
   }
-
-  #hasReported = false;
 
   /** Only once, because a failing disk would repeat it for every log. */
   readonly #report = (error: unknown): void => {

@@ -32,6 +32,8 @@ export interface Recovered {
   /** Segment ends that were damaged and have been derived again from the batches. */
   readonly damagedSegmentEnds: readonly number[];
   readonly recoveredBatches: number;
+  /** The state comes from a checkpoint instead of the database. */
+  readonly isFromCheckpoint?: boolean;
   /** The disk space below the log start is known to have been reclaimed. */
   readonly isReclaimed?: boolean;
 }

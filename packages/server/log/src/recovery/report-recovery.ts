@@ -16,7 +16,7 @@ export interface Checkpointed {
 
 export function reportRecovery(
   partition: TopicPartition,
-  { state, cut, damagedSegmentEnds, recoveredBatches }: Recovered,
+  { state, cut, damagedSegmentEnds, recoveredBatches, isFromCheckpoint = false }: Recovered,
   checkpointed: Checkpointed,
   { logger, clock }: { readonly logger: Logger; readonly clock: Clock },
   started: number,
@@ -49,7 +49,7 @@ export function reportRecovery(
       },
     );
   }
-  logger.debug('Opened a partition log', {
+  logger.debug(isFromCheckpoint ? 'Resumed a partition log from its checkpoint' : 'Opened a partition log', {
     partition: name,
     logStartOffset: state.logStartOffset,
     logEndOffset,

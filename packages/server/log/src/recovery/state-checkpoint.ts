@@ -5,7 +5,8 @@
  *
  * Invariants:
  *   SC1  a log resumes only if its entries continue without a gap from the seal to at least the checkpointed state;
- *   SC2  every entry after the checkpointed state is applied to it;
+ *   SC2  the resumed state is that of all the log's entries: the checkpoint holds the whole state, and later entries are
+ *        applied to it;
  *   SC3  a log that ends below its sealed offset has lost files, because a truncation removes the checkpoint first.
  */
 import { crc32c } from '@barnabas/protocol';
@@ -105,6 +106,7 @@ export async function resumeState(
     cut: undefined,
     damagedSegmentEnds: [],
     recoveredBatches,
+    isFromCheckpoint: checkpoint !== undefined,
     isReclaimed: checkpoint?.isReclaimed ?? true,
   };
 }

@@ -26,6 +26,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import { ANONYMOUS_PRINCIPAL, LOCAL_PEER } from '@barnabas/rpc';
 import type { Caller } from '@barnabas/rpc';
+import type { StoreFactory } from '@barnabas/store';
 import { MountedFactory } from '../disk/mounted-factory.js';
 import { Scope } from '../kernel/scheduler.js';
 import { NODE_ID } from './fake-controller.js';
@@ -220,7 +221,15 @@ export class BrokerProcess {
     // One broker process may write value files that the next one only reads.
     const minValueFileBytes = hasValueFiles(idleCloseMs) ? 300 : Infinity;
     const limits = { ...options.limits, idleCloseMs, maxWriteBytes: 1000, minJournaledWrites, minValueFileBytes };
-    const opening = openLogManager({ ...options, factory, limits, mayUseValueFiles: () => true });
+    // The hook for encryption is the only one above the journal. It also wraps the checkpoints' factory, which has no resume().
+    const encrypt = (stores: StoreFactory): StoreFactory =>
+      ('resume' in stores ? this.bug.journaled?.(stores, this.world) : undefined) ?? stores;
+    const features = {
+      mayUseValueFiles: () => true,
+      mayUseJournalLedger: () => true,
+      mayUseStateCheckpoints: () => true,
+    };
+    const opening = openLogManager({ ...options, factory, limits, encrypt, ...features });
     return opening.then((logs) => this.bug.logs?.(logs, this.world) ?? logs);
   }
 
@@ -245,7 +254,9 @@ export class BrokerProcess {
       if (level !== 'info') this.world.counters.count(`${level}: ${message}`);
     };
     const logger: Logger = {
-      debug: () => {},
+      debug: (message) => {
+        if (message.includes('from its checkpoint')) this.world.counters.count('logs resumed from a checkpoint');
+      },
       info: note('info'),
       warn: note('warn'),
       error: note('error'),

@@ -31,6 +31,7 @@ export const brokerScenario: Scenario = {
     'rejected REQUEST_TIMED_OUT': 10,
     'rejected KAFKA_STORAGE_ERROR': 20,
     'restarts for an offline partition': 3,
+    'logs resumed from a checkpoint': 20,
     powerLoss: 3,
     kill: 3,
     restart: 3,

@@ -6,7 +6,7 @@ import { withOverrides } from '../kernel/overrides.js';
 const BLOCK_BYTES = 32 * 1024;
 const [LENGTH_AT, TYPE_AT, HEADER_BYTES] = [4, 6, 7];
 const WHOLE_RECORD = 1;
-const SETTLED_KIND = 3;
+const [SETTLED_KIND, END_KIND] = [3, 4];
 /** The position and size of `below` in a settled record. */
 const [BELOW_AT, BELOW_BYTES] = [7, 6];
 
@@ -44,4 +44,27 @@ function edited(original: Buffer, below: number): Buffer {
 function maskedCrc(bytes: Buffer): number {
   const crc = crc32c(bytes);
   return (((crc >>> 15) | (crc << 17)) + 0xa282ead8) >>> 0;
+}
+
+/** Makes every file that has no torn tail look ended, which shows that its last write was synced. */
+export function withProvenLastWrite(files: StoreFactory): StoreFactory {
+  return withOverrides(files, {
+    journalFiles: (directory) => {
+      const journal = files.journalFiles?.(directory);
+      return journal && withOverrides(journal, { read: async (name) => ended(await journal.read(name)) });
+    },
+  });
+}
+
+function ended(file: Buffer): Buffer {
+  const record = Buffer.alloc(HEADER_BYTES + BELOW_AT);
+  let at = file.length - (file.length % BLOCK_BYTES);
+  while (at + HEADER_BYTES <= file.length && file[at + TYPE_AT] !== 0)
+    at += HEADER_BYTES + file.readUInt16LE(at + LENGTH_AT);
+  if (at !== file.length || (at % BLOCK_BYTES) + record.length > BLOCK_BYTES) return file;
+  record.writeUInt16LE(BELOW_AT, LENGTH_AT);
+  record.set([WHOLE_RECORD, END_KIND], TYPE_AT);
+  record.writeUIntBE(file.length, HEADER_BYTES + 1, BELOW_BYTES);
+  record.writeUInt32LE(maskedCrc(record.subarray(TYPE_AT)));
+  return Buffer.concat([file, record]);
 }

@@ -28,6 +28,21 @@ export class MountedFactory implements StoreFactory {
     return new MountedStore(store, this.disk, this.scope, this.newLatch());
   }
 
+  async reserve(location: string): Promise<void> {
+    await this.scope.delay(this.disk.syncMs(), `disk reserve ${location}`);
+    this.disk.openFile(location);
+    await this.disk.files.reserve(location);
+  }
+
+  /** Reads the files at some moment during the call, so a concurrent write may or may not be included. */
+  async fingerprintOf(location: string): Promise<string | undefined> {
+    await this.scope.delay(this.disk.readMs(), `disk fingerprint ${location}`);
+    this.disk.openFile(location);
+    const fingerprint = await this.disk.files.fingerprintOf(location);
+    await this.scope.delay(this.disk.readMs(), `disk fingerprint taken ${location}`);
+    return fingerprint;
+  }
+
   async openReadOnly(location: string): Promise<KeyValueStore> {
     await this.scope.delay(this.disk.readMs(), `disk open read-only ${location}`);
     return this.disk.files.openReadOnly(location);

@@ -1,7 +1,8 @@
 /**
  * Journal files on a simulated disk. An append takes two events: part of the data reaches the disk, then the rest.
  * Power can be lost between them, and a failed call may leave a partial write. After a power loss, the rest of the
- * write may read as zeros, wholly or in any of its sectors.
+ * write may read as zeros, wholly or in any of its sectors. After a failed sync or the death of the process, the rest
+ * is readable from the page cache until power is lost.
  */
 import type { JournalFile, JournalFiles } from '@barnabas/store';
 import type { Scope } from '../kernel/scheduler.js';
@@ -22,7 +23,7 @@ export class MountedJournal implements JournalFiles {
 
   async read(name: string): Promise<Buffer> {
     await this.scope.delay(this.disk.readMs(), 'journal read');
-    return this.files.read(name);
+    return Buffer.concat([await this.files.read(name), this.disk.cachedJournalTails.get(name) ?? Buffer.alloc(0)]);
   }
 
   async create(name: string): Promise<JournalFile> {
@@ -32,7 +33,7 @@ export class MountedJournal implements JournalFiles {
     const file = await this.files.create(name);
     let position = 0;
     const append = async (bytes: Buffer): Promise<void> => {
-      await this.#append(file, Buffer.from(bytes), position);
+      await this.#append(name, file, Buffer.from(bytes), position);
       position += bytes.length;
     };
     return { append, close: () => file.close() };
@@ -41,9 +42,10 @@ export class MountedJournal implements JournalFiles {
   async remove(name: string): Promise<void> {
     await this.scope.delay(this.disk.writeMs(), 'journal remove');
     await this.files.remove(name);
+    this.disk.cachedJournalTails.delete(name);
   }
 
-  async #append(file: JournalFile, bytes: Buffer, position: number): Promise<void> {
+  async #append(name: string, file: JournalFile, bytes: Buffer, position: number): Promise<void> {
     const refusal = this.disk.nextFailure();
     await this.scope.delay(this.disk.writeMs(), 'journal write');
     if (this.disk.isFull) throw diskError('full', 'the journal');
@@ -51,10 +53,12 @@ export class MountedJournal implements JournalFiles {
     const written = this.disk.partOf(bytes.length);
     await file.append(bytes.subarray(0, written));
     const finish = this.disk.beginWrite(bytes.subarray(written), position + written, (left) => file.append(left));
+    this.disk.cachedJournalTails.set(name, bytes.subarray(written));
     await this.scope.delay(this.disk.syncMs(), 'journal sync');
     finish();
+    if (refusal === undefined && this.disk.isSyncFailing()) throw diskError('sync', 'the journal');
+    this.disk.cachedJournalTails.delete(name);
     if (refusal !== undefined) throw diskError('write', 'the journal');
-    if (this.disk.isSyncFailing()) throw diskError('sync', 'the journal');
     await file.append(bytes.subarray(written));
   }
 }

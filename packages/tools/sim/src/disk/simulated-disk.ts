@@ -32,6 +32,8 @@ const SECTOR_BYTES = 512;
 
 export class SimulatedDisk {
   readonly files = new MemoryStoreFactory();
+  /** The ends of journal files that are readable but not on disk, by file name. */
+  readonly cachedJournalTails = new Map<string, Buffer>();
   #stalledUntilMs = 0;
   #fullUntilMs = 0;
   #slowUntilMs = 0;
@@ -159,6 +161,7 @@ export class SimulatedDisk {
   losePower(holes: boolean): void {
     for (const write of this.#unfinished) void write.leave(this.#remainsOf(write, holes));
     this.#unfinished.clear();
+    this.cachedJournalTails.clear();
     this.files.crash(this.rng, { holes });
   }
 

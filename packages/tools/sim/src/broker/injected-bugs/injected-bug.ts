@@ -9,6 +9,18 @@ import { withOverrides } from '../../kernel/overrides.js';
 import type { RunRequirement } from '../plan.js';
 import type { BrokerEnvironment } from '../environment.js';
 
+/** The checks that can notice lost or misplaced records. */
+export const LOSS_CHECKS = [
+  'durable',
+  'watermark',
+  'produce-response',
+  'one-record-an-offset',
+  'dense',
+  'audit',
+  'fault',
+  'progress',
+];
+
 export interface BrokerBug {
   readonly name: string;
   /** A one-sentence description of the bug. */
@@ -19,6 +31,8 @@ export interface BrokerBug {
   readonly needs?: readonly RunRequirement[];
   /** The broker's disk. */
   files?(files: StoreFactory, env: BrokerEnvironment): StoreFactory;
+  /** The partitions' stores as their logs use them, above the journal. */
+  journaled?(stores: StoreFactory, env: BrokerEnvironment): StoreFactory;
   /** The broker's logs. */
   logs?(logs: LogManager, env: BrokerEnvironment): LogManager;
   /** Called for each partition of the replica manager after every event. */

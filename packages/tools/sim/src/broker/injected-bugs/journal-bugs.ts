@@ -4,18 +4,8 @@ import type { JournalFiles, KeyValueStore, StoreFactory, ValueFile } from '@barn
 import { unsynced } from '../../disk/faulty-stores.js';
 import { MAX_SEQUENCE, withSettledBelow } from '../../disk/journal-edits.js';
 import { withOverrides } from '../../kernel/overrides.js';
+import { LOSS_CHECKS } from './injected-bug.js';
 import type { BrokerBug } from './injected-bug.js';
-
-const LOSS = [
-  'durable',
-  'watermark',
-  'produce-response',
-  'one-record-an-offset',
-  'dense',
-  'audit',
-  'fault',
-  'progress',
-];
 
 function withJournalFiles(files: StoreFactory, change: (journal: JournalFiles) => Partial<JournalFiles>): StoreFactory {
   return withOverrides(files, {
@@ -30,7 +20,7 @@ function withJournalFiles(files: StoreFactory, change: (journal: JournalFiles) =
 export const acknowledgeBeforeJournalSync: BrokerBug = {
   name: 'acknowledge-before-journal-sync',
   description: 'a write to the journal is reported as synced, but reaches the disk only with the next one',
-  caughtBy: LOSS,
+  caughtBy: LOSS_CHECKS,
   needs: ['powerLoss'],
   files: (files) =>
     withJournalFiles(files, (journal) => ({
@@ -51,7 +41,7 @@ export const acknowledgeBeforeJournalSync: BrokerBug = {
 export const replayOnlyLastJournalFile: BrokerBug = {
   name: 'replay-only-last-journal-file',
   description: 'recovery ignores all files of the journal but the newest',
-  caughtBy: LOSS,
+  caughtBy: LOSS_CHECKS,
   needs: ['kill'],
   files: (files) =>
     withJournalFiles(files, (journal) => ({
@@ -66,7 +56,7 @@ export const replayOnlyLastJournalFile: BrokerBug = {
 export const settleBeforeSync: BrokerBug = {
   name: 'settle-before-sync',
   description: 'the journal releases batches that a flush has written but not synced',
-  caughtBy: LOSS,
+  caughtBy: LOSS_CHECKS,
   needs: ['powerLoss'],
   files: (files) =>
     withOverrides(files, {
@@ -83,7 +73,7 @@ export const settleBeforeSync: BrokerBug = {
 export const settleLaterPuts: BrokerBug = {
   name: 'settle-later-puts',
   description: 'sequences do not increase, so a settled record also cancels the batches that were journaled after it',
-  caughtBy: LOSS,
+  caughtBy: LOSS_CHECKS,
   needs: ['kill'],
   files: (files) => withSettledBelow(files, MAX_SEQUENCE),
 };
@@ -96,7 +86,7 @@ export const settleBeforeSyncOfClosed: BrokerBug = {
   name: 'settle-before-sync-of-closed',
   description:
     'the journal releases batches that a flush has appended to the value file of a closed database, but not synced',
-  caughtBy: LOSS,
+  caughtBy: LOSS_CHECKS,
   needs: ['powerLoss'],
   files: (files) =>
     withOverrides(files, {
@@ -112,4 +102,32 @@ export const settleBeforeSyncOfClosed: BrokerBug = {
         return real && withOverrides(real, { open });
       },
     }),
+};
+
+/** JS3. */
+export const appendBeforePendingPuts: BrokerBug = {
+  name: 'append-before-pending-puts',
+  description: 'a large append goes directly to the database while earlier batches are still only in the journal',
+  caughtBy: LOSS_CHECKS,
+  journaled: (stores, { disk }) =>
+    withOverrides(stores, {
+      open: async (location, options): Promise<KeyValueStore> => {
+        const store = await stores.open(location, options);
+        return withOverrides(store, {
+          write: (puts, how) => {
+            const database = how.appends === true && puts.length > 2 ? disk.files.store(location) : undefined;
+            return database?.write(puts, { sync: true }) ?? store.write(puts, how);
+          },
+        });
+      },
+    }),
+};
+
+/** JS2. */
+export const replayDeletedKeys: BrokerBug = {
+  name: 'replay-deleted-keys',
+  description: 'no settled record cancels flushed batches, so a replay restores those that were deleted since',
+  caughtBy: LOSS_CHECKS,
+  needs: ['kill'],
+  files: (files) => withSettledBelow(files, 0),
 };
