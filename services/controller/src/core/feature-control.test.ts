@@ -44,7 +44,7 @@ test('upgrades a feature level when every node supports it', () => {
   core.join(1);
   expect(describeFeatures(core.image)).toEqual([
     { name: NAME, level: 1, minSupported: 1, maxSupported: SUPPORTED_METADATA_VERSION },
-    { name: 'storage.version', level: 0, minSupported: 1, maxSupported: 2 },
+    { name: 'storage.version', level: 0, minSupported: 1, maxSupported: 3 },
     { name: 'streams.version', level: 0, minSupported: 1, maxSupported: 1 },
     { name: 'transaction.version', level: 0, minSupported: 2, maxSupported: 6 },
   ]);

@@ -30,7 +30,7 @@ export interface StoreName {
 }
 
 export interface JournalEvents {
-  /** A write of this size is synced. */
+  /** A write of this size, with puts in it, is synced. */
   readonly onWritten: (weight: number) => void;
   readonly onFileEnded: () => void;
   /** A write failed. Its records are rejected, and the next write begins a new file. */
@@ -212,7 +212,7 @@ export class Journal {
       if (group.endsFile || current.weight >= this.fileBytes()) await this.#end(true);
       group.done.resolve();
       if (listed === undefined) group.covered?.resolve();
-      if (!this.#isClosed) this.events.onWritten(group.weight);
+      if (!this.#isClosed && group.stores.length > 0) this.events.onWritten(group.weight);
     } catch (error) {
       if (this.#current === undefined) this.#bytes -= group.weight;
       this.events.onWriteFailed(error);

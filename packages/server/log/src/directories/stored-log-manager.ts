@@ -5,6 +5,7 @@
  * database that locks the directory, and the shared resources: the database pool and the tail cache. It does not decide
  * which logs should exist: the broker compares storedLogs() with its metadata.
  */
+import { deferred } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { levelStoreFactory, ValueFileStores } from '@barnabas/store';
@@ -69,17 +70,20 @@ export async function openDirectory(options: LogManagerOptions): Promise<StoredL
   const journal = await findJournalOf(directory, factory, options);
   const encrypted = encrypt(factory, directory);
   const checkpoints = await Checkpoints.open(encrypted, directory, options, journal?.openLock.bind(journal));
-  // The journal reports these only for logs that were used, so the manager exists by then.
+  // A full journal starts to flush before the manager exists.
+  const created = deferred<StoredLogManager>();
+  let manager: StoredLogManager | undefined = undefined;
   const journaled =
     journal &&
     (await beginJournal(journal, checkpoints, options, {
       maySeal: options.mayUseStateCheckpoints ?? (() => true),
-      onFlushFailed: (location, error) => manager.flushFailed(location, error),
-      onChanged: (location) => manager.filesChanged(location),
-      beforeReplay: (location) => manager.flushUnopened(location),
+      onFlushFailed: (location, error) => void created.promise.then((owner) => owner.flushFailed(location, error)),
+      onChanged: (location) => manager?.filesChanged(location),
+      beforeReplay: async (location) => (await created.promise).flushUnopened(location),
     }));
   const stores = journaled === undefined ? encrypted : encrypt(journaled.stores, directory);
-  const manager: StoredLogManager = new StoredLogManager(options, stores, checkpoints, journaled);
+  manager = new StoredLogManager(options, stores, checkpoints, journaled);
+  created.resolve(manager);
   await manager.sweepIncomingMoves();
   await manager.sweepDeleted();
   return manager;

@@ -27,7 +27,7 @@ export const FAULTS = [
 export type Fault = (typeof FAULTS)[number];
 
 /** A condition that a run needs in order to trigger an injected bug. */
-export type RunRequirement = Fault | 'relaxedTopic' | 'deletableTopic';
+export type RunRequirement = Fault | 'relaxedTopic' | 'deletableTopic' | 'frequentCheckpoints';
 
 export interface BrokerPlan {
   readonly topics: readonly TopicPlan[];
@@ -36,6 +36,8 @@ export interface BrokerPlan {
   /** The faults enabled for this seed. With fewer kinds, each is exercised more deeply. */
   readonly faults: readonly Fault[];
   readonly faultEveryMs: number;
+  /** Multiplies the number of events before the faults are healed. */
+  readonly lengthFactor: number;
   readonly latency: DiskLatency;
   readonly networkLatencyMs: number;
   readonly segmentBytes: number;
@@ -43,6 +45,30 @@ export interface BrokerPlan {
 }
 
 export function planRun(rng: Rng, needs: readonly RunRequirement[]): BrokerPlan {
+  const plan = planAnyRun(rng, needs);
+  return rng.chance(0.15) || needs.includes('frequentCheckpoints') ? withFrequentCheckpoints(plan, rng, needs) : plan;
+}
+
+/** A longer run in which logs are often flushed, checkpointed and resumed. Other runs rarely get that far. */
+function withFrequentCheckpoints(plan: BrokerPlan, rng: Rng, needs: readonly RunRequirement[]): BrokerPlan {
+  const restarts: readonly Fault[] = ['kill', 'powerLoss', 'restart', 'failedSync'];
+  const isChosen = (fault: Fault): boolean =>
+    restarts.includes(fault) && (plan.faults.includes(fault) || fault === 'kill');
+  return {
+    ...plan,
+    faults: FAULTS.filter((fault) => isChosen(fault) || needs.includes(fault)),
+    faultEveryMs: rng.between(80, 200),
+    lengthFactor: 4,
+    latency: { ...plan.latency, maxSyncMs: Math.min(plan.latency.maxSyncMs, 8) },
+    config: {
+      ...plan.config,
+      'replica.high.watermark.checkpoint.interval.ms': rng.between(40, 300),
+      'barnabas.log.journal.bytes': rng.pick([20_000, 100_000_000]),
+    },
+  };
+}
+
+function planAnyRun(rng: Rng, needs: readonly RunRequirement[]): BrokerPlan {
   return {
     topics: planTopics(rng, {
       isRelaxed: needs.includes('relaxedTopic'),
@@ -52,6 +78,7 @@ export function planRun(rng: Rng, needs: readonly RunRequirement[]): BrokerPlan 
     consumers: rng.between(1, 3),
     faults: FAULTS.filter((fault) => rng.chance(fault === 'corruption' ? 0.2 : 0.5) || needs.includes(fault)),
     faultEveryMs: rng.between(30, 400),
+    lengthFactor: 1,
     latency: { maxReadMs: rng.between(0, 2), maxWriteMs: rng.between(0, 4), maxSyncMs: rng.between(0, 20) },
     networkLatencyMs: rng.between(0, 10),
     segmentBytes: rng.between(500, 20_000),

@@ -73,7 +73,7 @@ class BrokerRun implements ScenarioRun {
 
   async act(events: Events): Promise<void> {
     const { sim } = this;
-    await events.upTo(this.options.events);
+    await events.upTo(this.options.events * sim.plan.lengthFactor);
     sim.isWindingDown = true;
     this.#nemesis.heal();
     for (let attempts = 1; !(await this.#finishes(events)); attempts++) {

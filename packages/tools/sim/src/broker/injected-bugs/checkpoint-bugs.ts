@@ -10,7 +10,7 @@ export const sealDuringWrite: BrokerBug = {
   name: 'seal-during-write',
   description: "a seal's fingerprint includes a write that the checkpointed state lacks",
   caughtBy: LOSS_CHECKS,
-  needs: ['kill'],
+  needs: ['frequentCheckpoints', 'kill'],
   files: (files) =>
     withStates(files, (current, previous = current) => ({
       ...previous,
@@ -23,7 +23,7 @@ export const resumeChangedFiles: BrokerBug = {
   name: 'resume-changed-files',
   description: 'a log resumes from its checkpoint although its files have changed since',
   caughtBy: LOSS_CHECKS,
-  needs: ['kill'],
+  needs: ['frequentCheckpoints', 'kill'],
   files: (files) =>
     withOverrides(files, { fingerprintOf: async (location) => (await files.fingerprintOf?.(location)) && 'unchanged' }),
 };
@@ -33,7 +33,7 @@ export const resumeUnsyncedJournal: BrokerBug = {
   name: 'resume-unsynced-journal',
   description: "a log resumes with the journal's last write, which may be only in the page cache",
   caughtBy: LOSS_CHECKS,
-  needs: ['kill', 'failedSync', 'powerLoss'],
+  needs: ['frequentCheckpoints', 'kill', 'failedSync', 'powerLoss'],
   files: withProvenLastWrite,
 };
 
@@ -42,7 +42,7 @@ export const resumeAcrossGap: BrokerBug = {
   name: 'resume-across-gap',
   description: 'a log resumes without the entries between its seal and its checkpointed state',
   caughtBy: LOSS_CHECKS,
-  needs: ['kill'],
+  needs: ['frequentCheckpoints', 'kill'],
   files: (files) =>
     withStates(files, (checkpoint) => {
       const nextKey = `${checkpoint.state.active.endOffset.toString(16).padStart(16, '0')}00`;
@@ -55,8 +55,8 @@ export const resumeAcrossGap: BrokerBug = {
 export const checkpointWithoutProducers: BrokerBug = {
   name: 'checkpoint-without-producers',
   description: "the checkpoint of a log's state omits its producers, so a retry after a restart is stored twice",
-  caughtBy: ['no-duplicates', 'order'],
-  needs: ['restart', 'kill'],
+  caughtBy: ['no-duplicates', 'order', 'produce-response'],
+  needs: ['frequentCheckpoints', 'restart', 'kill'],
   files: (files) =>
     withStates(files, (checkpoint) => ({ ...checkpoint, state: { ...checkpoint.state, producers: [] } })),
 };

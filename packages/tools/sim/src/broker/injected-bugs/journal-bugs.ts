@@ -109,6 +109,7 @@ export const appendBeforePendingPuts: BrokerBug = {
   name: 'append-before-pending-puts',
   description: 'a large append goes directly to the database while earlier batches are still only in the journal',
   caughtBy: LOSS_CHECKS,
+  needs: ['frequentCheckpoints'],
   journaled: (stores, { disk }) =>
     withOverrides(stores, {
       open: async (location, options): Promise<KeyValueStore> => {
@@ -121,13 +122,4 @@ export const appendBeforePendingPuts: BrokerBug = {
         });
       },
     }),
-};
-
-/** JS2. */
-export const replayDeletedKeys: BrokerBug = {
-  name: 'replay-deleted-keys',
-  description: 'no settled record cancels flushed batches, so a replay restores those that were deleted since',
-  caughtBy: LOSS_CHECKS,
-  needs: ['kill'],
-  files: (files) => withSettledBelow(files, 0),
 };

@@ -1,10 +1,13 @@
-/** Injected bugs in the handling of read errors, exhausted file descriptors and restored disks. */
+/** Injected bugs in the handling of read errors, exhausted file descriptors, restored disks and truncated logs. */
 import type { internal } from '@barnabas/protocol';
 import { StoreError } from '@barnabas/store';
 import type { KeyValueStore, StoreFactory } from '@barnabas/store';
 import { isDiskError } from '../../disk/disk-errors.js';
+import { withSettledBelow } from '../../disk/journal-edits.js';
+import { withStateWrites } from '../../disk/state-edits.js';
 import { withOverrides } from '../../kernel/overrides.js';
 import type { ClusterBug } from './injected-bug.js';
+import { DATA_LOSS_CHECKS } from './log-bugs.js';
 
 function eachStore(files: StoreFactory, wrap: (store: KeyValueStore) => KeyValueStore): StoreFactory {
   return withOverrides(files, { open: async (location, options) => wrap(await files.open(location, options)) });
@@ -67,3 +70,21 @@ function withoutField(message: unknown, name: string): unknown {
   const fields = Object.entries(message).filter(([key]) => key !== name);
   return Object.fromEntries(fields.map(([key, value]) => [key, withoutField(value, name)]));
 }
+
+/** JS2 of write-back-database.ts. */
+export const replayTruncatedBatches: ClusterBug = {
+  name: 'replay-truncated-batches',
+  description: 'no settled record cancels flushed batches, so a replay restores those that were truncated since',
+  caughtBy: [...DATA_LOSS_CHECKS, 'replicated', 'progress'],
+  needs: ['leaderWithoutFollowers', 'isolation', 'kill', 'killOfAll'],
+  files: (files) => withSettledBelow(files, 0),
+};
+
+/** SC3 of state-checkpoint.ts. */
+export const keepStateCheckpoints: ClusterBug = {
+  name: 'keep-state-checkpoints',
+  description: 'truncating or deleting a log keeps its state checkpoint, which then shows files that are not lost',
+  caughtBy: ['lost-files'],
+  needs: ['reassignment', 'leaderWithoutFollowers', 'kill'],
+  files: (files) => withStateWrites(files, (operation) => (operation.type === 'del' ? [] : [operation])),
+};
