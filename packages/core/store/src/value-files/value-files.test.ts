@@ -267,6 +267,16 @@ describe('value files on disk', () => {
     expect(await contentOf(store)).toEqual(expect.arrayContaining(['1=kept', '3=kept']));
   });
 
+  test('stores a small value of a large append only in its file', async () => {
+    const small = 'longer than a pointer, shorter than a batch';
+    await store.write([put(1, small), put(2, large('v2'))], { sync: true, appends: true });
+    await append(3, 4, true);
+    await store.compactRange({ gte: keyOf(0) });
+    const directory = join(root, 's');
+    const copies = readdirSync(directory).filter((name) => readFileSync(join(directory, name)).includes(small));
+    expect(copies).toEqual([expect.stringMatching(/\.values$/)]);
+  });
+
   test('compaction keeps a file whose small values are all live', async () => {
     await store.write([put(1, 'small'), put(2, large('v2'))], { sync: true, appends: true });
     await append(3, 4, true);
