@@ -68,6 +68,8 @@ export interface WriteOptions {
   readonly appends?: boolean;
   /** For an appending write: starts a key range that will be deleted separately from the existing data. */
   readonly beginsStretch?: boolean;
+  /** The store is closed after this append. A journal then starts no new range, which would open a closed database. */
+  readonly isLast?: boolean;
 }
 
 export interface KeyValueStore {

@@ -140,10 +140,10 @@ export class WriteBackDatabase {
   }
 
   /** Resolves when the journal has synced the puts. They can be read at once. */
-  append(puts: readonly Put[], { beginsStretch = false }: WriteOptions): Promise<void> {
+  append(puts: readonly Put[], { beginsStretch = false, isLast = false }: WriteOptions): Promise<void> {
     const { journal } = this.parts;
     if (this.pending.length === 0) this.#markDirty();
-    puts.forEach((put, index) => this.pending.add(put, beginsStretch && index === 0));
+    puts.forEach((put, index) => this.pending.add(put, beginsStretch && !isLast && index === 0));
     this.lowestKey ??= this.pending.firstKey;
     this.lastSequence = journal.nextSequence;
     return journal.put(this.name, puts);

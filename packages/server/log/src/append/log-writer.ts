@@ -140,7 +140,7 @@ export class LogWriter {
     return group.done.promise;
   }
 
-  /** Writes the segment end of a log that is being closed. It starts no new file, which would open a closed database. */
+  /** Writes the segment end of a log that is being closed. */
   finish(endOffset: number, segmentEnd: Buffer): Promise<void> {
     this.#isFinishing = true;
     return this.enqueue(endOffset, segmentEnd, []);
@@ -288,7 +288,7 @@ export class LogWriter {
 
   #store(group: Group, sync: boolean): Promise<void> {
     group.beganMs = this.options.clock.monotonic();
-    const options = { sync, appends: true, beginsStretch: group.segmentEnd !== undefined && !this.#isFinishing };
+    const options = { sync, appends: true, beginsStretch: group.segmentEnd !== undefined, isLast: this.#isFinishing };
     return this.options.store.use((store) => store.write(this.#operations(group), options));
   }
 
