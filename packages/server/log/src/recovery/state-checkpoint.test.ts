@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { levelStoreFactory } from '@barnabas/store';
 import fc from 'fast-check';
 import { DEFAULT_LOG_CONFIG, offlineLogStores } from '../index.js';
+import type { PartitionLog } from '../index.js';
 import { LogState } from '../log-state.js';
 import {
   batchOf,
@@ -20,24 +21,24 @@ import {
 import { decodeStateCheckpoint, encodeStateCheckpoint } from './state-checkpoint.js';
 
 const limits = { journalBytes: 1_000_000 };
-const opens = async (world) => Number((await world.memory.stampOf(ORDERS_LOCATION)) ?? 0);
+const opens = async (world: World) => Number((await world.memory.stampOf(ORDERS_LOCATION)) ?? 0);
 
-async function advance(world, ms) {
+async function advance(world: World, ms: number) {
   for (let left = ms; left > 0; left -= 250) {
     world.time.advance(250);
     for (let turns = 0; turns < 3; turns++) await turn();
   }
 }
 /** Long enough for the journal's maintenance, and for the checkpoint after it. */
-const flush = (world) => advance(world, 6000);
+const flush = (world: World) => advance(world, 6000);
 
-async function logWith(world, ...values) {
+async function logWith(world: World, ...values: string[]) {
   const log = await world.open();
   for (const value of values) await world.append(log, [value]).stable;
   return log;
 }
 
-async function readCommitted(log) {
+async function readCommitted(log: PartitionLog) {
   const batches = [];
   for (let offset = 0; offset < log.logEndOffset; ) {
     const read = await log.read({
@@ -143,7 +144,7 @@ test('a resumed log has the same state as one recovered from its database', asyn
     producerId: fc.integer({ min: 1, max: 3 }),
     timestamp: fc.integer({ min: 1, max: 1000 }),
   });
-  const stateOf = async (log) => ({
+  const stateOf = async (log: PartitionLog) => ({
     offsets: [log.logStartOffset, log.logEndOffset, log.sizeInBytes, log.lastStableOffset(log.logEndOffset)],
     epochs: [0, 1, 2, 3].map((epoch) => log.endOffsetForEpoch(epoch)),
     producers: log.producers().map((producer) => ({ ...producer, lastSeenMs: 0 })),
@@ -170,7 +171,12 @@ test('a resumed log has the same state as one recovered from its database', asyn
             const { producerEpoch = 0, lastSequence = -1 } = producer ?? {};
             const fields = { producerId, producerEpoch, baseSequence: lastSequence + 1, isTransactional: true };
             const batch = { timestamps: [timestamp], ...(kind === 'transactional' && fields) };
-            const marker = () => markerOf({ outcome: kind, producerId, producerEpoch: producerEpoch + 1 });
+            const marker = () =>
+              markerOf({
+                outcome: kind === 'abort' ? 'abort' : 'commit',
+                producerId,
+                producerEpoch: producerEpoch + 1,
+              });
             await (kind === 'commit' || kind === 'abort'
               ? log.appendAsLeader(marker(), { leaderEpoch, now: world.time.now(), origin: 'coordinator' })
               : log.appendAsLeader(batchOf(['value'], batch), {
@@ -197,7 +203,7 @@ test('rejects a checkpoint with any flipped bit or missing end', () => {
   fc.assert(
     fc.property(fc.nat(bytes.length - 1), fc.nat(7), (at, bit) => {
       const damaged = Buffer.from(bytes);
-      damaged[at] ^= 1 << bit;
+      damaged.writeUInt8(damaged.readUInt8(at) ^ (1 << bit), at);
       expect([decodeStateCheckpoint(damaged), decodeStateCheckpoint(bytes.subarray(0, at))]).toEqual([
         undefined,
         undefined,
@@ -208,7 +214,7 @@ test('rejects a checkpoint with any flipped bit or missing end', () => {
 });
 
 describe('on a real disk', () => {
-  let directory, world, location;
+  let directory: string, world: World, location: string;
   beforeEach(async () => {
     directory = await mkdtemp(join(tmpdir(), 'barnabas-state-'));
     location = ORDERS_LOCATION.replace(DIRECTORY, directory);
@@ -241,9 +247,9 @@ describe('on a real disk', () => {
 
   test('a value file that was modified in place is verified at the next start', async () => {
     await world.stop(1);
-    const path = join(location, (await readdir(location))[0]);
+    const path = join(location, ...(await readdir(location)));
     const bytes = await readFile(path);
-    bytes[bytes.indexOf('first')] ^= 1;
+    bytes.write('g', bytes.indexOf('first'));
     await writeFile(path, bytes);
     await utimes(path, 1, 1);
     await expect(world.open().then(readAll)).rejects.toMatchObject({ facts: { corrupt: true } });
