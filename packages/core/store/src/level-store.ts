@@ -66,7 +66,7 @@ export class LevelStore implements KeyValueStore {
   }
 
   getSync(key: Uint8Array): Buffer | undefined {
-    this.#mustBeOpen();
+    this.#checkOpen();
     try {
       const value = this.database.getSync(key);
       return value === undefined ? undefined : asBuffer(value);
@@ -210,13 +210,13 @@ export class LevelStore implements KeyValueStore {
     if (isSettled) this.#namesSyncedAt = mtimeMs;
   }
 
-  #mustBeOpen(): void {
+  #checkOpen(): void {
     if (this.#closing === undefined) return;
     throw new StoreError('closed', `the database at ${this.location} is closed`, this.location);
   }
 
   async #guard<T>(call: () => Promise<T>): Promise<T> {
-    this.#mustBeOpen();
+    this.#checkOpen();
     try {
       return await call();
     } catch (error) {

@@ -128,24 +128,24 @@ export class MemoryStore implements KeyValueStore {
   }
 
   getSync(key: Uint8Array): Buffer | undefined {
-    this.#mustBeOpen();
+    this.#checkOpen();
     const value = this.disk.written.get(key);
     return value === undefined ? undefined : Buffer.from(value);
   }
 
   async readChunk(options: ReadOptions): Promise<{ entries: readonly Entry[]; done: boolean }> {
-    this.#mustBeOpen();
+    this.#checkOpen();
     const all = this.disk.written.range(options);
     const [first = []] = chunksOf(all, options);
     return { entries: first, done: first.length === all.length };
   }
 
   async *read(options: ReadOptions): AsyncGenerator<readonly Entry[], void, undefined> {
-    this.#mustBeOpen();
+    this.#checkOpen();
     // Copying the range's references is enough for a snapshot, because entries are immutable.
     for (const chunk of chunksOf(this.disk.written.range(options), options)) {
       yield chunk;
-      this.#mustBeOpen();
+      this.#checkOpen();
     }
   }
 
@@ -175,11 +175,11 @@ export class MemoryStore implements KeyValueStore {
   }
 
   async compactRange(_range: KeyRange): Promise<void> {
-    this.#mustBeOpen();
+    this.#checkOpen();
   }
 
   async approximateSize(range: KeyRange): Promise<number> {
-    this.#mustBeOpen();
+    this.#checkOpen();
     let bytes = 0;
     for (const entry of this.disk.written.range({ ...range, chunkBytes: 1 })) {
       bytes += entry.key.length + entry.value.length;
@@ -205,7 +205,7 @@ export class MemoryStore implements KeyValueStore {
   }
 
   async #change(apply: () => void): Promise<void> {
-    this.#mustBeOpen();
+    this.#checkOpen();
     const change = this.#faultyChange(apply);
     const settled = change.catch(() => undefined);
     this.#inFlight = Promise.all([this.#inFlight, settled]);
@@ -216,12 +216,12 @@ export class MemoryStore implements KeyValueStore {
     const failure = this.#failures.shift();
     await this.#stalled;
     // The machine died while the write was stalled: it never reached the disk.
-    if (this.#crashed) this.#mustBeOpen();
+    if (this.#crashed) this.#checkOpen();
     if (failure === undefined || failure.applied) apply();
     if (failure !== undefined) throw failure.error;
   }
 
-  #mustBeOpen(): void {
+  #checkOpen(): void {
     if (this.#closed) throw new StoreError('closed', `the store at ${this.location} is closed`, this.location);
   }
 }

@@ -254,12 +254,12 @@ export class StoredPartitionLog implements PartitionLog {
           return found;
         }));
       reportRecovery(partition, recovered, checkpointed, environment, started);
-      const cleanedAsFar = truncatedTo(cleaner, recovered.state.logEndOffset);
-      if (cleanedAsFar !== cleaner) await environment.persistCleaner(cleanedAsFar);
+      const truncatedCleaner = truncatedTo(cleaner, recovered.state.logEndOffset);
+      if (truncatedCleaner !== cleaner) await environment.persistCleaner(truncatedCleaner);
       const { logEndOffset } = recovered.state;
       // An interrupted truncation: later appends must not be taken for batches in tiered storage.
       if ((checkpointed.localStartOffset ?? 0) > logEndOffset) await environment.persistLocalStart(logEndOffset);
-      const log = new StoredPartitionLog(partition, config, environment, recovered, checkpointed, cleanedAsFar);
+      const log = new StoredPartitionLog(partition, config, environment, recovered, checkpointed, truncatedCleaner);
       if (config.keyIndexEnable === true) await log.#openKeyIndex();
       else await environment.keyIndex.destroy();
       return log;

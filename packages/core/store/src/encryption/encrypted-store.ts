@@ -105,7 +105,7 @@ export class EncryptedStore implements KeyValueStore {
     const sealed = operations.map((operation) => this.#seal(operation));
     if (!this.#serializesWrites) return this.#write(sealed, options);
     const copies = sealed.map((operation) => ({ ...operation, key: Buffer.from(operation.key) }));
-    return this.#inTurn(() => this.#write(copies, options));
+    return this.#runSerialized(() => this.#write(copies, options));
   }
 
   sync(): Promise<void> {
@@ -113,7 +113,7 @@ export class EncryptedStore implements KeyValueStore {
   }
 
   clear(range: KeyRange): Promise<void> {
-    return this.#inTurn(() => this.#store.clear(withoutDataKey(range)));
+    return this.#runSerialized(() => this.#store.clear(withoutDataKey(range)));
   }
 
   compactRange(range: KeyRange): Promise<void> {
@@ -149,7 +149,7 @@ export class EncryptedStore implements KeyValueStore {
    * Encrypts a chunk of plaintext values starting at a key. Returns the key to resume from, or undefined at the end.
    */
   encryptFrom(from: Buffer): Promise<Buffer | undefined> {
-    return this.#inTurn(async () => {
+    return this.#runSerialized(async () => {
       const { entries, done } = await this.#store.readChunk({ gte: from, chunkBytes: STEP_BYTES });
       const plain = entries.filter(({ key, value }) => !this.#isSealed(key, value));
       const sealed = plain.map((entry) => this.#seal({ type: 'put', ...entry }));
@@ -164,7 +164,7 @@ export class EncryptedStore implements KeyValueStore {
   async finishRenewal(): Promise<void> {
     const { keys } = this.parts;
     await this.#store.sync();
-    await this.#inTurn(async () => {
+    await this.#runSerialized(async () => {
       const dataKey = { ...this.#dataKey, isWhole: true };
       const wrapped = keys.wrap(dataKey);
       await this.#store.write([{ type: 'put', key: DATA_KEY, value: wrapped }], { sync: true });
@@ -207,7 +207,7 @@ export class EncryptedStore implements KeyValueStore {
     return !this.isWhole || this.#wrappedBy === undefined;
   }
 
-  #inTurn<T>(change: () => Promise<T>): Promise<T> {
+  #runSerialized<T>(change: () => Promise<T>): Promise<T> {
     if (!this.#serializesWrites) return change();
     const turn = this.#writeQueue.then(change);
     this.#writeQueue = turn.catch(() => undefined);

@@ -128,19 +128,19 @@ export function frameAt(content: Buffer, position: number, offset = 0): WriteFra
   if (headEnd === position + END_BYTES) return { kind: 'end', position, end: headEnd, synced, count: check };
   const values: FramedValue[] = [];
   let end = headEnd;
-  let beginnings = 0;
+  let prefixesCrc = 0;
   let isIntact = true;
   for (let at = position + VALUES_AT; at < headEnd; ) {
     const keyEnd = at + 1 + (content[at] ?? 0);
     const length = content.readUInt32BE(keyEnd);
     const rest = end + content.readUInt32BE(keyEnd + 4);
     values.push({ key: content.subarray(at + 1, keyEnd), position: end, length });
-    beginnings = crc32c(content.subarray(end, rest), beginnings);
+    prefixesCrc = crc32c(content.subarray(end, rest), prefixesCrc);
     end += length;
     isIntact &&= rest === end || crc32c(content.subarray(rest, end)) === content.readUInt32BE(keyEnd + 8);
     at = keyEnd + PART_BYTES - 1;
   }
-  isIntact &&= end <= content.length && beginnings === check;
+  isIntact &&= end <= content.length && prefixesCrc === check;
   return { kind: 'write', position, end, synced, values, isIntact };
 }
 

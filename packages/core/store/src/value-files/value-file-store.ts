@@ -162,7 +162,7 @@ export class ValueFileStore implements KeyValueStore {
   }
 
   sync(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#runSerialized(async () => {
       await this.#syncFile();
       this.#latch.check();
       await this.#syncDatabase();
@@ -202,7 +202,7 @@ export class ValueFileStore implements KeyValueStore {
   async #close(): Promise<void> {
     await this.#compacting;
     try {
-      await this.#inTurn(async () => {
+      await this.#runSerialized(async () => {
         await this.#written;
         // The failure has been reported, and the next open recovers the file.
         if (!this.#latch.hasFailed) await this.#endFile();
@@ -222,7 +222,7 @@ export class ValueFileStore implements KeyValueStore {
 
   /** Appends are assigned positions serially, then written concurrently, and complete in order. */
   async #append(puts: readonly Put[], { sync }: WriteOptions): Promise<void> {
-    const { written } = await this.#inTurn(() => this.#begin(puts, sync !== false));
+    const { written } = await this.#runSerialized(() => this.#begin(puts, sync !== false));
     await written;
     if (sync === true) await this.#syncDatabase();
   }
@@ -328,7 +328,7 @@ export class ValueFileStore implements KeyValueStore {
     this.#syncedCount = unsynced;
   }
 
-  #inTurn<T>(job: () => Promise<T>): Promise<T> {
+  #runSerialized<T>(job: () => Promise<T>): Promise<T> {
     const turn = this.#writeQueue.then(job);
     this.#writeQueue = turn.catch(() => undefined);
     return turn;
@@ -352,7 +352,7 @@ export class ValueFileStore implements KeyValueStore {
   }
 
   async #changeSerialized(isInFile: boolean, change: () => Promise<void>): Promise<void> {
-    if (isInFile) await this.#inTurn(() => this.#endFile());
+    if (isInFile) await this.#runSerialized(() => this.#endFile());
     while (this.#moving !== undefined) await this.#moving;
     return this.#change(change);
   }

@@ -48,8 +48,8 @@ function planDirtyPart(
       if (segment.endOffset > view.startOffset) cleanBytes += segment.sizeInBytes;
       continue;
     }
-    const isYoung = minCompactionLagMs > 0 && now - lastWriteMs(segment, now) < minCompactionLagMs;
-    if (segment.endOffset > highWatermark || isYoung) break;
+    const isRecent = minCompactionLagMs > 0 && now - lastWriteMs(segment, now) < minCompactionLagMs;
+    if (segment.endOffset > highWatermark || isRecent) break;
     dirtyBytes += segment.sizeInBytes;
     to = segment.endOffset;
     oldestDirtyMs = Math.min(oldestDirtyMs, firstWriteMs(segment, now));

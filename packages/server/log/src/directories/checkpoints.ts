@@ -463,12 +463,12 @@ async function checkOwner(
   mayBeDamaged: boolean,
 ): Promise<boolean> {
   const found = await store.get(OWNER_KEY);
-  const ours = JSON.stringify({ version: OWNER_VERSION, clusterId: owner.clusterId, nodeId: owner.nodeId });
+  const expectedOwner = JSON.stringify({ version: OWNER_VERSION, clusterId: owner.clusterId, nodeId: owner.nodeId });
   if (found === undefined || (mayBeDamaged && parsed(found) === undefined)) {
-    await store.write([{ type: 'put', key: OWNER_KEY, value: Buffer.from(ours) }], { sync: true });
+    await store.write([{ type: 'put', key: OWNER_KEY, value: Buffer.from(expectedOwner) }], { sync: true });
     return !mayBeDamaged;
   }
-  if (found.toString() === ours) return false;
+  if (found.toString() === expectedOwner) return false;
   throw new BarnabasError(
     'INCONSISTENT_CLUSTER_ID',
     `${directory} belongs to ${found.toString()}, not to cluster ${owner.clusterId}, node ${owner.nodeId}. Check log.dir, cluster.id and node.id.`,

@@ -103,9 +103,9 @@ test('a failed key index retries on each read, and is rebuilt once the fault cle
   const index = await setup.openIndexed();
   for (let times = 0; times < 3; times++) await setup.failIndexing(index);
   setup.readError = undefined;
-  const { life } = index;
+  const { generation } = index;
   await index.caughtUp(setup.logEndOffset);
-  expect(index.life).toBe(life + 1);
+  expect(index.generation).toBe(generation + 1);
   await index.stop();
   await expect(index.caughtUp(0)).rejects.toThrow('closed');
 });

@@ -76,7 +76,7 @@ export class KeyIndex {
   constructor(private readonly parts: KeyIndexParts) {}
 
   /** A generation number that increases whenever existing entries may have been dropped. */
-  get life(): number {
+  get generation(): number {
     return this.#generation;
   }
 

@@ -75,7 +75,7 @@ export class LogKeys {
   }
 
   async read({ key, offset, maxOffset, maxRecords, maxBytes, ...options }: KeyReadRequest): Promise<KeyReadResult> {
-    const { life } = this.#index;
+    const { generation } = this.#index;
     await this.#index.caughtUp(maxOffset);
     const records: StoredRecord[] = [];
     let bytes = 0;
@@ -96,14 +96,15 @@ export class LogKeys {
         at = Math.max(at, found.nextOffset);
       }
     }
-    if (life !== this.#index.life) return this.read({ key, offset, maxOffset, maxRecords, maxBytes, ...options });
+    if (generation !== this.#index.generation)
+      return this.read({ key, offset, maxOffset, maxRecords, maxBytes, ...options });
     return { records, nextOffset: at };
   }
 
   /** The offset of the key's last record below the current log end, or -1 if it has none. */
   async #findLast(key: Uint8Array): Promise<number> {
     const { logEndOffset } = this.parts.log();
-    const { life } = this.#index;
+    const { generation } = this.#index;
     await this.#index.caughtUp(logEndOffset);
     for (let end = logEndOffset; ; ) {
       const offsets = await this.#index.offsetsBefore(key, end, this.parts.log().logStartOffset);
@@ -114,7 +115,7 @@ export class LogKeys {
       }
       if (offsets.length === 0) break;
     }
-    return life === this.#index.life ? -1 : this.#findLast(key);
+    return generation === this.#index.generation ? -1 : this.#findLast(key);
   }
 
   /** Records of the key in the batch that holds the offset. */

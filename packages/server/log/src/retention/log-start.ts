@@ -74,8 +74,8 @@ export class LogStart {
       const deleted = await this.#deleteSegmentsBelow();
       await this.#reclaimOnce();
       const deletedBytes = deleted.reduce((sum, segment) => sum + segment.sizeInBytes, 0);
-      const sieve = { pruneFrom: startOffset, pruneTo };
-      return { logStartOffset: log.logStartOffset, deletedSegments: deleted.length, deletedBytes, ...sieve };
+      const pruneRange = { pruneFrom: startOffset, pruneTo };
+      return { logStartOffset: log.logStartOffset, deletedSegments: deleted.length, deletedBytes, ...pruneRange };
     });
   }
 

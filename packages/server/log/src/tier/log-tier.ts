@@ -165,8 +165,8 @@ export class StoredLogTier implements LogTier {
     let end = logStartOffset;
     for (const { baseOffset, endOffset, leaderEpoch } of await this.#requireRemote().segments(this.parts.log)) {
       // An object may reach beyond the remote part, into epochs that the description does not have.
-      const isOurs = endOffset > wanted || history.epochAt(endOffset - 1) === leaderEpoch;
-      if (baseOffset <= end && endOffset > end && isOurs) end = endOffset;
+      const isOwned = endOffset > wanted || history.epochAt(endOffset - 1) === leaderEpoch;
+      if (baseOffset <= end && endOffset > end && isOwned) end = endOffset;
     }
     if (end < wanted) {
       throw new BarnabasError(
@@ -257,7 +257,7 @@ export class StoredLogTier implements LogTier {
     const { offset, maxBytes, maxOffset, minOneBatch } = request;
     const remote = this.#requireRemote();
     const holding = (known: readonly RemoteSegment[]): RemoteSegment | undefined =>
-      known.find((segment) => segment.baseOffset <= offset && offset < segment.endOffset && this.#isOurs(segment));
+      known.find((segment) => segment.baseOffset <= offset && offset < segment.endOffset && this.#isOwned(segment));
     const segment = holding(await this.#known(remote)) ?? holding(await this.#refreshed(remote));
     if (segment === undefined) {
       const name = nameOf(this.parts.log);
@@ -283,13 +283,13 @@ export class StoredLogTier implements LogTier {
   #coveredTo(known: readonly RemoteSegment[]): number {
     let end = this.parts.state().logStartOffset;
     for (const segment of known) {
-      if (segment.baseOffset <= end && segment.endOffset > end && this.#isOurs(segment)) end = segment.endOffset;
+      if (segment.baseOffset <= end && segment.endOffset > end && this.#isOwned(segment)) end = segment.endOffset;
     }
     return end;
   }
 
   /** Whether an object matches this log. An unclean election may have replaced what a former leader copied. */
-  #isOurs({ endOffset, leaderEpoch }: RemoteSegment): boolean {
+  #isOwned({ endOffset, leaderEpoch }: RemoteSegment): boolean {
     const { epochs, logEndOffset } = this.parts.state();
     return endOffset <= logEndOffset && epochs.epochAt(endOffset - 1) === leaderEpoch;
   }
