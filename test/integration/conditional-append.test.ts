@@ -87,7 +87,7 @@ describe('on one node', () => {
     expect(await historyOf(client, events, 'c')).toHaveLength(1);
   });
 
-  test('a thin client can append conditionally through a gateway, and retry safely', async () => {
+  test('a plain gRPC client can append conditionally through a gateway, and retry safely', async () => {
     const gateway = nodes.client({ bootstrap: addressOf(node, 'gateway') }).router.channel(addressOf(node, 'gateway'));
     const log = gateway.client(v1.LogServiceDefinition);
     const key = Buffer.from('thin');

@@ -44,7 +44,7 @@ const accept = (node: RunningNode) =>
   command(['leader-election', '--type', 'unclean', '--topic', 't'], { bootstrap: node.bootstrap ?? '' });
 const describeTopic = (node: RunningNode) => command(['topics', 'describe', 't'], { bootstrap: node.bootstrap ?? '' });
 
-test('a partition with a flipped bit stays offline until the loss is accepted, then serves the rest', async () => {
+test('a partition with a flipped bit stays offline until accept-loss is run, then serves the other records', async () => {
   let node = await start();
   await nodes
     .client(node)
@@ -75,7 +75,7 @@ test('a partition with a flipped bit stays offline until the loss is accepted, t
   expect(await values(await start())).toEqual(kept);
 }, 180_000);
 
-test('a broker with a wiped disk does not lead its unreplicated partitions until the loss is accepted', async () => {
+test('a broker with a wiped disk does not lead its unreplicated partitions until accept-loss is run', async () => {
   let node = await start();
   await nodes
     .client(node)
@@ -105,7 +105,7 @@ test('a broker with a wiped disk does not lead its unreplicated partitions until
   expect(await values(node)).toEqual(['record-5-end']);
 }, 180_000);
 
-test('a sole controller with a corrupt log starts only after the loss is accepted, and keeps orphaned logs', async () => {
+test('a sole controller with a corrupt log starts only after accept-loss, and keeps orphaned logs', async () => {
   const node = await start();
   await nodes
     .client(node)
@@ -137,7 +137,7 @@ test('a sole controller with a corrupt log starts only after the loss is accepte
   expect(kept).toEqual([expect.stringMatching(/\.stray-\d+$/)]);
 }, 180_000);
 
-test('accepting the loss after one flipped bit in the metadata log keeps every topic', async () => {
+test('storage accept-loss keeps every topic after one flipped bit in the metadata log', async () => {
   const admin = nodes.client(await start()).admin();
   for (const name of ['flipped', 'later']) await admin.createTopics([{ name, partitions: 1 }]);
   await nodes.stop('node');

@@ -151,7 +151,7 @@ describe('SQL', () => {
     await put('prices', 'price');
   });
 
-  test("a stream cannot take a tenant's name in any case, nor hide a topic that is created later", async () => {
+  test('a SQL stream cannot use a tenant’s prefix in upper or lower case, or hide a topic created later', async () => {
     for (const name of ['shop.future', 'SHOP.Future', 'HOOKS2']) {
       if (name === 'HOOKS2') await put('hooks2', 'hook');
       expect(await sql('bob', `CREATE STREAM "${name}" (word VARCHAR) WITH (topic='prices')`)).toMatch(/cannot define/);
@@ -183,7 +183,7 @@ describe('SQL', () => {
     await until(async () => (await read('bank.copy')).includes('second'));
   }, 120_000);
 
-  test('WRITE on the topic of definitions does not allow forging one', async () => {
+  test('WRITE permission on the topic that stores SQL definitions does not allow forging one', async () => {
     await allow('User:bob', 'WRITE', 'TOPIC', '_sql');
     expect((await secured.fetch('bob', '/v1/topics/_sql/records?key=x', '{}')).status).toBe(403);
   });

@@ -107,7 +107,7 @@ test('fences a broker whose session expires, and its new incarnation leads again
   expect(follower.image.topics.named('clicks')?.partitions[1]).toMatchObject({ leader: 3, isr: [3], leaderEpoch: 2 });
 });
 
-test('concurrent requests are each decided on the state that the previous one left', async () => {
+test('each of several concurrent requests sees the state that the previous one left', async () => {
   controller = await startController();
   await join(3);
   const responses = await Promise.all(Array.from({ length: 300 }, (_, index) => createTopic(`t${index % 200}`, 1)));

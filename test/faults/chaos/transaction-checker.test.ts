@@ -44,10 +44,10 @@ test('reports precommitted-read for a record that was consumed before its commit
 test('reports a torn (partially visible) transaction', () =>
   expect(kinds(...first, poll(FINAL, 0, [0, 10]))).toEqual(['torn']));
 
-test('reports G0 when the transactions of one transactional id are reordered', () =>
+test('reports a write cycle (G0) when the transactions of one transactional id are reordered', () =>
   expect(kinds(...first, ...second, poll(FINAL, 0, [0, 12], [2, 10]), poll(FINAL, 1, [0, 11]))).toEqual(['G0']));
 
-test('reports G1c when a record that was read before a transaction began appears after it', () => {
+test('reports a cycle (G1c) when a record that was read before a transaction began appears after it', () => {
   const other = [begin(2, 'v'), send(2, 12, 0), request(2)];
   const final = [poll(FINAL, 0, [0, 12], [2, 10]), poll(FINAL, 1, [0, 11])];
   expect(kinds(...first, poll('r', 1, [0, 11]), ...other, ...final)).toEqual(['G1c']);
@@ -61,7 +61,7 @@ describe('the history checker also covers transactional records', () => {
     poll(FINAL, 0, ...records),
   ];
 
-  test('reports G1a for a visible record of an aborted transaction', () =>
+  test('reports an aborted read (G1a) for a visible record of an aborted transaction', () =>
     expect(found(begin(1), send(1, 10, 0, 'fail'), ...reads([0, 10]))).toEqual(['G1a', 'G1a']));
   test('reports lost-write for a missing record of a committed transaction', () =>
     expect(found(begin(1), send(1, 10, 0), request(1), ...second, ...reads([2, 12]))).toEqual(['lost-write']));

@@ -107,7 +107,7 @@ describe('consumer group checker', () => {
     ]);
   });
 
-  it('counts redeliveries after a kill, and their allowed maximum', () => {
+  it('counts the records redelivered after a member is killed, and the records that it had in flight', () => {
     const builder = reading();
     expect(builder.inFlightOf('a')).toBe(2);
     builder.killed('a').later(6_000).assigned('b', 0, 3).given('b', 0, 3, 4, 5);
@@ -125,7 +125,7 @@ describe('consumer group checker', () => {
     expect(twice(reading().fault('fault').fault('fault-over').later(16_000)).anomalies()).toEqual(['needless-repeat']);
   });
 
-  it('does not allow redelivery because of a member that was killed long after it revoked the partition', () => {
+  it('a kill long after a member revoked a partition does not excuse redelivery', () => {
     const builder = reading().gone('revoked', 'a', 0).assigned('b', 0, 3).given('b', 0, 3).later(10).killed('a');
     expect(builder.anomalies()).toEqual(['needless-repeat']);
   });

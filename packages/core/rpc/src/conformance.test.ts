@@ -38,7 +38,7 @@ describe.each<[string, Connect]>([
   });
 
   describe('a unary call', () => {
-    test('delivers the request, the response and the call context', async () => {
+    test('a unary call delivers the request, the response and the call context', async () => {
       const contexts: CallContext[] = [];
       const { client } = await connect(
         {
@@ -89,7 +89,7 @@ describe.each<[string, Connect]>([
       expect(callers[2]).toEqual({ ...expected, clientId: 'other' });
     });
 
-    test('fails with the name and message of the error that the handler threw', async () => {
+    test('a call fails with the name and message of the error that the handler threw', async () => {
       const { client } = await connect({
         handlers: {
           unary: async () => {
@@ -134,7 +134,7 @@ describe.each<[string, Connect]>([
       expect(faults).toEqual([['secret inner state', 'barnabas.test.TestService/Unary']]);
     });
 
-    test('fails with REQUEST_TIMED_OUT at its deadline, and aborts the handler’s signal', async () => {
+    test('a call fails with REQUEST_TIMED_OUT at its deadline, and aborts the handler’s signal', async () => {
       const aborted = deferred<BarnabasError>();
       let wasCalled = false;
       const { client } = await connect({
@@ -154,7 +154,7 @@ describe.each<[string, Connect]>([
       await aborted.promise;
     });
 
-    test('fails when the caller aborts it, and aborts the handler’s signal', async () => {
+    test('a call fails when the caller aborts it, and aborts the handler’s signal', async () => {
       const started = deferred<void>();
       const aborted = deferred<void>();
       const { client } = await connect({
@@ -176,13 +176,13 @@ describe.each<[string, Connect]>([
       await aborted.promise;
     });
 
-    test('is not sent if its signal is already aborted', async () => {
+    test('a call is not sent if its signal is already aborted', async () => {
       const { client } = await connect({ handlers: {} });
       const error = await failure(client.unary(record(''), { signal: AbortSignal.abort() }));
       expect(error.facts?.cancelled).toBe(true);
     });
 
-    test('fails with NETWORK_EXCEPTION when the server crashes', async () => {
+    test('a call fails with NETWORK_EXCEPTION when the server crashes', async () => {
       const started = deferred<void>();
       const { client, kill } = await connect({
         handlers: {
@@ -213,7 +213,7 @@ describe.each<[string, Connect]>([
       expect((await failure(client.unary(largeResponseRequest))).errorName).toBe('MESSAGE_TOO_LARGE');
     });
 
-    test('can be rejected by an interceptor before it reaches the handler', async () => {
+    test('an interceptor can reject a call before it reaches the handler', async () => {
       const { client } = await connect({
         handlers: {},
         interceptors: [
@@ -249,7 +249,7 @@ describe.each<[string, Connect]>([
       expect(peers[1]).toBe('c');
     });
 
-    test('fails with UNSUPPORTED_VERSION for an unknown service', async () => {
+    test('a call to an unknown service fails with UNSUPPORTED_VERSION', async () => {
       const { connector, address } = await connect({ handlers: {} });
       const definition = {
         name: 'Other',
@@ -260,7 +260,7 @@ describe.each<[string, Connect]>([
       expect(error.errorName).toBe('UNSUPPORTED_VERSION');
     });
 
-    test('fails on a closed channel', async () => {
+    test('a call on a closed channel fails', async () => {
       const { client, connector } = await connect({ handlers: {} });
       connector.close();
       expect((await failure(client.unary(record('')))).errorName).toBe('NETWORK_EXCEPTION');
@@ -270,7 +270,7 @@ describe.each<[string, Connect]>([
   });
 
   describe('server streams', () => {
-    test('deliver all messages in order, and then close without an error', async () => {
+    test('a server stream delivers all messages in order, and then closes without an error', async () => {
       const { client } = await connect({
         handlers: {
           list: (request, stream) => {
@@ -286,7 +286,7 @@ describe.each<[string, Connect]>([
       expect(recorder.events.slice(-2)).toEqual(['end', 'close']);
     });
 
-    test('close with the error that the handler passed to end()', async () => {
+    test('a server stream closes with the error that the handler passed to end()', async () => {
       const { client } = await connect({
         handlers: {
           list: (_request, stream) => {
@@ -302,7 +302,7 @@ describe.each<[string, Connect]>([
       expect(recorder.events).toEqual(['close']);
     });
 
-    test('close with the error that the handler threw', async () => {
+    test('a server stream closes with the error that the handler threw', async () => {
       const { client } = await connect({
         handlers: {
           list: () => {
@@ -313,7 +313,7 @@ describe.each<[string, Connect]>([
       expect((await new StreamRecorder(client.list(record(''))).closed)?.errorName).toBe('INVALID_REQUEST');
     });
 
-    test('notify the server when the client cancels', async () => {
+    test('the server is notified when the client cancels a server stream', async () => {
       const server = deferred<StreamRecorder<never, v1.Record>>();
       const { client } = await connect({
         handlers: {
@@ -340,7 +340,7 @@ describe.each<[string, Connect]>([
       options?: ConnectorOptions,
     ) => connect({ ...serverOptions, handlers: { chat: onStream } }, options);
 
-    test('deliver responses, support a half-close, and close cleanly once on both sides', async () => {
+    test('a bidirectional stream delivers responses, supports a half-close, and closes once on each side', async () => {
       const server = deferred<StreamRecorder<v1.Record, v1.Record>>();
       const { client } = await connectBidi((stream) => {
         const recorder = new StreamRecorder(stream, (message) => stream.write(record(`re: ${text(message)}`)));
@@ -359,7 +359,7 @@ describe.each<[string, Connect]>([
       expect(recorder.events.filter((event) => event === 'close')).toHaveLength(1);
     });
 
-    test('let the server end first', async () => {
+    test('the server can end a bidirectional stream before the client does', async () => {
       const server = deferred<StreamRecorder<v1.Record, v1.Record>>();
       const { client } = await connectBidi((stream) => {
         server.resolve(new StreamRecorder(stream));
@@ -373,7 +373,7 @@ describe.each<[string, Connect]>([
       expect(recorder.stream.write(record('too late'))).toBe(true);
     });
 
-    test('fail on both sides when the server cancels', async () => {
+    test('a stream fails on both sides when the server cancels it', async () => {
       const server = deferred<StreamRecorder<v1.Record, v1.Record>>();
       const { client } = await connectBidi((stream) =>
         server.resolve(new StreamRecorder(stream, () => stream.cancel())),
@@ -384,7 +384,7 @@ describe.each<[string, Connect]>([
       expect((await (await server.promise).closed)?.errorName).toBe('NETWORK_EXCEPTION');
     });
 
-    test('do not report a cancellation as a half-close', async () => {
+    test('a cancellation is not reported as a half-close', async () => {
       const server = deferred<StreamRecorder<v1.Record, v1.Record>>();
       const { client } = await connectBidi((stream) =>
         server.resolve(new StreamRecorder(stream, (message) => stream.write(message))),
@@ -398,7 +398,7 @@ describe.each<[string, Connect]>([
       expect(serverRecorder.events).toEqual(['message', 'close']);
     });
 
-    test('fail on both sides when the caller aborts its signal', async () => {
+    test('a stream fails on both sides when the caller aborts its signal', async () => {
       const server = deferred<StreamRecorder<v1.Record, v1.Record>>();
       const { client } = await connectBidi((stream) => server.resolve(new StreamRecorder(stream)));
       const controller = new AbortController();
@@ -409,7 +409,7 @@ describe.each<[string, Connect]>([
       expect((await serverRecorder.closed)?.errorName).toBe('NETWORK_EXCEPTION');
     });
 
-    test('end at their deadline on both sides', async () => {
+    test('a stream ends on both sides at its deadline', async () => {
       const server = deferred<StreamRecorder<v1.Record, v1.Record>>();
       let wasCalled = false;
       const { client } = await connectBidi((stream) => {
@@ -423,7 +423,7 @@ describe.each<[string, Connect]>([
       expect(await (await server.promise).closed).toBeInstanceOf(BarnabasError);
     });
 
-    test('close with NETWORK_EXCEPTION on both sides when the server crashes', async () => {
+    test('a stream closes with NETWORK_EXCEPTION on both sides when the server crashes', async () => {
       const server = deferred<StreamRecorder<v1.Record, v1.Record>>();
       const { client, kill } = await connectBidi((stream) => server.resolve(new StreamRecorder(stream)));
       const recorder = new StreamRecorder(client.chat());
@@ -433,7 +433,7 @@ describe.each<[string, Connect]>([
       expect((await serverRecorder.closed)?.errorName).toBe('NETWORK_EXCEPTION');
     });
 
-    test('fail the call and deliver nothing more when the server’s listener throws', async () => {
+    test('a stream fails and delivers nothing more when the server’s listener throws', async () => {
       const faults: string[] = [];
       const server = deferred<StreamRecorder<v1.Record, v1.Record>>();
       const { client } = await connectBidi(
@@ -454,7 +454,7 @@ describe.each<[string, Connect]>([
       expect(faults).toEqual(['broken']);
     });
 
-    test('close on both sides and report a fault when the client’s listener throws', async () => {
+    test('a stream closes on both sides and reports an internal error when the client’s listener throws', async () => {
       const faults: string[] = [];
       const server = deferred<StreamRecorder<v1.Record, v1.Record>>();
       const { client } = await connectBidi(
@@ -471,14 +471,14 @@ describe.each<[string, Connect]>([
       expect(faults).toEqual(['client bug']);
     });
 
-    test('report a fault if the handler attaches no listener to its stream', async () => {
+    test('reports an internal error if the handler attaches no listener to its stream', async () => {
       const faults: string[] = [];
       const { client } = await connectBidi(() => {}, { onFault: (fault) => faults.push(fault.message) });
       expect((await new StreamRecorder(client.chat()).closed)?.errorName).toBe('UNKNOWN_SERVER_ERROR');
       expect(faults).toHaveLength(1);
     });
 
-    test('close with MESSAGE_TOO_LARGE after an oversized message', async () => {
+    test('a stream closes with MESSAGE_TOO_LARGE after an oversized message', async () => {
       const { client } = await connectBidi((stream) => new StreamRecorder(stream), {
         limits: { maxMessageBytes: 4_000 },
       });
@@ -487,7 +487,7 @@ describe.each<[string, Connect]>([
       expect((await recorder.closed)?.errorName).toBe('MESSAGE_TOO_LARGE');
     });
 
-    test('hold messages until a slow interceptor has admitted the call', async () => {
+    test('a stream holds messages until a slow interceptor has admitted the call', async () => {
       const admitted = deferred<void>();
       const { client } = await connectBidi(
         (stream) => {
@@ -517,7 +517,7 @@ describe.each<[string, Connect]>([
       expect(recorder.messages.map(text)).toEqual(['early']);
     });
 
-    test('notify a late-admitted handler of a cancellation only after handle() has returned', async () => {
+    test('a handler that starts after its call was cancelled is notified only after handle() returns', async () => {
       const admitting = deferred<void>();
       const admitted = deferred<void>();
       const closed = deferred<[string, BarnabasError | undefined]>();
@@ -550,7 +550,7 @@ describe.each<[string, Connect]>([
       expect(error?.errorName).toBe('NETWORK_EXCEPTION');
     });
 
-    test('apply backpressure while the reader is paused, and deliver everything once it resumes', async () => {
+    test('a stream applies backpressure while the reader is paused, and delivers everything on resume', async () => {
       const server = deferred<StreamRecorder<v1.Record, v1.Record>>();
       const limits = {
         writeHighWaterBytes: 64 * 1024,
@@ -597,7 +597,7 @@ describe.each<[string, Connect]>([
       expect(stream.bufferedBytes).toBe(0);
     });
 
-    test('close with THROTTLING_QUOTA_EXCEEDED instead of buffering without limit for a peer that never reads', async () => {
+    test('a stream to a peer that never reads closes with THROTTLING_QUOTA_EXCEEDED instead of buffering', async () => {
       const server = deferred<StreamRecorder<v1.Record, v1.Record>>();
       const limits = { writeHighWaterBytes: 64 * 1024, maxBufferedBytes: 1024 * 1024 };
       const { client } = await connectBidi((stream) => server.resolve(new StreamRecorder(stream)), { limits });
@@ -618,7 +618,7 @@ describe.each<[string, Connect]>([
       expect((await recorder.closed)?.errorName).toBe('THROTTLING_QUOTA_EXCEEDED');
     });
 
-    test('stop delivering as soon as a listener pauses, and resume with the next message', async () => {
+    test('a stream stops delivering as soon as its listener pauses, and resumes with the next message', async () => {
       const server = deferred<StreamRecorder<v1.Record, v1.Record>>();
       const { client } = await connectBidi((stream) =>
         server.resolve(new StreamRecorder(stream, () => stream.pause())),
@@ -639,7 +639,7 @@ describe.each<[string, Connect]>([
       expect(await recorder.closed).toBeUndefined();
     });
 
-    test('deliver nothing after a cancellation, not even messages buffered while paused', async () => {
+    test('a cancelled stream delivers nothing, not even messages buffered while it was paused', async () => {
       const { client } = await connectBidi((stream) => {
         void new StreamRecorder(stream);
         for (let i = 0; i < 50; i += 1) stream.write(record(`${i}`));
@@ -653,7 +653,7 @@ describe.each<[string, Connect]>([
       expect(recorder.events).toEqual(['close']);
     });
 
-    test('do not deliver in-flight messages to the side that has cancelled', async () => {
+    test('in-flight messages are not delivered to the side that has cancelled the stream', async () => {
       const server = deferred<StreamRecorder<v1.Record, v1.Record>>();
       const { client } = await connectBidi((stream) =>
         server.resolve(

@@ -115,7 +115,7 @@ describe('multipart uploads', () => {
       : [200, '<CompleteMultipartUploadResult></CompleteMultipartUploadResult>'];
   };
 
-  test('carry the whole object and its encryption', async () => {
+  test('a multipart upload carries the whole object and its encryption settings', async () => {
     mock.reply = replyTo;
     await open({ partBytes: MIN_PART_BYTES, encryption: { algorithm: 'AES256' } }).put('a', large);
     expect(mock.requests.map(({ method }) => method)).toEqual(['POST', 'PUT', 'PUT', 'POST']);
@@ -131,7 +131,7 @@ describe('multipart uploads', () => {
       ({ method, url }) =>
         method === 'POST' && url.searchParams.has('uploadId') ? [200, errorXml('InternalError')] : undefined,
     ],
-  ])('are aborted if %s', async (_, fail) => {
+  ])('a multipart upload is aborted if %s', async (_, fail) => {
     mock.reply = (request) => fail(request) ?? replyTo(request);
     await expect(open({ partBytes: MIN_PART_BYTES }).put('a', large)).rejects.toMatchObject({ isRetriable: true });
     const last = mock.requests.at(-1);

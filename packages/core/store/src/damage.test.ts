@@ -42,7 +42,7 @@ describe('a damaged database', () => {
   const all = (...but: number[]) =>
     Array.from({ length: COUNT }, (_, i) => i).flatMap((i) => (but.includes(i) ? [] : [keyOf(i)]));
 
-  it('fails to open with a corrupt write, reports the adjacent keys, and salvages all other writes', async () => {
+  it('a database with a corrupt write fails to open, names the adjacent keys, and salvage keeps the rest', async () => {
     await flip(/\.log$/, 'value-20-end');
     const error = await levelStoreFactory.open(location).catch((caught: unknown) => caught);
     expect(error).toMatchObject({ kind: 'corrupt', message: expect.stringMatching(/bytes \d+ to \d+ of \d+\.log/) });
@@ -55,7 +55,7 @@ describe('a damaged database', () => {
     expect((await readdir(location)).filter((name) => name.endsWith('.damaged'))).toHaveLength(1);
   });
 
-  it.each([0, 13, 39])('loses only operation %d of a multi-block write to a flipped bit', async (lost) => {
+  it.each([0, 13, 39])('a flipped bit in a write that spans several blocks loses only operation %d', async (lost) => {
     const store = await levelStoreFactory.open(location);
     await store.clear({});
     const puts = all().map(
@@ -110,7 +110,7 @@ describe('a damaged database', () => {
   it.each([
     ['write-ahead file', /\.log$/],
     ['MANIFEST', /^MANIFEST/],
-  ])('opens after a power cut has left zeros in an unfinished write to its %s', async (_, file) => {
+  ])('a database opens after a power cut has left zeros in an unfinished write to its %s', async (_, file) => {
     const record = writeLog([Buffer.alloc(40, 9)]);
     for (const written of [0, 3, 7, 20, record.length - 1]) {
       await appendFile(await nameOf(file), Buffer.from(record).fill(0, written));
@@ -119,7 +119,7 @@ describe('a damaged database', () => {
     expect((await readdir(location)).filter((name) => name.endsWith('.damaged'))).not.toEqual([]);
   });
 
-  it.each([0, 41])('is recreated if a power cut left %d zeros as its first MANIFEST', async (length) => {
+  it.each([0, 41])('a database is recreated if a power cut left %d zeros as its first MANIFEST', async (length) => {
     for (const name of await readdir(location)) await rm(join(location, name));
     await writeFile(join(location, 'CURRENT'), 'MANIFEST-000001\n');
     await writeFile(join(location, 'MANIFEST-000001'), Buffer.alloc(length));

@@ -173,7 +173,7 @@ it.each([
 describe('value files in memory', () => {
   const APPEND = { sync: true, appends: true } as const;
 
-  it('use a bounded number of file handles for both writes and reads', async () => {
+  it('value files use a bounded number of file handles for both writes and reads', async () => {
     let openFiles = 0;
     const counted = (file: ValueFile): ValueFile => {
       openFiles++;
@@ -186,7 +186,7 @@ describe('value files in memory', () => {
     expect(openFiles).toBeLessThanOrEqual(3);
   });
 
-  it('are recovered in small reads', async () => {
+  it('recovery reads value files in small chunks', async () => {
     let largestRead = 0;
     const measured = (file: ValueFile): ValueFile => ({
       ...file,
@@ -205,7 +205,7 @@ describe('value files in memory', () => {
     expect((await recovered.get(keyOf(11)))?.length).toBe(400_000);
   });
 
-  it('are reported as lost if the last one disappears after a crash', async () => {
+  it('reports data loss if the last value file disappears after a crash', async () => {
     const memory = new MemoryStoreFactory();
     await (await withValueFiles(memory).open('/s')).write([put(1)], APPEND);
     memory.crash();
@@ -213,7 +213,7 @@ describe('value files in memory', () => {
     await expect(withValueFiles(memory).open('/s')).rejects.toMatchObject({ lostKeys: { gte: keyOf(1) } });
   });
 
-  it('make every visible entry durable when the store is reopened after a failed sync', async () => {
+  it('reopening a store after a failed sync makes every visible entry durable', async () => {
     const memory = new MemoryStoreFactory();
     let failures = 1;
     const failingOnce = (file: ValueFile, name: string): ValueFile => ({

@@ -29,7 +29,7 @@ function countOf(file: Buffer, written: readonly Buffer[]): number {
 }
 
 describe('a write-ahead file', () => {
-  it('matches LevelDB’s format byte for byte', () => {
+  it('a write-ahead file matches LevelDB’s format byte for byte', () => {
     const { records, faults } = readLog(BY_LEVELDB);
     expect(faults).toEqual([]);
     expect(records).toHaveLength(1);
@@ -52,7 +52,7 @@ describe('a write-ahead file', () => {
     expect(countOf(file, written)).toBe(2);
   });
 
-  it.each([1, 2, 3, 4])('is torn, never corrupt, when truncated at any byte (seed %i)', (seed) => {
+  it.each([1, 2, 3, 4])('a write-ahead file truncated at any byte counts as torn, not corrupt (seed %i)', (seed) => {
     const random = new SeededRandom(seed);
     const written = someRecords(random);
     const file = writeLog(written);
@@ -67,25 +67,28 @@ describe('a write-ahead file', () => {
     }
   });
 
-  it.each([1, 2, 3, 4])('is corrupt after one flipped bit, and keeps all other records (seed %i)', (seed) => {
-    const random = new SeededRandom(seed);
-    const written = someRecords(random);
-    // An all-zero sector is indistinguishable from an unsynced write.
-    if (seed % 2 === 0) written.push(Buffer.alloc(16_000), Buffer.alloc(9_000));
-    const file = writeLog(written);
-    for (let round = 0; round < 8; round++) {
-      const at = random.below(file.length);
-      const flipped = Buffer.from(file);
-      flipped[at] = (flipped[at] ?? 0) ^ (1 << random.below(8));
-      const { records, faults } = readLog(flipped);
-      // LevelDB does not read the padding of a block either.
-      if (faults.length === 0) expect(records.length).toBe(written.length);
-      else expect(faults.map(({ kind }) => kind)).toContain('damaged');
-      expect(records.length).toBeGreaterThanOrEqual(written.length - 1);
-    }
-  });
+  it.each([1, 2, 3, 4])(
+    'a flipped bit in a write-ahead file is reported, and all other records are kept (seed %i)',
+    (seed) => {
+      const random = new SeededRandom(seed);
+      const written = someRecords(random);
+      // An all-zero sector is indistinguishable from an unsynced write.
+      if (seed % 2 === 0) written.push(Buffer.alloc(16_000), Buffer.alloc(9_000));
+      const file = writeLog(written);
+      for (let round = 0; round < 8; round++) {
+        const at = random.below(file.length);
+        const flipped = Buffer.from(file);
+        flipped[at] = (flipped[at] ?? 0) ^ (1 << random.below(8));
+        const { records, faults } = readLog(flipped);
+        // LevelDB does not read the padding of a block either.
+        if (faults.length === 0) expect(records.length).toBe(written.length);
+        else expect(faults.map(({ kind }) => kind)).toContain('damaged');
+        expect(records.length).toBeGreaterThanOrEqual(written.length - 1);
+      }
+    },
+  );
 
-  it('is torn, never damaged, if zeros replace its end from any byte on', () => {
+  it('a write-ahead file that ends in zeros from any byte on counts as torn, not corrupt', () => {
     const written = [
       Buffer.from('first'),
       Buffer.from('second\x01'),
@@ -108,7 +111,7 @@ describe('a write-ahead file', () => {
       expect(kindsOf(Buffer.from(file).fill(0, from, 4096))).toEqual(['lost']);
   });
 
-  it('is damaged if bytes of a last record that ends with a zero are overwritten', () => {
+  it('detects corruption in a last record that ends with a zero byte', () => {
     const file = writeLog([Buffer.from('first'), Buffer.from('a batch without headers\0')]);
     file.write('xyz', file.indexOf('batch'));
     expect(kindsOf(file)).toEqual(['damaged']);
@@ -120,7 +123,7 @@ describe('a write-ahead file', () => {
     expect(kindsOf(file)).toEqual(['lost']);
   });
 
-  it('is corrupt if any record, including the last, is overwritten', () => {
+  it('detects an overwritten record in a write-ahead file, including the last one', () => {
     const file = writeLog([Buffer.from('first'), Buffer.from('second'), Buffer.from('third')]);
     for (const text of ['first', 'third']) {
       const changed = Buffer.from(file);

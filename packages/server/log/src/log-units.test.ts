@@ -15,7 +15,7 @@ const offset = fc.oneof(fc.nat(1000), fc.maxSafeNat());
 const int64 = fc.maxSafeInteger();
 
 describe('database keys', () => {
-  it('sort by offset, with a segment end before the batch at the same offset', () => {
+  it('database keys sort by offset, with a segment end before the batch at the same offset', () => {
     fc.assert(
       fc.property(offset, offset, (a, b) => {
         const [batchA, batchB] = [encodeKey(a, 'batch'), encodeKey(b, 'batchAfterSync')];
@@ -27,7 +27,7 @@ describe('database keys', () => {
     );
   });
 
-  it('are rejected if they have an unknown format or an invalid offset', () => {
+  it('rejects a database key with an unknown format or an invalid offset', () => {
     expect(decodeKey(Buffer.from('short'))).toBeUndefined();
     expect(decodeKey(Buffer.alloc(9, 0x77))).toBeUndefined();
     expect(() => encodeKey(-1, 'batch')).toThrow('safe integer');
@@ -66,7 +66,7 @@ describe('segment end records', () => {
     ),
   });
 
-  it('round-trip, and fail to decode after a flipped bit or truncation', () => {
+  it('a segment end record round-trips, and fails to decode after a flipped bit or truncation', () => {
     fc.assert(
       fc.property(end, fc.nat(), (original, random) => {
         const bytes = encodeSegmentEnd(original);
@@ -144,7 +144,7 @@ describe('log directory names', () => {
   const topicName = fc.stringMatching(/^[A-Za-z0-9._-]{1,249}$/);
   const id = fc.stringMatching(/^[A-Za-z0-9_-]{16,36}$/);
 
-  it('round-trip for any valid topic name', () => {
+  it('log directory names round-trip for any valid topic name', () => {
     fc.assert(
       fc.property(topicName, id, fc.nat(0x7fff_ffff), (topic, topicId, partition) => {
         const name = directoryName({ topic, topicId, partition });
@@ -160,7 +160,7 @@ describe('log directory names', () => {
   });
 
   it.each(['checkpoints', 'orders-3', 'orders.AAAAAAAAAAAAAAAAAAAAAA', 'a-1.short', '-1.AAAAAAAAAAAAAAAAAAAAAA', ''])(
-    'do not parse %p as a log directory',
+    'does not parse %p as a log directory name',
     (name) => {
       expect(parseDirectoryName(name)).toBeUndefined();
     },
@@ -172,7 +172,7 @@ describe('log directory names', () => {
     { ...ORDERS, topicId: 'a/b' + TOPIC_ID },
     { ...ORDERS, partition: -1 },
     { ...ORDERS, partition: 1.5 },
-  ])('are rejected for the invalid partition %p', (partition) => {
+  ])('rejects a log directory name for the invalid partition %p', (partition) => {
     expect(() => directoryName(partition)).toThrow(expect.objectContaining({ errorName: 'INVALID_REQUEST' }));
   });
 });

@@ -293,7 +293,7 @@ async function runHistory(
 }
 
 describe('a partition log under random operations', () => {
-  it('matches a model on a memory store with crashes', async () => {
+  it('a log on a memory store matches a reference model under random operations and crashes', async () => {
     await fc.assert(
       fc.asyncProperty(steps(true), config, fc.boolean(), journal, (history, settings, checksEachStep, limits) =>
         runHistory(history, settings, checksEachStep, { limits }),
@@ -302,7 +302,7 @@ describe('a partition log under random operations', () => {
     );
   });
 
-  it('matches a model on LevelDB', async () => {
+  it('a log on LevelDB matches a reference model under random operations', async () => {
     const root = await mkdtemp(join(tmpdir(), 'barnabas-log-'));
     let run = 0;
     try {

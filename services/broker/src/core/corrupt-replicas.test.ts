@@ -2,7 +2,7 @@
 import { Harness, proposalsOf, typesOf } from './test-kit/replica-harness.js';
 
 describe('a replica whose log is corrupt', () => {
-  it('is replaced by an empty log in a later leader epoch, once it is out of the ISR', () => {
+  it('a corrupt replica is replaced by an empty log in a later leader epoch, once it is out of the ISR', () => {
     const harness = new Harness();
     harness.send({ type: 'started' });
     const assignment = { replicas: [1, 2], leader: 2, leaderEpoch: 4, partitionEpoch: 4 };
@@ -24,7 +24,7 @@ describe('a replica whose log is corrupt', () => {
     expect(partition.isLogFailed).toBe(false);
   });
 
-  it('is reported offline again, and not emptied, while it is still in the ISR', () => {
+  it('a corrupt replica is reported offline again, and not emptied, while it is still in the ISR', () => {
     const harness = new Harness();
     harness.send({ type: 'started' });
     const assignment = { replicas: [1, 2], isr: [1, 2], leader: 2 };
@@ -37,7 +37,7 @@ describe('a replica whose log is corrupt', () => {
     expect(typesOf(harness)).not.toContain('reviveLog');
   });
 
-  it('is reported offline if it is the only replica, and reopens once the data loss is accepted', () => {
+  it('a corrupt sole replica is reported offline, and reopens once the data loss is accepted', () => {
     const harness = new Harness();
     harness.send({ type: 'started' });
     const partition = harness.online({ replicas: [1], isr: [1] });
@@ -58,7 +58,7 @@ describe('a replica whose log is corrupt', () => {
     expect(proposalsOf(harness)).toEqual([[1]]);
   });
 
-  it('stays closed after a restart until the data loss is accepted', () => {
+  it('a corrupt replica stays closed after a restart until the data loss is accepted', () => {
     const harness = new Harness();
     harness.send({ type: 'started' });
     const assignment = {
@@ -76,7 +76,7 @@ describe('a replica whose log is corrupt', () => {
     });
   });
 
-  it('is not reported offline if it is the only replica and its data may be intact', () => {
+  it('a sole replica is not reported offline if its data may be intact', () => {
     const harness = new Harness();
     harness.send({ type: 'started' });
     const partition = harness.online({ replicas: [1], isr: [1] });

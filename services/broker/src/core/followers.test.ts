@@ -74,7 +74,7 @@ describe('follower acknowledgements', () => {
 });
 
 describe('a follower whose disk is full', () => {
-  it('leaves the ISR as soon as it lags, and rejoins once it accepts records again', () => {
+  it('a follower with a full disk leaves the ISR as soon as it lags, and rejoins once it accepts records', () => {
     const harness = new Harness();
     const assignment = { replicas: [1, 2], leaderEpoch: 1 };
     const partition = harness.online({ ...assignment, isr: [1, 2], partitionEpoch: 1 });

@@ -96,13 +96,13 @@ describe('a follower whose log start offset is higher than its leader’s', () =
   const localLog = { logStartOffset: 8, logEndOffset: 18 };
   const diverging = { kind: 'diverging', epoch: 1, endOffset: 8 } as const;
 
-  it('truncates all of its batches, but never below its log start offset', () => {
+  it('a diverging follower may truncate all of its batches, but never below its log start offset', () => {
     expect(adjustmentFor(localLog, diverging, undefined, 0)).toEqual({ kind: 'truncate', to: 8 });
     const emptied = follow({ logStartOffset: 8, logEndOffset: 8 });
     expect(positionOf({ logStartOffset: 0, logEndOffset: 8 }, emptied, undefined)).toEqual({ kind: 'agreed' });
   });
 
-  it('restarts at the leader’s log start offset if its own log is empty', () => {
+  it('a follower with an empty log restarts at the leader’s lower log start offset', () => {
     const empty = { logStartOffset: 8, logEndOffset: 8 };
     expect(adjustmentFor(empty, diverging, undefined, 12)).toEqual({ kind: 'restart', at: 12 });
   });

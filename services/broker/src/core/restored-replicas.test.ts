@@ -20,7 +20,7 @@ describe('a leader that has just opened a log of 10 records', () => {
     return { harness, partition };
   }
 
-  it('steps down for an electable follower with a more recent log', () => {
+  it('a leader that has just opened its log steps down for an electable follower with a more recent log', () => {
     expect(open({ isr: [1, 2] }).partition.isOutdatedBy(follow, 10)).toBe(true);
     expect(open({ eligibleLeaderReplicas: [2] }).partition.isOutdatedBy(follow, 10)).toBe(true);
   });
@@ -30,7 +30,7 @@ describe('a leader that has just opened a log of 10 records', () => {
     expect(open({ isr: [1, 2] }).partition.isOutdatedBy(follow, 6)).toBe(false);
   });
 
-  it('truncates any follower once it has committed a record', () => {
+  it('a leader that has committed a record truncates any follower with a longer log', () => {
     const { harness, partition } = open({ isr: [1] });
     harness.produce(partition, 'all');
     harness.stable(partition);
@@ -51,7 +51,7 @@ describe('the last of several replicas', () => {
     return { harness, partition };
   }
 
-  it('asks to be elected again after a transient failure, and reopens its log when it is', () => {
+  it('the last replica asks to be elected again after a transient failure, and then reopens its log', () => {
     const { harness, partition } = failed(true);
     expect(harness.effects.at(-1)).toMatchObject({ type: 'reopenLater' });
     harness.send({ type: 'reopen', partition });
@@ -63,7 +63,7 @@ describe('the last of several replicas', () => {
     expect(harness.effects.at(-1)).toMatchObject({ type: 'reviveLog', corrupt: false });
   });
 
-  it('does not reopen its log automatically after a disk failure', () => {
+  it('the last replica does not reopen its log automatically after a disk failure', () => {
     expect(typesOf(failed(false).harness)).not.toContain('reopenLater');
   });
 });

@@ -413,7 +413,7 @@ describe('a consumer that never reads', () => {
     for (let bytes = 0; bytes < TOTAL; bytes += 8 * 512 * KiB) await broker.log.produce(produceRequest(entries));
   }
 
-  it('makes the broker buffer only a few messages beyond the transport’s capacity', async () => {
+  it('the broker buffers only a few messages for a consumer that never reads', async () => {
     await fill();
     const fetched = open();
     fetched.stream.pause();
@@ -429,7 +429,7 @@ describe('a consumer that never reads', () => {
     fetched.stream.cancel();
   });
 
-  it('makes the broker send only a bounded amount over gRPC', async () => {
+  it('the broker sends a bounded amount over gRPC to a consumer that never reads', async () => {
     await fill();
     const connector = createConnector({ limits: { flowControlWindowBytes: MiB } });
     const fetched = open(connector.channel(await broker.serveGrpc()).client(v1.LogServiceDefinition));
@@ -444,7 +444,7 @@ describe('a consumer that never reads', () => {
     connector.close();
   });
 
-  it('is subject to backpressure if it keeps sending requests', async () => {
+  it('applies backpressure to a consumer that keeps sending requests but never reads', async () => {
     await broker.stop();
     broker = await TestBroker.start({ writeHighWaterBytes: 4 * KiB });
     await broker.topic('orders');

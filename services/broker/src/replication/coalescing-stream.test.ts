@@ -68,7 +68,7 @@ it('combines the writes of one event loop turn into one message, in order', asyn
   expect(stream.bufferedBytes).toBe(7);
 });
 
-it('flushes at once when a message reaches the byte or part limit', () => {
+it('flushes at once when a combined message reaches its byte or message limit', () => {
   stream.write(1);
   stream.write(256 * 1024);
   expect(underlying.written).toEqual([[1, 256 * 1024]]);
@@ -76,7 +76,7 @@ it('flushes at once when a message reaches the byte or part limit', () => {
   expect(underlying.written.map(({ length }) => length)).toEqual([2, 128]);
 });
 
-it('signals backpressure and drain from the underlying stream without dropping parts', async () => {
+it('signals backpressure and drain from the underlying stream without dropping messages', async () => {
   underlying.isFull = true;
   expect(stream.write(1)).toBe(true);
   await turn();
@@ -89,7 +89,7 @@ it('signals backpressure and drain from the underlying stream without dropping p
   expect(underlying.written).toEqual([[1], [2, 3]]);
 });
 
-it('delivers parts one at a time, and none after the stream is ended locally', () => {
+it('delivers combined messages one at a time, and none after the stream is ended locally', () => {
   onPart = (part) => {
     if (part === 2) stream.end(new BarnabasError('STALE_BROKER_EPOCH', 'another stream'));
   };
@@ -111,7 +111,7 @@ it.each([
   expect(underlying.written).toEqual([]);
 });
 
-it('flushes pending parts before it ends', () => {
+it('flushes pending messages before it ends the stream', () => {
   stream.write(1);
   stream.end();
   expect(underlying.written).toEqual([[1]]);

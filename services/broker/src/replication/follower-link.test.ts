@@ -140,7 +140,7 @@ afterEach(() => fixture.link.stop());
 const turn = () => Promise.resolve();
 
 describe('a follower’s stream to its leader', () => {
-  it('opens with a hello for the first partition, and links partitions after the leader’s hello', () => {
+  it('opens the stream with a handshake for the first partition, and fetches after the leader’s reply', () => {
     fixture.link.attach(fixture.partition);
     expect(fixture.leader.received).toEqual([
       {
@@ -252,7 +252,7 @@ describe('a follower’s stream to its leader', () => {
     expect(fixture.calls).toEqual(['linked', 'unlinked 1', 'linked']);
   });
 
-  it('cancels the stream if the hello comes from the wrong broker', () => {
+  it('a follower cancels the replication stream if the handshake comes from the wrong broker', () => {
     fixture.link.attach(fixture.partition);
     fixture.leader.send({ $case: 'hello', hello: { leaderId: 3, leaderBrokerEpoch: 5 } });
     expect(fixture.leader.cancelled).toBe(true);
@@ -261,7 +261,7 @@ describe('a follower’s stream to its leader', () => {
 });
 
 describe('a partition with an active follow request', () => {
-  it('forwards the leader’s messages for the current handle only', () => {
+  it('ignores the leader’s messages for a partition’s earlier follow requests', () => {
     fixture.startFollowing(4);
     const { leader } = fixture;
     const response = { $case: 'agreed', agreed: {} } as const;

@@ -81,13 +81,13 @@ describe('the replication handshake', () => {
     ['another cluster id', { clusterId: 'b' }, 'INCONSISTENT_CLUSTER_ID'],
     ['another leader id', { leaderId: 3 }, 'INVALID_REQUEST'],
     ['a stale broker epoch', { followerEpoch: FOLLOWER_EPOCH - 1 }, 'STALE_BROKER_EPOCH'],
-  ])('rejects a hello with %s', async (_, change, code) => {
+  ])('rejects a replication handshake with %s', async (_, change, code) => {
     const follower = connect();
     follower.stream.write(hello(change));
     expect(await follower.end()).toMatchObject({ errorName: code });
   });
 
-  it('rejects a stream that does not start with a hello', async () => {
+  it('rejects a replication stream that does not start with a handshake', async () => {
     const follower = connect();
     follower.stream.write(follow());
     expect(await follower.end()).toMatchObject({ errorName: 'INVALID_REQUEST' });
@@ -234,7 +234,7 @@ describe('follower acknowledgements', () => {
     await follower.find(({ part }) => part?.$case === 'marks' && part.marks.partitions[0]?.highWatermark === 1);
   });
 
-  it('fails the stream for an acknowledgement beyond the log end, and ignores an unknown handle', async () => {
+  it('fails the stream for an acknowledgement beyond the log end, and ignores one for an unknown request', async () => {
     const follower = await following();
     follower.stream.write(acknowledge(5, 99));
     follower.stream.write(follow());

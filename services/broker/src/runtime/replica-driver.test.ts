@@ -99,7 +99,7 @@ describe('a stopped replica driver', () => {
 });
 
 describe('a log with batches from a future leader epoch', () => {
-  it('takes the partition offline without failing the broker', async () => {
+  it('a log with a future leader epoch takes its partition offline without failing the broker', async () => {
     const { driver, partition, logs, faults } = await createDriver();
     const damaged = await logs.openLog(partition, DEFAULT_LOG_CONFIG);
     await damaged.appendAsLeader(createBatch(), { leaderEpoch: 9, now: 1 }).stable;
@@ -114,7 +114,7 @@ describe('a log with batches from a future leader epoch', () => {
 });
 
 describe('a replica that is removed and assigned again', () => {
-  it('starts with an empty log, unaffected by pending appends to the old one', async () => {
+  it('a replica that is removed and assigned again starts with an empty log, despite pending appends', async () => {
     const fixture = await createDriver();
     const { driver, factory } = fixture;
     driver.startReplication(noReplication);

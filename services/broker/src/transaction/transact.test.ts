@@ -95,7 +95,7 @@ describe('a retried Transact call', () => {
       .transact(v1.TransactRequest.create({ ...BEGIN, ...request }));
   const call = (value: string): Request => ({ ...records(value), requestId: value });
 
-  test('commits once, whether the producer is cached or new', async () => {
+  test('a retried Transact call commits once, whether the producer is cached or new', async () => {
     expect((await send(call('a'))).duplicate).toBeUndefined();
     expect(await send(call('a'))).toMatchObject({ committed: true, duplicate: true });
     await send(call('b'));
@@ -107,13 +107,13 @@ describe('a retried Transact call', () => {
     expect((await committed())[0]).toEqual(['a', 'b', 'c', 'a']);
   });
 
-  test('commits once if the first attempt is still in flight', async () => {
+  test('a retried Transact call commits once if the first attempt is still in flight', async () => {
     const responses = await Promise.all([send(call('a')), send(call('a')), send(call('a'))]);
     expect(responses.map(({ duplicate }) => duplicate)).toEqual([undefined, true, true]);
     expect((await committed())[0]).toEqual(['a']);
   });
 
-  test('succeeds if another producer committed it, although its condition no longer holds', async () => {
+  test('a retry succeeds if another producer committed the same call, although its condition no longer holds', async () => {
     await send(call('a'));
     const [part] = records('b').records ?? [];
     const conditional = { requestId: 'b', records: [v1.TransactRecords.create({ ...part, expectedEndOffset: 2 })] };
@@ -136,7 +136,7 @@ describe('a retried Transact call', () => {
     expect((await send(call('0'))).duplicate).toBeUndefined();
   });
 
-  test('writes again without a request id or a group member', async () => {
+  test('a repeated call without a request id or a group member writes its records again', async () => {
     for (const _ of [1, 2]) await send({ ...records('a'), ...offsets(1) });
     expect((await committed())[0]).toEqual(['a', 'a']);
   });

@@ -284,7 +284,7 @@ describe('transactions that a partition leader may commit', () => {
     expect([await read(READ_COMMITTED), await read(READ_COMMITTED, 1)]).toEqual([['a'], ['b']]);
   });
 
-  test('reuses retained partitions in the next transaction, where a new producer fences the old one', async () => {
+  test('partitions stay registered for the next transaction, where a new producer fences the old one', async () => {
     await level(5);
     const first = await new WireProducer('p').init();
     expect([await first.sendTo(0, 'a'), await first.end(true, true)]).toEqual([undefined, undefined]);
@@ -328,7 +328,7 @@ describe('transactions that a partition leader may commit', () => {
     expect(await read(READ_COMMITTED)).toEqual(['a']);
   });
 
-  test('commits offsets in a retained group, and aborts them at the transaction timeout', async () => {
+  test('commits offsets in a group that stayed registered, and aborts them at the transaction timeout', async () => {
     await level(5);
     const producer = await new WireProducer('p').init(2_000);
     await commitOffset(producer, 5);

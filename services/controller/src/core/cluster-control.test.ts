@@ -85,7 +85,7 @@ describe('a broker whose disk is full', () => {
     for (const id of [1, 2, 3]) core.join(id);
   });
 
-  test('moves leaderships to in-sync replicas with free space, and back once space is freed', () => {
+  test('moves leaderships from a full disk to in-sync replicas with free space, and back once space is freed', () => {
     core.writeTopic('a', [1, 2, 3], [1, 2], [1], [1, 2]);
     heartbeat(2, 0);
     expect(heartbeat(1, 0, 1, 2)).toEqual({ caughtUp: true, fenced: false, shouldShutDown: false });
@@ -102,7 +102,7 @@ describe('a broker whose disk is full', () => {
     expect(leaders()).toEqual([1, 1, 1, 1]);
   });
 
-  test('keeps its leadership while fewer than min.insync.replicas other replicas have free space', () => {
+  test('a broker with a full disk stays leader while fewer than min.insync.replicas others have free space', () => {
     core.writeTopic('a', [1, 2, 3]);
     const resource = { type: v1.ConfigResourceType.TOPIC, name: 'a' };
     const ops = [{ key: 'min.insync.replicas', type: v1.AlterConfigOpType.SET, value: '2' }];
@@ -119,7 +119,7 @@ describe('a broker whose disk is full', () => {
     expect(leaders()).toEqual([2]);
   });
 
-  test('is elected leader only if no other replica is available', () => {
+  test('a broker with a full disk is elected leader only if no other replica is available', () => {
     core.writeTopic('a', [1, 2, 3]);
     heartbeat(2, 0);
     core.heartbeat(1, { wantFence: true });
@@ -129,7 +129,7 @@ describe('a broker whose disk is full', () => {
   });
 });
 
-test('fences a broker exactly when its session expires, and updates all its partitions in one decision', () => {
+test('fences a broker exactly when its session expires, and updates all its partitions in one step', () => {
   for (const id of [1, 2]) core.join(id);
   core.writeTopic('a', [1, 2], [1], [2, 1]);
   core.now += SESSION_TIMEOUT_MS / 2;

@@ -107,7 +107,7 @@ describe('automatic leader rebalancing', () => {
     expect(rebalance()).toEqual({ moved: 2, hasMore: false });
   });
 
-  test('moves at most MAX_REBALANCED_LEADERS leaders in one decision', () => {
+  test('moves at most MAX_REBALANCED_LEADERS leaders in one step', () => {
     core.writeTopic('a', ...Array.from({ length: MAX_REBALANCED_LEADERS + 5 }, () => [1, 2]));
     for (const partition of leaders()?.keys() ?? []) setPartition('a', partition, 2, [1, 2]);
     expect(rebalance()).toEqual({ moved: MAX_REBALANCED_LEADERS, hasMore: true });

@@ -37,7 +37,7 @@ test('lists an address once, as long as any gateway at that address is alive', (
   expect(heartbeat('a3', 3)).toMatchObject({ alive: 'a', leaving: '' });
 });
 
-test('marks responses as partial for one lease period after a gap without heartbeats', () => {
+test('flags the gateway list as incomplete for one lease period after a gap in heartbeats', () => {
   for (const from of [0, 60_000]) {
     const partial = [0, 1_000, 2_000, 3_000].map((afterMs) => heartbeat('a', from + afterMs).partial);
     expect(partial).toEqual([true, true, true, false]);

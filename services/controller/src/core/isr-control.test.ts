@@ -237,7 +237,7 @@ describe('a replica that has lost records', () => {
   };
   const lostBrokerIds = () => core.partition('a', 0).lostReplicas?.map(({ brokerId }) => brokerId) ?? [];
 
-  test('becomes an ordinary follower if other replicas have the records', () => {
+  test('a replica that lost records becomes an ordinary follower if other replicas have them', () => {
     report();
     expect(core.show('a')).toBe('leader 2 at 1, isr 2,3, offline 1');
     core.join(1);
@@ -245,7 +245,7 @@ describe('a replica that has lost records', () => {
     expect(lostBrokerIds()).toEqual([]);
   });
 
-  test('stays offline as the last replica, even after a restart, until the loss is accepted', () => {
+  test('a last replica that lost records stays offline, even after a restart, until the loss is accepted', () => {
     setConfig('unclean.leader.election.enable', 'true');
     core.alterPartition('a', 0, [1]);
     expireBroker(2);
@@ -302,12 +302,12 @@ describe('a broker that restarts', () => {
     expect(core.show('a')).toBe('leader 1 at 0, isr 1, elr 2,3');
   });
 
-  test('stays an eligible leader after any restart if every write is flushed', () => {
+  test('a broker stays eligible for leadership after any restart if it flushes every write', () => {
     core.join(2);
     expect(core.show('a')).toBe('leader 1 at 0, isr 1, elr 2,3');
   });
 
-  test('loses leader eligibility after an unclean shutdown if flushes are deferred', () => {
+  test('a broker loses leader eligibility after an unclean shutdown if it defers flushes', () => {
     setConfig('flush.messages', '1000');
     core.join(2, { previousBrokerEpoch: core.broker(2).epoch });
     expect(core.show('a')).toBe('leader 1 at 0, isr 1, elr 2,3');
@@ -320,7 +320,7 @@ describe('a broker that restarts', () => {
     expect(core.show('a')).toBe('leader 1 at 2, isr 1');
   });
 
-  test('uses the flush configuration of the incarnation that crashed', () => {
+  test('leader eligibility depends on the flush configuration that the broker had when it crashed', () => {
     core.join(2, { flushIntervalMessages: 1000 });
     expect(core.show('a')).toBe('leader 1 at 0, isr 1, elr 2,3');
     core.join(2, { flushIntervalMessages: 1 });

@@ -50,7 +50,7 @@ test('a cluster link requires valid bootstrap servers, and cannot be deleted whi
   expect(() => alter(MirrorAction.PROMOTE)).toThrow('Link "west" does not exist');
 });
 
-test('promoting a mirror or following again bumps the leader epoch of every partition', () => {
+test('promoting a mirror topic or resuming mirroring bumps the leader epoch of every partition', () => {
   createMirror('orders');
   expect(alter(MirrorAction.PAUSE)).toEqual([undefined]);
   expect(topic('orders')).toMatchObject({ mirror: { state: 'paused' }, partitions: [{ leaderEpoch: 0 }, {}] });

@@ -341,7 +341,7 @@ test('fails when producer ids would exceed Number.MAX_SAFE_INTEGER', () => {
   expect(() => allocateProducerIds(core.image, broker)).toThrow(/exhausted its producer ids/);
 });
 
-test('making a decision does not modify the metadata image', () => {
+test('handling a request does not modify the metadata image', () => {
   core.createTopic('a', { partitions: 3 });
   const topics = [v1.NewTopic.create({ name: 'b', partitions: 4 }), v1.NewTopic.create({ name: 'c' })];
   const { image } = core;

@@ -7,7 +7,7 @@ const unit = (size: number, name: string) =>
     return { record: { $case: 'topic', topic: { name: `${name}${index}`, topicId: name } } };
   });
 
-test('packs atomic record units into commands in order, without splitting any', () => {
+test('packs atomic groups of records into Raft commands in order, without splitting any', () => {
   const units = [unit(3_000, 'a'), unit(2_000, 'b'), unit(1, 'c'), unit(12_000, 'd'), unit(0, 'e'), unit(4_999, 'f')];
   const packed = packUnits(units);
   expect(packed.map(({ length }) => length)).toEqual([5_000, 1, 12_000, 4_999]);

@@ -72,7 +72,7 @@ function commit(proposal: Proposal | undefined): void {
 
 const names = (image: MetadataImage) => [...image.topics.idsByName.keys()].sort().join();
 
-test('batches concurrent requests into one proposal, each decided on the previous one’s result', async () => {
+test('batches concurrent requests into one proposal, each seeing the previous one’s result', async () => {
   const responses = [submit('a'), submit('b'), submit('a')];
   // Errors wait too, because they depend on state that may never be committed.
   expect(await outcomes(...responses)).toEqual(['pending', 'pending', 'pending']);
@@ -112,7 +112,7 @@ test('splits a large batch of requests into several commands of one proposal', a
   expect(timeline.committed.topics.size).toBe(8_000);
 });
 
-test('faults on a decision that has records but no resulting image', async () => {
+test('treats a result that has records but no new metadata image as an internal error', async () => {
   const unit = [{ record: { $case: 'topic', topic: { name: 'a', topicId: 'A' } } } as const];
   const response = queue.submit(() => ({ units: [unit], response: 'done' }), 1000);
   expect(await outcomes(response)).toEqual(['UNKNOWN_SERVER_ERROR']);
@@ -234,7 +234,7 @@ test('a retry with the same key gets the first attempt’s response, once that a
   expect(proposals).toHaveLength(1);
 });
 
-test.each(['a rejected proposal', 'a new term'])('after %s, a retry is decided again', async (event) => {
+test.each(['a rejected proposal', 'a new term'])('after %s, a retried request is executed again', async (event) => {
   const first = queue.submit(topic('a'), 1000, 'key');
   await outcomes(first);
   if (event === 'a new term') {

@@ -52,7 +52,7 @@ test('tracks the controller’s gateway list, and keeps the same array until the
   expect(await after(1)).toBe('ab');
 });
 
-test('a partial response from a new controller removes only gateways that are leaving', async () => {
+test('an incomplete gateway list from a new controller removes only gateways that are leaving', async () => {
   await set.join();
   response = responseOf('ad', { leaving: 'c', partial: true });
   expect(await after(1)).toBe('abd');

@@ -174,7 +174,7 @@ describe('parse', () => {
 });
 
 describe('secrets', () => {
-  test('are omitted from errors, entries, descriptions and the schema', () => {
+  test('secret values are omitted from errors, entries, descriptions and the schema', () => {
     const error = failure(() => definition.parse({ 'node.id': 1, 'ssl.pin': 'hunter2' }));
     expect(error.message).toContain('ssl.pin');
     expect(JSON.stringify([error.message, error.problems])).not.toContain('hunter2');

@@ -41,7 +41,7 @@ describe('environment', () => {
 });
 
 describe('assignments', () => {
-  test('split at the first equals sign, and the last value of a key wins', () => {
+  test('splits key=value at the first equals sign, and the last value of a key wins', () => {
     expect(fromAssignments(['a=1', 'b==2=', 'a=3', 'c=']).values).toEqual({ a: '3', b: '=2=', c: '' });
   });
 

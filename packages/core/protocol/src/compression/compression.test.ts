@@ -105,14 +105,14 @@ describe('levels', () => {
 });
 
 describe('snappy', () => {
-  test('is written in 32 KiB blocks after a xerial header, as in Java', () => {
+  test('writes snappy data in 32 KiB blocks after a xerial header, as Java does', () => {
     const data = compress('snappy', Buffer.alloc(40_000, 'x'));
     expect(data.toString('hex', 0, 16)).toBe('82534e41505059000000000100000001');
     const first = data.readUInt32BE(16);
     expect(data.readUInt32BE(20 + first)).toBe(data.length - 16 - 4 - first - 4);
   });
 
-  test('is read without framing, as other clients write it', () => {
+  test('reads snappy data without framing, as other clients write it', () => {
     expect(decompress('snappy', snappyBlock(TEXT))).toEqual(TEXT);
   });
 

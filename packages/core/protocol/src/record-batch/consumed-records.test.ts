@@ -46,7 +46,7 @@ function corrupted(batches: Buffer, batchIndex: number): Buffer {
 }
 
 describe('consumed records', () => {
-  it('carry every field of a record, with null fields omitted', () => {
+  it('consumed records carry every field, with null fields omitted', () => {
     const headers = [
       { key: 'trace', value: Buffer.from('ab') },
       { key: 'none', value: null },
@@ -72,14 +72,14 @@ describe('consumed records', () => {
     expect(chunk?.bytes).toBe(2 * 24 + 2 * 8 + 1 + 4 + 5 + 2 + 4);
   });
 
-  it.each(['none', 'zstd'] as const)('are limited to the requested offset range (%s)', (compression) => {
+  it.each(['none', 'zstd'] as const)('returns only the records in the requested offset range (%s)', (compression) => {
     const batches = Buffer.concat([numbered(0, 5, compression), numbered(5, 5, compression)]);
     expect(offsets(chunks(batches, { from: 3, until: 8 }))).toEqual([3, 4, 5, 6, 7]);
     expect(chunks(batches, { from: 10 })).toEqual([]);
     expect(chunks(batches, { until: 0 })).toEqual([]);
   });
 
-  it('omit control batches', () => {
+  it('omits control batches from the consumed records', () => {
     const marker = buildTransactionMarker({
       outcome: 'commit',
       producerId: 1,
@@ -91,7 +91,7 @@ describe('consumed records', () => {
     expect(offsets(chunks(Buffer.concat([numbered(0, 2), marker, numbered(3, 1)])))).toEqual([0, 1, 3]);
   });
 
-  it('are chunked by size, exceeding the limit by at most one record', () => {
+  it('splits records into chunks that exceed the size limit by at most one record', () => {
     const value = Buffer.alloc(100_000, 1);
     const large = chunks(
       batch(
@@ -106,7 +106,7 @@ describe('consumed records', () => {
     }
   });
 
-  it('count their headers toward the chunk size', () => {
+  it('counts record headers toward the chunk size', () => {
     const headers = [{ key: 'h', value: Buffer.alloc(200_000) }];
     const heavy = chunks(
       batch(
@@ -117,13 +117,13 @@ describe('consumed records', () => {
     expect(heavy.map(({ records }) => records.length)).toEqual([2, 2]);
   });
 
-  it('are chunked by record count, across batches', () => {
+  it('splits records into chunks by record count, across batches', () => {
     const small = chunks(Buffer.concat([numbered(0, 4_000), numbered(4_000, 4_000)]));
     expect(small.map(({ records }) => records.length)).toEqual([5_000, 3_000]);
     expect(offsets(small)).toEqual(Array.from({ length: 8_000 }, (_, offset) => offset));
   });
 
-  it('are rejected for a batch with a wrong CRC if checkCrcs is set', () => {
+  it('rejects a batch with a wrong CRC if checkCrcs is set', () => {
     const batches = corrupted(Buffer.concat([numbered(0, 5_000), numbered(5_000, 1)]), 1);
     const checked = consumedRecords(EVERYTHING, batches, { checkCrcs: true });
     expect(checked.next().value?.records).toHaveLength(5_000);
@@ -131,7 +131,7 @@ describe('consumed records', () => {
     expect(offsets(chunks(batches, {}, false))).toHaveLength(5_001);
   });
 
-  it('are rejected for a truncated batch, with or without checkCrcs', () => {
+  it('rejects a truncated batch, with or without checkCrcs', () => {
     const cut = numbered(0, 3).subarray(0, -1);
     for (const checkCrcs of [true, false])
       expect(() => chunks(cut, {}, checkCrcs)).toThrow(errorNamed('CORRUPT_MESSAGE'));

@@ -147,7 +147,7 @@ describe('several batches in one buffer', () => {
   const two = batchOf(['b', 'c']);
   const both = Buffer.concat([one, two]);
 
-  test('are split and visited in order', () => {
+  test('splits a buffer into its batches, and visits them in order', () => {
     const slices = [...splitBatches(both)];
     expect(slices.map((slice) => slice.at)).toEqual([0, one.length]);
     expect(slices.map((slice) => slice.bytes)).toEqual([one, two]);
@@ -160,7 +160,7 @@ describe('several batches in one buffer', () => {
     expect([...splitBatches(Buffer.alloc(0))]).toEqual([]);
   });
 
-  test('are rejected if trailing bytes follow the last batch', () => {
+  test('rejects a buffer with trailing bytes after the last batch', () => {
     const rest = Buffer.concat([both, Buffer.alloc(1)]);
     expect(() => [...splitBatches(rest)]).toThrow(errorNamed('CORRUPT_MESSAGE'));
     expect(() => {

@@ -54,7 +54,7 @@ afterEach(async () => {
   callers.length = 0;
 });
 
-test('the connection gate can delay or reject a connection, and is notified when it closes', async () => {
+test('a connection filter can delay or reject a connection, and is notified when it closes', async () => {
   const open: string[] = [];
   let verdict: number | undefined = 1;
   const connectionGate = {
@@ -119,7 +119,7 @@ test('closes a connection at its maximum age without failing unary calls, and en
   expect((await chat.closed)?.errorName).toBe('NETWORK_EXCEPTION');
 });
 
-test('pings are answered during the grace period, so keepalive does not end its streams', async () => {
+test('a closing connection still responds to pings, so keepalive does not end its streams', async () => {
   const echoAfterPing = (stream: MessageStream<v1.Record, v1.Record>) =>
     stream.handle({
       onMessage: (message) =>

@@ -38,12 +38,12 @@ test('every stream of the public API has heartbeats, with the same encoding in b
 describe('a client that does not support heartbeats', () => {
   const sourceOf = (method: string) => planHeartbeats(`barnabas.v1.${method}`, undefined)?.source;
 
-  test('gets no heartbeat on streams where it could be mistaken for a write result', () => {
+  test('a client without heartbeat support gets none where it could mistake one for a write result', () => {
     expect(sourceOf('LogService/ProduceStream')?.next()).toBeUndefined();
     expect(sourceOf('TransactionService/TransactStream')?.next()).toBeUndefined();
   });
 
-  test('gets the last state of an open subscription as a heartbeat on Fetch', () => {
+  test('on Fetch, a client without heartbeat support gets a subscription’s last offsets instead', () => {
     const source = sourceOf('LogService/Fetch');
     const state = v1.FetchResponse.create({ subscriptionId: 7, nextOffset: 12, highWatermark: 12 });
     const more = { responses: [{ ...state, subscriptionId: 8, batches: Buffer.from('bundled') }] };
@@ -53,7 +53,7 @@ describe('a client that does not support heartbeats', () => {
     expect(source?.next()).toBeUndefined();
   });
 
-  test('gets an empty update as a heartbeat on WatchMetadata', () => {
+  test('on WatchMetadata, a client without heartbeat support gets an empty update instead', () => {
     const source = sourceOf('MetadataService/WatchMetadata');
     const unchanged = v1.WatchMetadataResponse.create({ clusterId: 'c', controllerId: 3, metadataOffset: 9 });
     source?.observe?.({ ...unchanged, full: true, removedTopics: ['t'] });
@@ -89,7 +89,7 @@ describe('the heartbeat timer', () => {
     expect(time.nextDeadline()).toBeUndefined();
   });
 
-  test('times out only a watched peer, and counts silence only while this side is reading', () => {
+  test('times out a silent peer only if it is monitored, and only while this side is reading', () => {
     const { time, seen, timer } = start();
     time.advance(60_000);
     expect(timer.isOverdue).toBe(false);

@@ -41,7 +41,7 @@ describe('hedging timing', () => {
     expect(copies.map(({ signal }) => signal?.aborted)).toEqual([true, true, true, true]);
   });
 
-  test('a waiting call is hedged only once there is evidence of a frozen gateway, which expires', () => {
+  test('hedges a waiting call only if a gateway was recently found unresponsive', () => {
     void call('TransactionService/EndTransaction');
     time.advance(950);
     expect(sentAtMs()).toEqual([0]);
@@ -117,7 +117,7 @@ describe('through a round-robin proxy with a frozen gateway', () => {
     await new Promise((resolve) => proxy.close(resolve));
   });
 
-  test('every call that is safe to repeat succeeds', async () => {
+  test('every idempotent call succeeds through a proxy with one frozen gateway', async () => {
     for (let count = 0; count < 3; count++) expect(await getMetadata()).toMatchObject({ topics: [] });
   });
 

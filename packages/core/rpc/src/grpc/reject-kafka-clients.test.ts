@@ -19,7 +19,7 @@ describe('a Kafka client on a gRPC port', () => {
 
   afterEach(() => server.stop(0));
 
-  test('is disconnected, and a warning with the remedy is logged once', async () => {
+  test('disconnects a Kafka client from a gRPC port, and logs one warning with the remedy', async () => {
     const brokers = [`127.0.0.1:${server.port}`];
     for (let round = 0; round < 2; round++) {
       const options = { brokers, logLevel: logLevel.NOTHING, retry: { retries: 0 }, connectionTimeout: 30_000 };

@@ -240,7 +240,7 @@ describe('SCRAM authentication over gRPC', () => {
     }
   });
 
-  test('lets the two steps reach different nodes, and rejects an altered or expired state or token', async () => {
+  test('the two SCRAM steps may reach different nodes, but altered or expired state or tokens are rejected', async () => {
     let now = Date.now();
     const [one, other] = [0, 1].map(() => new ScramService({ ...options, now: () => now }));
     const call = (scram: ScramService | undefined, request: v1.AuthenticateRequest) =>

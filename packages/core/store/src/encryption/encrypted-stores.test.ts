@@ -104,7 +104,7 @@ describe('a database created before encryption was enabled', () => {
     }),
   );
 
-  it('stays readable, encrypts new writes, and has no clear text left after re-encryption', async () => {
+  it('an unencrypted database stays readable, encrypts new writes, and has no clear text once re-encrypted', async () => {
     const factory = stores(FIRST);
     await using(factory, async (store) => {
       await store.write([put('new', 'a new secret'), { type: 'del', key: Buffer.from('k10') }], { sync: true });
@@ -119,7 +119,7 @@ describe('a database created before encryption was enabled', () => {
     await expect(all(levelStoreFactory)).resolves.not.toEqual(expected);
   });
 
-  it('can be written, closed and reopened during re-encryption', async () => {
+  it('a database can be written, closed and reopened during re-encryption', async () => {
     const factory = stores(FIRST);
     const random = new SeededRandom(7);
     const model = new Map((await all(factory)).map((entry) => entry.split('=') as [string, string]));
@@ -164,7 +164,7 @@ it('loses no write that races with the encryption of an existing value', async (
 describe('master keys', () => {
   beforeEach(() => using(stores(FIRST), (store) => store.write([put('a', SECRET)], { sync: true })));
 
-  it('can be rotated, and the old key discarded after re-encryption', async () => {
+  it('a master key can be rotated, and the old key discarded after re-encryption', async () => {
     await expect(all(stores(SECOND))).rejects.toMatchObject({
       kind: 'wrong-key',
       message: expect.stringContaining('encrypted with the key first, which was not provided'),
@@ -179,7 +179,7 @@ describe('master keys', () => {
   it.each([
     ['missing', stores(), 'no keys were provided: specify a key file that contains it (encryption.keys.location'],
     ['replaced by another of the same name', stores({ ...SECOND, name: 'first' }), 'different value of the key first'],
-  ])('fail to open the database and leave it intact if the required key is %s', async (_, factory, text) => {
+  ])('a database fails to open and stays intact if the required master key is %s', async (_, factory, text) => {
     await expect(factory.open(location)).rejects.toMatchObject({
       kind: 'wrong-key',
       message: expect.stringContaining(text),
@@ -188,7 +188,7 @@ describe('master keys', () => {
     expect(await all(stores(FIRST))).toEqual([`a=${SECRET}`]);
   });
 
-  it('are parsed from a key file, with errors that do not reveal a key', () => {
+  it('parses master keys from a file, with errors that do not reveal a key', () => {
     const key = FIRST.bytes.toString('base64');
     expect(MasterKeys.parse(`# newest first\n2027=${key}\n2026=${SECOND.bytes.toString('base64')}\n`).current).toBe(
       '2027',
@@ -202,7 +202,7 @@ describe('master keys', () => {
   });
 });
 
-it('loses no more data to corruption than an unencrypted store', async () => {
+it('an encrypted store loses no more data to corruption than an unencrypted one', async () => {
   await using(stores(FIRST), async (store) => {
     for (let at = 0; at < 8; at++) await store.write([put(`k${at}`, `value ${at}`)], { sync: true });
   });

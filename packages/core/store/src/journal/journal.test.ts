@@ -304,7 +304,7 @@ describe('a journal in memory, with simulated crashes', () => {
       return { ...world, memory, one, flush, expected, files };
     }
 
-    test('a flush does not reopen the database, and its puts survive a power loss without the journal', async () => {
+    test('a flush does not reopen a closed database, and its writes survive a power loss without the journal', async () => {
       const { memory, databases, flush, expected, files } = await evicted();
       for (const key of [0, 1, 2]) await flush(key);
       expect([databases.size, (await files()).length]).toEqual([0, 1]);
@@ -312,7 +312,7 @@ describe('a journal in memory, with simulated crashes', () => {
       expect(await contentOf(await withValueFiles(memory).open(at(1)))).toEqual(expected(0, 1, 2));
     });
 
-    test('a key that is deleted afterwards stays deleted after a power loss', async () => {
+    test('a key that is deleted after a flush stays deleted after a power loss', async () => {
       const { memory, one, flush, expected } = await evicted();
       for (const key of [1, 2]) await flush(key);
       await one.write([{ type: 'del', key: keyOf(2) }], { sync: true });
@@ -329,7 +329,7 @@ describe('a journal in memory, with simulated crashes', () => {
       expect(await contentOf(one)).toEqual(expected(2, 3));
     });
 
-    test('a failed flush is reported and rejects later writes, and the journal keeps the puts', async () => {
+    test('after a failed flush, the store reports it and rejects writes, and the journal keeps the data', async () => {
       const { stores, memory, one, failures, flush, expected } = await evicted();
       await flush(1);
       const prototype = Object.getPrototypeOf(memory.valueFiles(at(1))) as ValueFiles;
@@ -366,7 +366,7 @@ describe('a journal in memory, with simulated crashes', () => {
       return { ...world, memory, disk, one, expected: [0, 1, 2, 3, 4].map((key) => `${key}=kept`) };
     }
 
-    test('the failure is reported once and rejects later writes, and a reopened store replays the puts', async () => {
+    test('a failed database is reported once and rejects writes, and reopening it replays the journal', async () => {
       const { stores, failures, disk, one, expected } = await failing();
       disk.isBroken = false;
       await stores.maintain();
@@ -377,7 +377,7 @@ describe('a journal in memory, with simulated crashes', () => {
       expect(await contentOf(await stores.open(at(1)))).toEqual(expected);
     });
 
-    test('other stores keep using the journal, which stays bounded and keeps the puts through a crash', async () => {
+    test('while one database fails, the journal stays bounded, serves other stores, and survives a crash', async () => {
       const { stores, memory, disk, expected } = await failing();
       const other = await stores.open(at(2));
       await other.sync();
@@ -394,7 +394,7 @@ describe('a journal in memory, with simulated crashes', () => {
     });
   });
 
-  test('a journal that cannot be written is reported, and the store syncs the append', async () => {
+  test('a journal write failure is reported, and the store syncs the append to its own files instead', async () => {
     const memory = new MemoryStoreFactory();
     const files = memory.journalFiles('/d');
     const create = files.create.bind(files);
@@ -469,7 +469,7 @@ describe('a journal in memory, with simulated crashes', () => {
       ['empty', () => Buffer.alloc(0)],
       ['filled with zeros', (bytes) => Buffer.alloc(bytes.length)],
       ['truncated', (bytes) => bytes.subarray(0, bytes.indexOf('busy-first'))],
-    ])('a journal file that is %s marks the active stores as suspect, once (JL1)', async (_, change) => {
+    ])('a journal file that is %s reports possible data loss once for each active store (JL1)', async (_, change) => {
       const { memory, bytes, reopen } = await crashed();
       const { report } = await reopen(change(bytes));
       expect(report).toMatchObject({ suspects: ['s2', 's3'], isUnattributed: false });

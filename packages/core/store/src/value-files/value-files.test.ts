@@ -44,7 +44,7 @@ describe('value file frames', () => {
     return findWrites({ size: async () => content.length, read }, 5, windowBytes);
   };
 
-  test('are scanned identically with any read window size, wherever the file is corrupt', async () => {
+  test('scanning a value file gives the same frames with any read size, wherever it is corrupt', async () => {
     for (let at = 0; at < all.length; at++) {
       const damaged = Buffer.from(all).fill(0, at, Math.min(all.length, at + 3));
       const whole = await scan(damaged, all.length);
@@ -52,7 +52,7 @@ describe('value file frames', () => {
     }
   });
 
-  test('round-trip, and are valid only at their original position', () => {
+  test('value file frames round-trip, and are valid only at their original position', () => {
     const frame = frameAt(all, first.length);
     expect(frame).toMatchObject({
       kind: 'write',
@@ -66,7 +66,7 @@ describe('value file frames', () => {
     expect(frameAt(end, 0, all.length)).toMatchObject({ kind: 'end', count: 7 });
   });
 
-  test('ignore a torn last write', async () => {
+  test('scanning a value file ignores a torn last write', async () => {
     for (let length = first.length; length < first.length + second.length; length++) {
       const found = await scan(all.subarray(0, length));
       expect(found).toMatchObject({ end: first.length, damagedAt: undefined });
@@ -80,14 +80,14 @@ describe('value file frames', () => {
     return copy;
   };
 
-  test('keep all values at their positions after any flipped bit', async () => {
+  test('the values in a file keep their positions after any flipped bit', async () => {
     const placesOf = async (content: Buffer) =>
       (await scan(content)).writes.flatMap(({ values }) => values.map(({ key, position }) => [key, position]));
     const expected = await placesOf(all);
     for (let at = 0; at < all.length; at++) expect(await placesOf(flip(all, at, at % 8))).toEqual(expected);
   });
 
-  test('have an end frame that is found despite a flipped bit or trailing zeros', async () => {
+  test('finds the end frame of a value file despite a flipped bit or trailing zeros', async () => {
     const ended = Buffer.concat([all, encodeEnd(all.length, 7)]);
     const expected = { endFrame: { position: all.length, count: 7 } };
     for (let at = all.length; at < ended.length; at++)
@@ -95,14 +95,14 @@ describe('value file frames', () => {
     expect(await scan(Buffer.concat([ended], ended.length + 100))).toMatchObject(expected);
   });
 
-  test('count as corrupt if an unreadable header was synced, and as missing otherwise', async () => {
+  test('an unreadable frame header counts as corruption if it was synced, and as missing otherwise', async () => {
     const overwritten = (at: number) => Buffer.from(all).fill(0xff, at, at + 3);
     expect(await scan(overwritten(5))).toMatchObject({ damagedAt: 0 });
     expect(await scan(overwritten(first.length + 5))).toMatchObject({ damagedAt: undefined, end: all.length });
     expect((await scan(overwritten(first.length + 5))).writes).toHaveLength(2);
   });
 
-  test('drop a last write that ends in zeros from any position, and keep one with overwritten values', async () => {
+  test('drops a last write that ends in zeros, but keeps one whose values were overwritten', async () => {
     const content = Buffer.concat([first, write(['x'.repeat(700), 'last\0'], first.length, first.length)]);
     for (let from = first.length; from < content.length - 1; from++)
       expect(await scan(Buffer.from(content).fill(0, from), 1000)).toMatchObject({

@@ -148,7 +148,7 @@ describe('in a fetch session', () => {
     expect(await next({ 1: 1 })).toEqual([[0, 1, 0]]);
   });
 
-  test('a forgotten partition keeps its records until the client names it again', async () => {
+  test('a partition removed from a fetch session keeps its buffered records until it is added again', async () => {
     const { leaders, next } = await session();
     leaders[1]?.(WITH_BATCH);
     leaders[2]?.(WITH_BATCH);

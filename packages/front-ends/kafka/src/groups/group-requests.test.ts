@@ -94,12 +94,12 @@ describe('JoinGroup of a consumer', () => {
     return [errorCode, ...calls];
   }
 
-  test('asks for the range assignor if the client prefers it', async () => {
+  test('JoinGroup requests the server-side range assignor if the client prefers range', async () => {
     expect(await join(['range', 'cooperative-sticky'])).toEqual([0, 'range:orders']);
     expect(await join(['cooperative-sticky', 'range'])).toEqual([0, ':orders']);
   });
 
-  test('lets the client assign if the cluster does not offer range', async () => {
+  test('JoinGroup falls back to client-side assignment if the cluster has no range assignor', async () => {
     expect(await join(['range'], subscription, [''])).toEqual([0, 'range:orders', 'self-assigning', ':orders']);
   });
 

@@ -77,7 +77,7 @@ test('starts a new epoch after a failure if no batches remain to be resent', () 
   expect(sequences.assign(1)).toEqual({ producerId: 7, producerEpoch: 1, baseSequence: 0 });
 });
 
-test('a sequence restart waits until no batch is in flight, and then renumbers the batches to resend', () => {
+test('restarting sequence numbers waits until no batch is in flight, then renumbers the batches to resend', () => {
   const { sequences } = createSequences();
   sequences.assign(2);
   sequences.restart('next-epoch');

@@ -72,24 +72,27 @@ test.each<[string, (open: Transaction) => Promise<unknown>, number]>([
     2,
   ],
   ['a conditional send', async (open) => void open.send({ topic: 'out', value: 'a' }, { expectedEndOffset: 2 }), 1],
-])('with %s, commits by a marker at the leader and continues the sequence numbers', async (_, work, count) => {
-  await transact('before');
-  await harness.run(producer.transaction(async (open) => void (await work(open))));
-  await transact('behind');
-  expect(requested).toEqual([]);
-  const written = harness.cluster
-    .partition('out', 0)
-    .batches.slice(1)
-    .map((bytes) => readBatchHeader(bytes));
-  expect(written.map(({ isTransactional, isControl }) => [isTransactional, isControl])).toEqual([
-    [false, false],
-    ...Array.from({ length: count }, () => [true, false]),
-    [true, true],
-    [false, false],
-  ]);
-  expect(written.map(({ baseSequence }) => baseSequence)).toEqual(written.map((_header, index) => index));
-  expect(new Set(written.map(({ producerEpoch }) => producerEpoch)).size).toBe(1);
-});
+])(
+  'with %s, commits through a marker sent to the leader, and continues the sequence numbers',
+  async (_, work, count) => {
+    await transact('before');
+    await harness.run(producer.transaction(async (open) => void (await work(open))));
+    await transact('behind');
+    expect(requested).toEqual([]);
+    const written = harness.cluster
+      .partition('out', 0)
+      .batches.slice(1)
+      .map((bytes) => readBatchHeader(bytes));
+    expect(written.map(({ isTransactional, isControl }) => [isTransactional, isControl])).toEqual([
+      [false, false],
+      ...Array.from({ length: count }, () => [true, false]),
+      [true, true],
+      [false, false],
+    ]);
+    expect(written.map(({ baseSequence }) => baseSequence)).toEqual(written.map((_header, index) => index));
+    expect(new Set(written.map(({ producerEpoch }) => producerEpoch)).size).toBe(1);
+  },
+);
 
 test('keeps the keyless records of a transaction in one partition, even across batches', async () => {
   await harness.close();

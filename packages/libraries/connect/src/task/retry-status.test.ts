@@ -1,6 +1,6 @@
 import { RetryStatus } from './retry-status';
 
-test('reports a retry message once, and clears it after the task has run without errors for a while', () => {
+test('the task status shows a retry error once, and clears it after a period without errors', () => {
   jest.useFakeTimers();
   const reported: (string | undefined)[] = [];
   const retrying = new RetryStatus((text) => reported.push(text), 1_000);

@@ -22,7 +22,7 @@ test('logs a failure and sets a non-zero exit status', () => {
   expect([code, logged]).toEqual([1, ['shouts has stopped: a step threw']]);
 });
 
-test('sends notices to the application’s logger if it has one', () => {
+test('sends warnings to the application’s logger if it has one', () => {
   const logger = { ...silentLogger, warn: (text: string) => void logged.push(text) };
   const environment = { logger } as never;
   noticesOf({ client: { environment } }).warn('one', 'two');

@@ -23,14 +23,14 @@ test('reports a caught-up task once, and again after a membership change or the 
   expect(report(64_000, 'a', 'b', 'c')).toBe(1);
 });
 
-test('reports a running task once, unless it was already reported when the instance joined', () => {
+test('reports a running task to the coordinator once, unless it was already reported on joining', () => {
   const warmups = new Warmups(SETTINGS);
   warmups.markReported(['0_0', '0_1'], [], 0);
   const report = (...running: string[]) => [...warmups.tasksToReport(running, [], [], 0)];
   expect([report('0_0'), report('0_0', '0_2'), report('0_2')]).toEqual([[], ['0_0', '0_2'], []]);
 });
 
-test('checks the group on a new epoch, while tasks are migrating, and after the probing interval', () => {
+test('checks the group’s state on a new epoch, while tasks migrate, and after the probing interval', () => {
   const warmups = new Warmups(SETTINGS);
   expect(warmups.isDue(1, 0)).toBe(true);
   warmups.seen(1, tasks(500), 0);

@@ -116,7 +116,7 @@ function never(): never {
   throw new Error('only topics and partitions here');
 }
 
-test('sends nothing to a blocked watcher, and the full metadata once it drains', () => {
+test('sends nothing to a watcher under backpressure, and the full metadata once it can read again', () => {
   const stream = watch();
   stream.full = true;
   stream.take();
@@ -133,7 +133,7 @@ test('sends nothing to a blocked watcher, and the full metadata once it drains',
   expect(stream.take()).toMatchObject([{ full: false, topics: [{ name: 'e' }] }]);
 });
 
-test('sends nothing to a drained watcher that missed no changes', () => {
+test('sends nothing after backpressure ends if the watcher missed no changes', () => {
   const stream = watch();
   stream.take();
   stream.drain();
@@ -148,7 +148,7 @@ test('reports a new active controller with the next metadata change', () => {
   expect(stream.take()).toMatchObject([{ controllerId: 2, topics: [] }]);
 });
 
-test('shares messages among watchers of all topics, and removes closed watchers', () => {
+test('watchers of all topics share one update message, and closed watchers are removed', () => {
   const [one, two] = [watch(), watch()];
   one.take();
   two.take();

@@ -140,7 +140,7 @@ test('with at-most-once delivery, commits records before pushing them and never 
 });
 
 describe('credit', () => {
-  test('acknowledgements replenish credit, like a sliding window', async () => {
+  test('acknowledgements replenish flow-control credit, like a sliding window', async () => {
     nodes.produce(0, numbers(0, 10));
     const member = nodes.open({ credit: { records: 3, bytes: 1_000 } });
     await nodes.until(() => member.values.length === 3);
@@ -180,7 +180,7 @@ describe('credit', () => {
   });
 });
 
-test('after the sought response, pushes only records from the new position', async () => {
+test('after a seek is confirmed, pushes only records from the new position', async () => {
   nodes.produce(0, numbers(0, 5));
   const member = nodes.open();
   await nodes.until(() => member.values.length === 5);

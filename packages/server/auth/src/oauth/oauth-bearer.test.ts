@@ -117,24 +117,27 @@ describe('OAUTHBEARER', () => {
     ['ed448', 'EdDSA', 'Ed448', true],
     ['ed448', null, 'EdDSA', true],
     ['ed448', null, 'Ed25519', false],
-  ])('an %s key for %s and a token with %s: accepted is %s', async (curve, keyAlgorithm, alg, isAccepted) => {
-    const { publicKey, privateKey } = generateKeyPairSync(curve as 'ed448');
-    writeSet({ ...publicKey.export({ format: 'jwk' }), alg: keyAlgorithm, use: null, key_ops: null });
-    const accepts = (body: object, signed = body) => {
-      const signature = sign(null, Buffer.from(`${encode({ alg })}.${encode(signed)}`), privateKey).toString(
-        'base64url',
-      );
-      return mechanism()
-        .authenticate(`${encode({ alg })}.${encode(body)}.${signature}`)
-        .then(
-          () => true,
-          () => false,
+  ])(
+    'an %s key for %s and a token with %s: the token is accepted: %s',
+    async (curve, keyAlgorithm, alg, isAccepted) => {
+      const { publicKey, privateKey } = generateKeyPairSync(curve as 'ed448');
+      writeSet({ ...publicKey.export({ format: 'jwk' }), alg: keyAlgorithm, use: null, key_ops: null });
+      const accepts = (body: object, signed = body) => {
+        const signature = sign(null, Buffer.from(`${encode({ alg })}.${encode(signed)}`), privateKey).toString(
+          'base64url',
         );
-    };
-    expect(await accepts(claims())).toBe(isAccepted);
-    expect(await accepts(claims({ iss: 'village' }))).toBe(false);
-    expect(await accepts(claims({ sub: 'root' }), claims())).toBe(false);
-  });
+        return mechanism()
+          .authenticate(`${encode({ alg })}.${encode(body)}.${signature}`)
+          .then(
+            () => true,
+            () => false,
+          );
+      };
+      expect(await accepts(claims())).toBe(isAccepted);
+      expect(await accepts(claims({ iss: 'village' }))).toBe(false);
+      expect(await accepts(claims({ sub: 'root' }), claims())).toBe(false);
+    },
+  );
 
   test('a short RSA key is skipped, with the reason', async () => {
     writeKeys({ one: generateKeyPairSync('rsa', { modulusLength: 1024 }).publicKey });

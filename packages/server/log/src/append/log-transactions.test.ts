@@ -148,7 +148,7 @@ describe('a commit marker written by the producer itself', () => {
   };
   const error = (errorName: string) => expect.objectContaining({ errorName });
 
-  test('commits with the next sequence number, and the producer continues in the same epoch', async () => {
+  test('a producer’s own commit marker takes the next sequence number, and keeps the producer epoch', async () => {
     let log = await world.open();
     write(log, 'a', 0);
     expect(log.openTransactions()).toEqual([{ ...producer, firstOffset: 0 }]);
@@ -164,7 +164,7 @@ describe('a commit marker written by the producer itself', () => {
     expect(await committed(log)).toEqual(['a', 'b']);
   });
 
-  test('does not commit the next transaction when it is retried', async () => {
+  test('a retried commit marker does not commit the producer’s next transaction', async () => {
     const log = await world.open();
     write(log, 'a', 0);
     const first = commit(log, 1);
@@ -173,7 +173,7 @@ describe('a commit marker written by the producer itself', () => {
     expect(await committed(log)).toEqual(['a']);
   });
 
-  test('is rejected after a sequence gap or an abort, without an open transaction, or without permission', async () => {
+  test('rejects a producer’s commit marker after a gap or an abort, with no transaction, or without permission', async () => {
     const log = await world.open();
     expect(() => commit(log, 0)).toThrow(error('INVALID_TXN_STATE'));
     write(log, 'a', 0);
@@ -201,7 +201,7 @@ describe('a producer whose sequence numbers continue across transactions', () =>
   }
   const error = (errorName: string) => expect.objectContaining({ errorName });
 
-  test('may start at any sequence number in a new partition, but may not skip one afterwards', async () => {
+  test('a transactional producer may start a partition at any sequence number, but not skip one later', async () => {
     const log = await world.open();
     send(log, 3, 7);
     expect(send(log, 3, 7).duplicate).toBe(true);
@@ -212,7 +212,7 @@ describe('a producer whose sequence numbers continue across transactions', () =>
     expect(send(log, 5, 8).duplicate).toBe(false);
   });
 
-  test('cannot repeat an aborted batch, but may reuse its sequence number for a new one', async () => {
+  test('a producer cannot repeat an aborted batch, but may reuse its sequence number for a new one', async () => {
     const log = await world.open();
     send(log, 0, 0);
     end(log, 'abort', 1);
@@ -223,7 +223,7 @@ describe('a producer whose sequence numbers continue across transactions', () =>
     expect(await committed(log)).toEqual(['1/0']);
   });
 
-  test('does not continue the sequence of the previous producer instance', async () => {
+  test('a new producer instance does not continue the sequence numbers of the previous one', async () => {
     const log = await world.open();
     for (const sequence of [0, 1]) send(log, 0, sequence);
     end(log, 'commit', 1);

@@ -116,7 +116,7 @@ describe('large appends', () => {
     await world.append(log, [large]).stable;
   });
 
-  it('are written two at a time, and acknowledged in order', async () => {
+  it('large appends are written two at a time, and acknowledged in order', async () => {
     const release = world.store().stallWrites();
     const acknowledged: number[] = [];
     const started = jest.spyOn(world.store(), 'changeFile');
@@ -135,7 +135,7 @@ describe('large appends', () => {
     expect(log.recoveryPoint).toBe(5);
   });
 
-  it('are not acknowledged after an earlier write fails, and recovery truncates them', async () => {
+  it('large appends are not acknowledged after an earlier write fails, and recovery truncates them', async () => {
     const failFirst = world.store().stallWrites();
     world.store().failNextWrite();
     const lost = world.append(log, [large]).stable;
@@ -155,7 +155,7 @@ describe('large appends', () => {
     expect((await world.open()).logEndOffset).toBe(1);
   });
 
-  it('survive a crash when they are concurrent and span several segments', async () => {
+  it('concurrent large appends that span several segments survive a crash', async () => {
     log = await world.reopen({ segmentBytes: 30_000 });
     const values = Array.from({ length: 12 }, (_, index) => `${index}`.padEnd(10_000, 'v'));
     await Promise.all(values.map((value) => world.append(log, [value]).stable));
@@ -164,7 +164,7 @@ describe('large appends', () => {
   });
 });
 
-test('a writer stopped between two in-flight writes settles both, and is idle only when both end', async () => {
+test('stopping the log writer fails its second in-flight write, and it is idle only once that ends', async () => {
   const writes: Deferred<void>[] = [];
   const write = () => {
     const started = deferred<void>();

@@ -113,7 +113,7 @@ test.each([
   }
 });
 
-test('changes the directory ID if a journal without a ledger is corrupt, as any log may have lost writes', async () => {
+test('changes the directory ID if journal corruption may have lost writes of any log', async () => {
   hasLedger = false;
   const logs = await open('/a', '/b');
   for (const partition of [0, 1]) await write(logs, partition, 'a');

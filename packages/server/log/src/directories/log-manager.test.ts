@@ -15,7 +15,7 @@ beforeEach(() => {
 const numbered = (partition: number): TopicPartition => ({ ...ORDERS, partition });
 
 describe('opening a log', () => {
-  it('returns the same instance while the log is open, also to concurrent calls', async () => {
+  it('opening an open log returns the same instance, also to concurrent calls', async () => {
     const manager = await world.manager();
     const [first, second] = await Promise.all([world.open(), world.open()]);
     expect(first).toBe(second);
@@ -25,7 +25,7 @@ describe('opening a log', () => {
     expect(manager.log(TOPIC_ID, 4)).toBeUndefined();
   });
 
-  it('returns a new instance with the same records and high watermark after a close', async () => {
+  it('reopening a closed log returns a new instance with the same records and high watermark', async () => {
     const first = await world.open();
     await world.append(first, ['a']).stable;
     first.noteHighWatermark(1);
@@ -39,7 +39,7 @@ describe('opening a log', () => {
     expect(await readAll(second)).toEqual(['a']);
   });
 
-  it('returns a working new instance after a close that failed with a disk error', async () => {
+  it('a log can be reopened after its close failed with a disk error', async () => {
     const first = await world.open();
     await world.append(first, ['a']).stable;
     const manager = await world.manager();
@@ -53,7 +53,7 @@ describe('opening a log', () => {
     expect(await readAll(second)).toEqual(['a', 'c']);
   });
 
-  it('fails for a corrupt log without affecting other logs', async () => {
+  it('a corrupt log fails to open without affecting other logs', async () => {
     const good = await world.open({}, numbered(1));
     const bad = await world.open();
     for (const log of [good, bad]) for (const value of ['a', 'b']) await world.append(log, [value]).stable;
@@ -67,7 +67,7 @@ describe('opening a log', () => {
 });
 
 describe('a clean shutdown', () => {
-  it('is reported to the next start only', async () => {
+  it('a clean shutdown is reported to the next start only', async () => {
     await world.append(await world.open(), ['a']).stable;
     expect((await world.manager()).cleanShutdownEpoch).toBe(-1);
     await world.stop(7);
@@ -79,7 +79,7 @@ describe('a clean shutdown', () => {
     expect((await world.manager()).cleanShutdownEpoch).toBe(-1);
   });
 
-  it('is not recorded if a log has failed, because it may have lost records', async () => {
+  it('a shutdown is not recorded as clean if a log has failed, because it may have lost records', async () => {
     const log = await world.open();
     world.memory.store(ORDERS_LOCATION)?.failNextWrite();
     await expect(world.append(log, ['a']).stable).rejects.toMatchObject({ errorName: 'KAFKA_STORAGE_ERROR' });
@@ -90,7 +90,7 @@ describe('a clean shutdown', () => {
 });
 
 describe('the log directory', () => {
-  it('is rejected if it belongs to another cluster or node', async () => {
+  it('rejects a log directory that belongs to another cluster or node', async () => {
     await world.open();
     await world.stop();
     for (const owner of [{ clusterId: 'cluster-b' }, { nodeId: 2 }]) {
@@ -102,7 +102,7 @@ describe('the log directory', () => {
     expect(await world.open()).toBeDefined();
   });
 
-  it('is rejected while another log manager has locked it', async () => {
+  it('rejects a log directory that another log manager has locked', async () => {
     await world.open();
     const other = new World({ factory: world.memory });
     await expect(other.manager()).rejects.toMatchObject({
@@ -111,7 +111,7 @@ describe('the log directory', () => {
     });
   });
 
-  it('lists its stored logs, so that stray ones can be found and deleted', async () => {
+  it('lists the stored logs, so that stray ones can be found and deleted', async () => {
     const manager = await world.manager();
     const long = { topic: 'x'.repeat(249), topicId: 'C'.repeat(22), partition: 7 };
     const log = await world.open({}, long);
@@ -132,7 +132,7 @@ describe('the log directory', () => {
 });
 
 describe('deleting a log', () => {
-  it('removes the log immediately, and its files after file.delete.delay.ms', async () => {
+  it('deleting a log removes it immediately, and its files after file.delete.delay.ms', async () => {
     const log = await world.open({ fileDeleteDelayMs: 1000 });
     await world.append(log, ['a']).stable;
     const manager = await world.manager();
@@ -149,7 +149,7 @@ describe('deleting a log', () => {
     expect(world.memory.locations()).toEqual([`${DIRECTORY}/checkpoints`]);
   });
 
-  it('leaves no records or high watermark for a recreated partition', async () => {
+  it('a deleted log leaves no records or high watermark for a recreated partition', async () => {
     const log = await world.open();
     await world.append(log, ['a']).stable;
     log.noteHighWatermark(1);
@@ -169,14 +169,14 @@ describe('deleting a log', () => {
     expect(world.memory.locations()).toEqual([`${DIRECTORY}/checkpoints`]);
   });
 
-  it('does nothing if the log does not exist', async () => {
+  it('deleting a log that does not exist does nothing', async () => {
     await (await world.manager()).deleteLog(TOPIC_ID, 9);
     await (await world.manager()).closeLog(TOPIC_ID, 9);
   });
 });
 
 describe('checkpoints', () => {
-  it('are written periodically and on close, and never restore a high watermark above the log end', async () => {
+  it('checkpoints are written periodically and on close, and never restore a high watermark past the log end', async () => {
     world = new World({ limits: { checkpointIntervalMs: 5000 } });
     let log = await world.open();
     await world.append(log, ['a']).stable;
@@ -198,7 +198,7 @@ describe('checkpoints', () => {
     expect(log.highWatermark).toBe(1);
   });
 
-  it('are not rewritten if nothing has changed', async () => {
+  it('checkpoints are not rewritten if nothing has changed', async () => {
     const log = await world.open();
     await world.append(log, ['a']).stable;
     log.noteHighWatermark(1);
@@ -218,7 +218,7 @@ describe('open databases', () => {
   };
   const openNow = () => world.memory.locations().filter((location) => world.memory.store(location)).length - 1;
 
-  it('stay within maxOpenDatabases while all logs remain readable and writable', async () => {
+  it('keeps at most maxOpenDatabases open while all logs remain readable and writable', async () => {
     world = new World({ limits: { maxOpenDatabases: 3, tailCacheBytes: 0 } });
     const logs = await open(10);
     const manager = await world.manager();
@@ -234,7 +234,7 @@ describe('open databases', () => {
     expect(manager.stats()).toMatchObject({ logs: 10, offlineLogs: 0 });
   });
 
-  it('are not closed while in use: an append that needs another database waits', async () => {
+  it('never closes a database that is in use, so an append that needs another one waits', async () => {
     world = new World({ limits: { maxOpenDatabases: 1 } });
     const [first, second] = await open(2);
     if (first === undefined || second === undefined) throw new Error('two logs');
@@ -250,7 +250,7 @@ describe('open databases', () => {
     expect(world.memory.store(`${DIRECTORY}/orders-0.${TOPIC_ID}`)).toBeUndefined();
   });
 
-  it('are closed when idle, and opened again when needed', async () => {
+  it('closes idle databases, and reopens them when needed', async () => {
     world = new World({ limits: { idleCloseMs: 60_000 } });
     const [first, second] = await open(2);
     if (first === undefined || second === undefined) throw new Error('two logs');
@@ -267,7 +267,7 @@ describe('open databases', () => {
     expect(await readAll(second)).toEqual(['b']);
   });
 
-  it('lose no records when they are closed between unsynced writes', async () => {
+  it('loses no records when a database is closed between unsynced writes', async () => {
     world = new World({ limits: { maxOpenDatabases: 1 } });
     const logs = [
       await world.open({ flushMessages: 1000 }, numbered(0)),
@@ -290,7 +290,7 @@ describe('logs stored in LevelDB', () => {
   afterEach(() => rm(root, { recursive: true, force: true }));
   const level = (limits = {}) => new World({ factory: levelStoreFactory, directory: root, limits });
 
-  it('survive a restart, and leave no files behind when deleted', async () => {
+  it('logs in LevelDB survive a restart, and leave no files behind when deleted', async () => {
     world = level({ maxOpenDatabases: 2 });
     for (let partition = 0; partition < 4; partition++) {
       const log = await world.open({ fileDeleteDelayMs: 0 }, numbered(partition));
@@ -309,14 +309,14 @@ describe('logs stored in LevelDB', () => {
     expect((await readdir(root)).sort()).toEqual(['checkpoints', `orders-0.${TOPIC_ID}`, `orders-1.${TOPIC_ID}`]);
   });
 
-  it('cannot be opened by a second log manager', async () => {
+  it('a second log manager cannot open the same logs', async () => {
     world = level();
     await world.open();
     await expect(level().manager()).rejects.toMatchObject({ message: expect.stringContaining('another process') });
     await world.stop();
   });
 
-  it('shrink under retention, and the remaining records stay readable', async () => {
+  it('retention shrinks a log in LevelDB, and the remaining records stay readable', async () => {
     world = level({ tailCacheBytes: 0 });
     const log = await world.open({ segmentBytes: 100_000, retentionBytes: 300_000, retentionMs: -1 });
     for (let index = 0; index < 200; index++) await world.append(log, [String(index).padEnd(5000, '.')]).stable;
@@ -328,7 +328,7 @@ describe('logs stored in LevelDB', () => {
     await world.stop();
   });
 
-  it('can be dumped offline, batch by batch', async () => {
+  it('dumps a log offline, batch by batch', async () => {
     world = level();
     const log = await world.open({ segmentBytes: 150 });
     for (const value of ['a', 'b', 'c']) await world.append(log, [value]).stable;
@@ -351,7 +351,7 @@ describe('logs stored in LevelDB', () => {
     await expect(dump(join(root, 'nothing'))).rejects.toMatchObject({ kind: 'not-found' });
   });
 
-  it('can be dumped past corrupt batches and gaps, which the dump reports', async () => {
+  it('a log dump reports corrupt batches and gaps, and continues after them', async () => {
     world = level();
     const log = await world.open();
     for (const value of ['a', 'b', 'c', 'd', 'e']) await world.append(log, [value]).stable;

@@ -67,7 +67,7 @@ class Setup {
 }
 
 describe('the indexed offset (mark) of a key index', () => {
-  it('is lowered before the log is truncated, even if indexing has failed', async () => {
+  it('lowers the key index’s end offset before the log is truncated, even if indexing has failed', async () => {
     const setup = new Setup();
     const index = await setup.openIndexed();
     await setup.failIndexing(index);
@@ -75,7 +75,7 @@ describe('the indexed offset (mark) of a key index', () => {
     expect(await setup.mark()).toBe(2);
   });
 
-  it('is deleted with the whole index if it cannot be lowered', async () => {
+  it('deletes the whole key index if its end offset cannot be lowered', async () => {
     const setup = new Setup();
     const index = await setup.openIndexed();
     (await setup.open()).failNextWrite();
@@ -85,7 +85,7 @@ describe('the indexed offset (mark) of a key index', () => {
     await index.caughtUp(setup.logEndOffset);
   });
 
-  it('blocks every truncation attempt if it can be neither lowered nor deleted', async () => {
+  it('log truncation fails if the key index can be neither rolled back nor deleted', async () => {
     const setup = new Setup();
     const index = await setup.openIndexed();
     setup.isDestroyFailing = true;

@@ -45,7 +45,7 @@ describe('a log stored in LevelDB', () => {
     }
   });
 
-  it('keeps all other records and resumes appends once the loss is accepted', async () => {
+  it('keeps all other records and resumes appends once an operator accepts the data loss', async () => {
     await flip('b-end');
     let log = await openAcceptingLoss(world);
     expect(await readAll(log)).toEqual(['a-end', 'c-end', 'd-end']);
@@ -67,7 +67,7 @@ describe('a log stored in LevelDB', () => {
   });
 });
 
-it('keeps the records around corrupt batches in a table once the loss is accepted', async () => {
+it('keeps the records around corrupt batches in a LevelDB table once the data loss is accepted', async () => {
   const world = new World();
   const log = await world.open({ segmentBytes: 150 });
   for (const value of ['a', 'b', 'c', 'd', 'e']) await world.append(log, [value]).stable;
@@ -117,7 +117,7 @@ describe('a deleted log that is kept for a grace period', () => {
     for (let count = 0; count < 10; count++) await turn();
   };
 
-  it('is restored intact if its partition is reassigned to the broker, also after a restart', async () => {
+  it('a deleted log is restored if its partition returns within the grace period, also after a restart', async () => {
     for (const restarts of [0, 1]) {
       const world = await setUp();
       world.time.advance(30 * HOUR_MS);
@@ -131,7 +131,7 @@ describe('a deleted log that is kept for a grace period', () => {
     }
   });
 
-  it('is removed when the grace period ends, and not before', async () => {
+  it('a deleted log is removed from disk when its grace period ends, and not before', async () => {
     const world = await setUp();
     for (let hour = 0; hour < 49; hour++) world.time.advance(HOUR_MS);
     await flushEventLoop();

@@ -28,7 +28,7 @@ describe('after the journal is lost', () => {
     for (const name of await files.list()) await files.remove(name);
   });
 
-  test('only logs that used the journal are offline, also after a clean restart', async () => {
+  test('after the journal is lost, only logs that used it are offline, also after a clean restart', async () => {
     for (const epoch of [2, 3]) {
       await expect(world.open()).rejects.toMatchObject({ facts: { corrupt: true, lostFrom: 1 } });
       expect(await readAll(await world.open({}, ARCHIVE))).toEqual(['flushed']);
@@ -36,7 +36,7 @@ describe('after the journal is lost', () => {
     }
   });
 
-  test('accepting the loss skips the offsets that the lost records may have had', async () => {
+  test('accepting the data loss skips the offsets that the lost records may have had', async () => {
     await world.append(await accept(world), ['new']).stable;
     const log = await world.reopen();
     expect([await readAll(log), log.logEndOffset]).toEqual([['flushed', 'new'], SKIPPED_OFFSETS + 2]);
@@ -66,12 +66,12 @@ describe('a log that ends below its high watermark', () => {
     return world;
   }
 
-  test('resumes at the high watermark after a clean shutdown, and far beyond it after a crash', async () => {
+  test('a log that lost records resumes at its high watermark, or far beyond it after a crash', async () => {
     expect((await accept(await shortened((world) => world.stop(1)))).logEndOffset).toBe(2);
     expect((await accept(await shortened((world) => world.crash()))).logEndOffset).toBe(2 + SKIPPED_OFFSETS);
   });
 
-  test('is moved aside when a follower replaces it, and removed with its partition', async () => {
+  test('a log that lost records is moved aside when a follower replaces it, and removed with its partition', async () => {
     const world = await shortened((each) => each.crash());
     const copies = () => world.memory.locations().filter((location) => location.includes('.damaged-'));
     await (await world.manager()).deleteLog(TOPIC_ID, ORDERS.partition, { isDamaged: true });
@@ -122,7 +122,7 @@ describe('a damaged checkpoint database', () => {
     ['an overwritten table', /\.ldb$/, (bytes) => bytes.fill(7), 0],
     ['an overwritten MANIFEST', /^MANIFEST/, (bytes) => bytes.fill(7), 2],
     ['an empty CURRENT', /^CURRENT/, () => Buffer.alloc(0), 2],
-  ])('with %s does not prevent the logs from opening', async (_, file, change, highWatermark) => {
+  ])('a checkpoint database with %s does not prevent the logs from opening', async (_, file, change, highWatermark) => {
     const root = await mkdtemp(join(tmpdir(), 'barnabas-checkpoints-'));
     const world = new World({ factory: levelStoreFactory, directory: root });
     try {

@@ -247,7 +247,7 @@ describe('corrupt segment end records', () => {
     ['the last', -1],
     ['an older one', 3],
     ['the first', 0],
-  ])('are rebuilt from the batches (%s)', async (_which, index) => {
+  ])('rebuilds corrupt segment end records from the batches (%s)', async (_which, index) => {
     const config = { segmentBytes: 400 };
     let log = await world.open(config);
     for (let offset = 0; offset < 30; offset++) {
@@ -271,7 +271,7 @@ describe('corrupt segment end records', () => {
     expect(await log.verify()).toEqual({ batches: 30, records: 30, bytes: size, corruption: undefined });
   });
 
-  it('do not change the log start offset', async () => {
+  it('a corrupt segment end record does not change the log start offset', async () => {
     let log = await world.open();
     await fill(log, 2);
     await log.truncateFullyAndStartAt(500);
@@ -297,7 +297,7 @@ describe('corrupt segment end records', () => {
 });
 
 describe('corruption in an open log', () => {
-  it('is never served: the read reports its offset, and the log goes offline', async () => {
+  it('a read of a corrupt batch fails with its offset, and takes the log offline', async () => {
     const log = await world.open();
     await fill(log, 6);
     disk().corrupt(batchKey(3), flip);
@@ -311,7 +311,7 @@ describe('corruption in an open log', () => {
     await expect(log.applyRetention({ now: 0, highWatermark: 6 })).rejects.toBe(log.offline);
   });
 
-  it('is detected when the read starts in the middle of the corrupt batch', async () => {
+  it('detects corruption when the read starts in the middle of the corrupt batch', async () => {
     const log = await world.open();
     await world.append(log, ['a', 'b', 'c']).stable;
     await fill(log, 1);
@@ -319,7 +319,7 @@ describe('corruption in an open log', () => {
     await expectOfflineAt(log.read({ offset: 1, maxBytes: 1, maxOffset: 4, minOneBatch: true }), 0);
   });
 
-  it('is detected when a batch is missing, whether the read starts at it or before it', async () => {
+  it('detects a missing batch, whether the read starts at it or before it', async () => {
     for (const offset of [2, 3]) {
       world = new World({ limits: { tailCacheBytes: 0 } });
       const log = await world.open();
@@ -329,7 +329,7 @@ describe('corruption in an open log', () => {
     }
   });
 
-  it('is detected by verify() at any position', async () => {
+  it('verify() detects corruption at any position', async () => {
     for (const damaged of [0, 7, 19]) {
       world = new World({ limits: { tailCacheBytes: 0 } });
       const log = await world.open({ segmentBytes: 300 });
@@ -342,7 +342,7 @@ describe('corruption in an open log', () => {
     }
   });
 
-  it('is detected for every single-bit flip in a batch', async () => {
+  it('detects every single-bit flip in a stored batch', async () => {
     const log = await world.open();
     await fill(log, 3);
     const original = Buffer.from(disk().written.get(batchKey(1)) ?? Buffer.alloc(0));
@@ -362,7 +362,7 @@ describe('corruption in an open log', () => {
 });
 
 describe('a failing disk', () => {
-  it('takes the log offline, and a restart recovers it without the unacknowledged records', async () => {
+  it('a disk failure takes the log offline, and a restart recovers it without the unacknowledged records', async () => {
     let log = await world.open();
     await fill(log, 3);
     world.store().failNextWrite();
@@ -380,7 +380,7 @@ describe('a failing disk', () => {
     expect(await readAll(log)).toEqual(values(3));
   });
 
-  it('may persist a write that it reported as failed, which a restart then recovers in full', async () => {
+  it('a write that was reported as failed may have reached the disk, and is then recovered in full', async () => {
     const log = await world.open();
     await fill(log, 2);
     world.store().failNextWrite({ applied: true });

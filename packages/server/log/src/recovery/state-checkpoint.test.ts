@@ -81,7 +81,7 @@ test('resumes a log whose database was open at the crash', async () => {
   expect(await readAll(await world.reopen())).toEqual(['a', 'b']);
 });
 
-test('flushes the journal of a log that nobody opens, without its database', async () => {
+test('flushes journaled records of an unopened log without opening its database', async () => {
   const world = new World({ limits });
   await logWith(world, 'a', 'b');
   world.crash();
@@ -138,7 +138,7 @@ test('writes no checkpoint and creates a database for every log below storage.ve
   expect(keys.map(({ key }) => key.toString()).filter((key) => key.startsWith('state/'))).toEqual([]);
 });
 
-test('a resumed log has the same state as one recovered from its database', async () => {
+test('a log restored from its checkpoint has the same state as one recovered from its database', async () => {
   const step = fc.record({
     kind: fc.constantFrom('append', 'append', 'transactional', 'commit', 'abort', 'epoch', 'flush', 'crash', 'restart'),
     producerId: fc.integer({ min: 1, max: 3 }),
@@ -230,7 +230,7 @@ describe('on a real disk', () => {
     return (await store.readChunk({ chunkBytes: 1e6 }).finally(() => store.close())).entries.length;
   };
 
-  test('a log has only a value file until its first cold read', async () => {
+  test('a log has only a value file, and no database, until its first read from disk', async () => {
     await world.reopen();
     await logWith(world, 'third');
     const log = await world.reopen();

@@ -298,7 +298,7 @@ describe('compaction', () => {
 });
 
 describe('disk space', () => {
-  it('stays proportional to the live data across many small segments, and the log can be reopened', async () => {
+  it('disk usage stays proportional to live data across many small segments, and the log can be reopened', async () => {
     const replica = await new Replica().open({ segmentBytes: 1 });
     await replica.put('first', '1');
     for (let round = 0; round < 150; round++) await replica.put('k', large(`${round}`, 9000));
@@ -314,7 +314,7 @@ describe('disk space', () => {
     expect([await replica.records(), replica.log.sizeInBytes]).toEqual([['first=1', 'k=299.'], sizeInBytes]);
   });
 
-  it('is freed by the next compaction pass if a pass is interrupted', async () => {
+  it('the next compaction pass frees the disk space that an interrupted pass left', async () => {
     const replica = await new Replica().open(COMPACT);
     for (const value of ['1', '2', '3']) await replica.put('k', large(value, 20_000));
     let chunks = 0;
@@ -327,7 +327,7 @@ describe('disk space', () => {
   it.each<[string, (log: PartitionLog) => Promise<void>]>([
     ['a follower empties its log', (log) => log.truncateFullyAndStartAt(100)],
     ['closed segments are truncated', (log) => log.truncateTo(0)],
-  ])('is freed when %s', async (_name, change) => {
+  ])('disk space is freed when %s', async (_name, change) => {
     const replica = await new Replica().open({ segmentBytes: 1 });
     for (const value of ['1', '2', '3']) await replica.put('k', large(value, 20_000));
     await change(replica.log);

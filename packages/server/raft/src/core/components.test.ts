@@ -55,7 +55,7 @@ describe('Progress', () => {
     return progress;
   };
 
-  it('probes until an append is accepted, one at a time', () => {
+  it('probes a follower with one append at a time, until one is accepted', () => {
     const progress = new Progress(memberNamed(2), 10);
     expect(progress.isPaused(WINDOW)).toBe(false);
     progress.sent(12, 50);
@@ -153,7 +153,7 @@ describe('Progress', () => {
 });
 
 describe('ReadBarriers', () => {
-  it('confirms in each round only the reads requested before the round began', () => {
+  it('a heartbeat round confirms only the reads that were requested before it began', () => {
     const barriers = new ReadBarriers();
     expect(barriers.isDue).toBe(false);
     barriers.add(1);

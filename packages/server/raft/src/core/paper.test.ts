@@ -297,7 +297,7 @@ describe('paper 5.4.1, election restriction', () => {
     [[1, 2], 5, 1, false],
     [[2], 2, 1, false],
   ])(
-    'a voter with log terms %j and a candidate with last index %d and last term %d: granted is %s',
+    'a voter with log terms %j gets a request with last index %d and last term %d, and grants it: %s',
     (terms, lastIndex, lastTerm, granted) => {
       const scenario = new Scenario('3');
       scenario.startWithLog(2, terms, 2);

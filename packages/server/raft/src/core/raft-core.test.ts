@@ -87,7 +87,7 @@ describe('a follower with a live leader', () => {
   it.each([
     ['is shorter', 1, entries(1)],
     ['has entries of an earlier term there', 2, entries(1, 1, 1)],
-  ])('commits nothing and asks to be probed if its restored log %s', (_, term, restored) => {
+  ])('a follower commits nothing and asks to be probed if its restored log %s', (_, term, restored) => {
     const core = makeCore({}, { hardState: { term, votedFor: 2 }, entries: restored });
     core.step(heartbeat(term, 2, 2));
     expect(settle(core)).toEqual([expect.objectContaining({ type: 'heartbeatResponse', lacksEntries: true })]);
@@ -215,14 +215,14 @@ describe('a snapshot from the leader', () => {
   const recovered = { hardState: { term: 5, votedFor: undefined }, entries: entries(1, 1, 2) };
   const appendResponse = (matchIndex: number) => ({ type: 'appendResponse', result: { ok: true, matchIndex } });
 
-  it('advances the commit index and keeps the log if the log already contains it', () => {
+  it('a snapshot that the log already contains advances the commit index and keeps the log', () => {
     const core = makeCore({}, recovered);
     core.step(install(2, 1));
     expect(core.status).toMatchObject({ lastIndex: 3, commitIndex: 2, snapshot: { index: 0 } });
     expect(settle(core)).toMatchObject([appendResponse(2)]);
   });
 
-  it('replaces a conflicting log, and is restored only once it is on disk', () => {
+  it('a snapshot replaces a conflicting log, and is applied only once it is on disk', () => {
     const core = makeCore({}, recovered);
     core.step(install(3, 4));
     const first = core.ready();
@@ -232,7 +232,7 @@ describe('a snapshot from the leader', () => {
     expect(core.status).toMatchObject({ firstIndex: 4, lastIndex: 3, commitIndex: 3 });
   });
 
-  it('is ignored if it is older than the commit index', () => {
+  it('ignores a snapshot that is older than the commit index', () => {
     const core = makeCore({}, recovered);
     core.step(install(2, 1));
     settle(core);

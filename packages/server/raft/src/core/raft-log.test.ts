@@ -119,7 +119,7 @@ describe('RaftLog', () => {
     expect(() => log.restore({ index: 3, term: 1 }, NO_MEMBERS)).toThrow('ahead of the commit index');
   });
 
-  it('is replaced by the leader’s snapshot, and continues after it', () => {
+  it('the leader’s snapshot replaces the log, which continues after it', () => {
     const log = new RaftLog(START, entries(1, 1, 1));
     log.takeUnstable();
     log.restore({ index: 9, term: 4 }, NO_MEMBERS);

@@ -79,7 +79,7 @@ describe('adding a voter', () => {
     }
   });
 
-  it('is rejected for an existing voter, for an unknown node, on a follower, and during another change', async () => {
+  it('rejects adding an existing voter or an unknown node, on a follower, or during another change', async () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
     const other = quorum.get(leader.id === 1 ? 2 : 1);
@@ -132,7 +132,7 @@ describe('adding a voter', () => {
 });
 
 describe('removing a voter', () => {
-  it('shrinks the quorum, and the removed node causes no election', async () => {
+  it('removing a voter shrinks the quorum, and the removed node causes no election', async () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
     const removedId = leader.id === 3 ? 2 : 3;
@@ -190,7 +190,7 @@ describe('removing a voter', () => {
 });
 
 describe('a node whose disk is lost', () => {
-  it('rejoins as a new replica, which becomes a voter once the old replica is removed', async () => {
+  it('a node that lost its disk rejoins as a new replica, and votes once the old replica is removed', async () => {
     quorum = await TestQuorum.started(3);
     await propose(...texts(20));
     const leader = await quorum.untilLeader();
@@ -274,7 +274,7 @@ describe('leadership transfer', () => {
 });
 
 describe('reads', () => {
-  it('are not served by a leader that was paused while another was elected', async () => {
+  it('a leader that was paused while another was elected serves no reads', async () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();
     await propose('a');

@@ -137,7 +137,7 @@ describe('a quorum of one', () => {
 describe('local snapshots', () => {
   const small = { snapshotAfterBytes: 5_000, keepBehindSnapshotBytes: 0, snapshotChunkBytes: 200 };
 
-  it('keep the log short, and are restored on restart', async () => {
+  it('snapshots keep the log short, and are restored on restart', async () => {
     const quorum = await TestQuorum.started(1, small);
     const { node, stateMachine, store } = await quorum.untilLeader();
     for (const text of texts(300)) await node.propose(bytes(text));
@@ -154,7 +154,7 @@ describe('local snapshots', () => {
     await quorum.stop();
   });
 
-  it('lose no acknowledged entry when a crash interrupts them', async () => {
+  it('a crash during a snapshot loses no acknowledged entry', async () => {
     for (let seed = 1; seed <= 30; seed++) {
       const quorum = await TestQuorum.started(1, small, seed);
       const { node } = await quorum.untilLeader();

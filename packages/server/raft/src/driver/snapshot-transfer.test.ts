@@ -145,7 +145,7 @@ describe('a snapshot transfer', () => {
     await transfer.finish();
   });
 
-  it('is abandoned when the follower is silent, and later resumes from the chunks it has', async () => {
+  it('a snapshot transfer to a silent follower is abandoned, and later resumes from the chunks it has', async () => {
     const transfer = await Transfer.begin();
     await transfer.exchange();
     await transfer.exchange();
@@ -162,7 +162,7 @@ describe('a snapshot transfer', () => {
     await transfer.finish();
   });
 
-  it('is superseded by a newer snapshot, and late chunks of the old one do not revive it', async () => {
+  it('a newer snapshot supersedes a transfer, and late chunks of the old one do not revive it', async () => {
     const transfer = await Transfer.begin();
     const old = transfer.chunks.slice();
     await transfer.exchange(({ sequence }) => sequence < 2);

@@ -32,7 +32,7 @@ describe('accepting a loss on the only voter', () => {
   it.each([
     ['an entry is missing', () => store.write([{ type: 'del', key: layout.entryKey(3) }], { sync: true })],
     ['an entry is damaged', async () => disks.disk('disk')?.corrupt(layout.entryKey(3), (value) => value.fill(1, 20))],
-  ])('keeps the entries before the damage if %s', async (_, damage) => {
+  ])('accept-loss keeps the entries before the damage if %s', async (_, damage) => {
     await setUp();
     await damage();
     await expect(indexesAfterStart()).rejects.toMatchObject({ message: expect.stringContaining('accept-loss') });
@@ -49,7 +49,7 @@ describe('accepting a loss on the only voter', () => {
   });
 });
 
-it('accepting a loss is rejected on one of several voters, and changes nothing', async () => {
+it('accept-loss is rejected on one of several voters, and changes nothing', async () => {
   await setUp({ id: 8, directoryId: 'eighth-disk', endpoint: 'host-8:7800' });
   await store.write([{ type: 'del', key: layout.entryKey(3) }], { sync: true });
   await expect(acceptLoss(store)).rejects.toMatchObject({

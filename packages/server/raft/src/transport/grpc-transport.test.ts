@@ -184,7 +184,7 @@ describe('a quorum over gRPC', () => {
     connector.close();
   });
 
-  it('ignores messages on a stream that has not begun with a hello', async () => {
+  it('ignores messages on a stream that has not begun with a handshake', async () => {
     quorum = await GrpcQuorum.started(3);
     const leader = await quorum.leader();
     const { term } = leader.node.status;

@@ -68,7 +68,7 @@ const body: fc.Arbitrary<object> = fc.oneof(
 );
 
 describe('messages between voters', () => {
-  it('round-trip, taking the sender and recipient from the stream', () => {
+  it('Raft messages round-trip, taking the sender and recipient from the stream', () => {
     const message = fc
       .record({ term: number, body })
       .map(({ term, body: rest }) => ({ ...ends, term, ...rest }) as CarriedMessage);
@@ -81,7 +81,7 @@ describe('messages between voters', () => {
     );
   });
 
-  it('do not reference the receive buffer after decoding', () => {
+  it('decoded Raft messages do not reference the receive buffer', () => {
     const entry = { index: 1, term: 1, kind: 'command' as const, command: Buffer.from('hello') };
     const sent: CarriedMessage = {
       type: 'append',
@@ -98,13 +98,13 @@ describe('messages between voters', () => {
     expect(received).toEqual(sent);
   });
 
-  it('are ignored if their type is unknown', () => {
+  it('ignores a Raft message of an unknown type', () => {
     expect(fromProto({ term: 1, body: undefined }, REMOTE, LOCAL)).toBeUndefined();
     const response = { $case: 'appendResponse', appendResponse: { result: undefined } } as const;
     expect(fromProto({ term: 1, body: response }, REMOTE, LOCAL)).toBeUndefined();
   });
 
-  it('are ignored entirely if they contain an unknown or invalid entry', () => {
+  it('ignores a whole Raft message if it contains an unknown or invalid entry', () => {
     const entry = { term: 1, kind: internal.RaftEntryKind.COMMAND, command: Buffer.alloc(0) };
     const append = { prevIndex: 0, prevTerm: 0, commitIndex: 0, entries: [entry, { ...entry, kind: 99 }] };
     expect(fromProto({ term: 1, body: { $case: 'append', append } }, REMOTE, LOCAL)).toBeUndefined();
@@ -113,7 +113,7 @@ describe('messages between voters', () => {
     expect(fromProto({ term: 1, body: { $case: 'append', append } }, REMOTE, LOCAL)).toBeUndefined();
   });
 
-  it('carry the sender’s endpoint in an announcement', () => {
+  it('an announcement carries the sender’s endpoint', () => {
     const sent = { type: 'announce', ...sender, term: 4, toEndpoint: 'b:1', endpoint: 'a:1' } as const;
     expect(fromProto(toProto(sent), REMOTE, LOCAL)).toEqual({ ...sent, toEndpoint: '' });
   });

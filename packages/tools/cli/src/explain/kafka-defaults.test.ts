@@ -17,7 +17,7 @@ test.each([
   ['group', 'consumer.session.timeout.ms', null, undefined],
   ['group', 'consumer.session.timeout.ms', '1', '45000'],
   ['broker', 'barnabas.machine', 'a', undefined],
-])('%s key %s with default %s is noted with %j', (section, name, value, expected) => {
+])('the %s key %s with default %s gets the note %j about Kafka’s default', (section, name, value, expected) => {
   expect(kafkaDefaultOf(section, name, value)).toBe(expected);
 });
 

@@ -91,7 +91,7 @@ test('reports replicas that share one machine when another machine is available'
   expect(diagnose(facts({ topics, brokers: on(['a', 'a', 'a', 'a']) }))).toEqual([]);
 });
 
-test('stalled background work is one finding for each task, with the reason of the longest stall', () => {
+test('reports each stalled background task once, with the reason for its longest stall', () => {
   const stall = { task: 'tiering', topic: 't', partition: 0, brokerId: 1, stalledMs: 5, reason: 'timeout' };
   const stalled = [stall, { ...stall, brokerId: 2, stalledMs: 9, reason: 'denied' }, { ...stall, task: 'compaction' }];
   expect(diagnose(facts({ stalled }))).toMatchObject([

@@ -80,7 +80,7 @@ test('respects the copy limit, and balances an idle cluster by replica count', (
   expect(balance(idle, options(brokers)).changes).toHaveLength(5);
 });
 
-test('every plan satisfies invariants BA1 to BA5, and replanning moves nothing', () => {
+test('every rebalance plan satisfies the balancer’s invariants (BA1 to BA5), and replanning moves nothing', () => {
   for (let seed = 1; seed <= 30; seed++) {
     const random = new SeededRandom(seed);
     const racks = 1 + random.below(3);

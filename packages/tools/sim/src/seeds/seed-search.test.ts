@@ -21,7 +21,7 @@ test('runs no other seed if the recorded seed catches the bug', async () => {
   expect([caught, uncaught]).toEqual([[['a', 7]], []]);
 });
 
-test('searches for a stale seed with all workers, and stops at the first catch', async () => {
+test('replaces a stale seed by searching with all workers, and stops at the first seed that catches the bug', async () => {
   const { runs, caught } = await search({ a: [7, 1, 2, 3, 4, 5, 6] }, { a: [3, 4, 5, 6] });
   expect(caught).toEqual([['a', 3]]);
   expect(new Set(runs.map(({ worker }) => worker)).size).toBe(2);

@@ -41,7 +41,7 @@ test.each([
   expect(() => ledger.verify(found(...places))).toThrow(violationOf(check));
 });
 
-test('detects G1c when a transaction precedes one that was read before it began', () => {
+test('detects a dependency cycle (G1c) when a transaction precedes one that was read before it began', () => {
   committed(0, 'a');
   ledger.read('a', { partition: 'p', offset: 5 });
   committed(1, 'b');

@@ -153,7 +153,7 @@ describe('member epochs', () => {
 describe('a member that uses the Kafka protocol, without assignment versions', () => {
   const kafkaProtocol = { isUnversioned: true } as const;
 
-  test('gets a lost assignment again, and confirms a revocation by its owned partitions alone', () => {
+  test('a Kafka protocol member gets a lost assignment again, and confirms revocations by what it owns', () => {
     const coordinator = createCoordinator();
     const [one, two] = [
       new TestMember(coordinator, 'one', kafkaProtocol),
@@ -170,7 +170,7 @@ describe('a member that uses the Kafka protocol, without assignment versions', (
     expect(two.heartbeat(kafkaProtocol).assignment?.partitions).toHaveLength(2);
   });
 
-  test('is assumed to own no partitions whenever it joins', () => {
+  test('a Kafka protocol member is assumed to own no partitions whenever it joins', () => {
     const coordinator = createCoordinator();
     const [one, two] = [new TestMember(coordinator, 'one', kafkaProtocol), new TestMember(coordinator, 'two')];
     one.heartbeat(kafkaProtocol);
@@ -196,7 +196,7 @@ describe('a client that resumes on a new stream', () => {
     return { coordinator, one, two, three, four, behind };
   };
 
-  test('may be several epochs behind, and gets its current assignment without a rebalance', () => {
+  test('a member that resumes several epochs behind gets its current assignment without a rebalance', () => {
     const { coordinator, one, behind } = setUpLaggingClient();
     const { partitions } = one;
     const groupEpoch = coordinator.shard.group('g')?.epoch;
@@ -209,7 +209,7 @@ describe('a client that resumes on a new stream', () => {
     expect(errorNameOf(() => one.heartbeat({ ...behind, incarnation: 0 }))).toBe('FENCED_MEMBER_EPOCH');
   });
 
-  test('is fenced if another member has owned one of its partitions in the meantime', () => {
+  test('a resuming member is fenced if another member has owned one of its partitions in the meantime', () => {
     const { one, two, three, four, behind } = setUpLaggingClient();
     three.leave();
     four.leave();
@@ -325,7 +325,7 @@ describe('a client that joins again without resuming its broken stream', () => {
     }
   };
 
-  test('gets its partitions once the old member has missed a heartbeat', () => {
+  test('a client that rejoins after a broken stream gets its partitions once its old member misses a heartbeat', () => {
     const coordinator = createCoordinator();
     relayed(coordinator, 'old').heartbeat();
     const again = relayed(coordinator, 'again');
@@ -335,7 +335,7 @@ describe('a client that joins again without resuming its broken stream', () => {
     expect(again.partitions).toHaveLength(4);
   });
 
-  test('gets the same partitions as a static member, and nothing else moves', () => {
+  test('a client that rejoins after a broken stream gets the same partitions, like a static member', () => {
     const coordinator = createCoordinator();
     const [old, other] = [relayed(coordinator, 'old', { instanceId: 'i' }), relayed(coordinator, 'other')];
     converge(old, other);
@@ -347,7 +347,7 @@ describe('a client that joins again without resuming its broken stream', () => {
     expect([again.partitions, coordinator.shard.group('g')?.epoch]).toEqual([old.partitions, epoch]);
   });
 
-  test('removes no member that still sends heartbeats, is a different client, or is not relayed', () => {
+  test('a rejoining client displaces no member that sends heartbeats, is another client, or connects directly', () => {
     const coordinator = createCoordinator();
     const [alive, different, direct] = [
       relayed(coordinator, 'a'),
@@ -361,7 +361,7 @@ describe('a client that joins again without resuming its broken stream', () => {
     expect(coordinator.shard.group('g')?.members.size).toBe(4);
   });
 
-  test('removes no member because the coordinator was stalled', () => {
+  test('a rejoining client displaces no member whose heartbeats are late because the coordinator stalled', () => {
     const coordinator = createCoordinator();
     for (const id of ['one', 'two']) relayed(coordinator, id).heartbeat();
     coordinator.advance(15_000);
@@ -515,7 +515,7 @@ describe('topic changes', () => {
 
 describe('a partially written decision', () => {
   test.each([1, 2, 3, 4, 5, 6])(
-    'the group converges after a failover that kept only %i records of a decision',
+    'the group converges after a failover that kept only %i records of a multi-record write',
     (keep) => {
       const coordinator = createCoordinator();
       const [one, two] = [new TestMember(coordinator, 'one'), new TestMember(coordinator, 'two')];

@@ -1,6 +1,6 @@
 import { UnsettledKeys } from './unsettled-keys';
 
-test('a key is settled once its state change is committed', () => {
+test('a record key is pending until its state change is committed', () => {
   const keys = new UnsettledKeys();
   keys.add(1);
   keys.settle(0, 10);
@@ -14,7 +14,7 @@ test('a key is settled once its state change is committed', () => {
   expect(keys.has(2)).toBe(false);
 });
 
-test('a key that changes again stays unsettled until the second change is committed', () => {
+test('a record key that changes again stays pending until the second change is committed', () => {
   const keys = new UnsettledKeys();
   keys.add(1);
   keys.settle(0, 10);

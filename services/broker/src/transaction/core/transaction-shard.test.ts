@@ -264,7 +264,7 @@ function writesTo(producer: ProducerIdentity, partition: number, { registers = f
 }
 
 describe('a producer of single-batch transactions', () => {
-  test('records each partition once, without opening a transaction', () => {
+  test('registers each partition of a single-batch producer once, without opening a transaction', () => {
     const producer = init();
     writesTo(producer, 0);
     writesTo(producer, 1);
@@ -275,7 +275,7 @@ describe('a producer of single-batch transactions', () => {
     expect(pendingNotifications()).toEqual([]);
   });
 
-  test('is fenced on all its partitions before another producer starts, even after a failover', () => {
+  test('fences a single-batch producer on all its partitions before another starts, even after a failover', () => {
     const first = init();
     writesTo(first, 0);
     writesTo(first, 1);
@@ -289,7 +289,7 @@ describe('a producer of single-batch transactions', () => {
     expect(requestInit()).toMatchObject({ kind: 'ready' });
   });
 
-  test('notifies its partitions of the new epoch when a regular transaction ends', () => {
+  test('notifies a single-batch producer’s partitions of the new epoch when a regular transaction ends', () => {
     const producer = init();
     writesTo(producer, 1);
     add(producer);
@@ -302,7 +302,7 @@ describe('a producer of single-batch transactions', () => {
     expect(pendingNotifications()).toEqual([[[1], false]]);
   });
 
-  test('keeps its transactional id from expiring while it writes', () => {
+  test('a single-batch producer’s transactional id does not expire while it writes', () => {
     const producer = init();
     for (let day = 0; day < 20; day++) {
       writesTo(producer, 0);
@@ -344,7 +344,7 @@ describe('a producer whose transactions a partition leader may commit', () => {
     expect(() => end(producer, true)).toThrow(expect.objectContaining({ errorName: 'INVALID_TXN_STATE' }));
   });
 
-  test('can prepare a transaction that only leaders know of, which then never times out', () => {
+  test('can prepare a transaction that only partition leaders know of, which then never times out', () => {
     const request = { transactionalId: ID, ...producer };
     const now = { wallMs, monotonicMs };
     expect(write(core.prepare(request, now))).toBe('');
@@ -356,7 +356,7 @@ describe('a producer whose transactions a partition leader may commit', () => {
     expect(pendingNotifications()).toEqual([[[0], true]]);
   });
 
-  test('an operator can abort a transaction that only leaders know of', () => {
+  test('an operator can abort a transaction that only partition leaders know of', () => {
     write(core.abort(ID, { wallMs, monotonicMs }));
     expect(pendingNotifications()).toEqual([[[0], false]]);
     expect(() => core.abort(ID, { wallMs, monotonicMs })).toThrow(
@@ -364,7 +364,7 @@ describe('a producer whose transactions a partition leader may commit', () => {
     );
   });
 
-  test('reuses partitions retained from its previous transaction, and is fenced on them too', () => {
+  test('partitions stay registered for a producer’s next transaction, and fence it when it is replaced', () => {
     const next = end(producer, true, true);
     expect([...core.pendingCompletions()]).toMatchObject([{ keepsPartitions: true }]);
     // A partition that was notified early may already have accepted the next transaction.
@@ -382,7 +382,7 @@ describe('a producer whose transactions a partition leader may commit', () => {
     expect(requestInit()).toMatchObject({ kind: 'ready' });
   });
 
-  test('notifies retained groups of each transaction’s outcome', () => {
+  test('notifies groups that stay registered across transactions of each outcome', () => {
     add(producer);
     const next = end(producer, true, true);
     notifyParticipants([], ['g']);
@@ -393,7 +393,7 @@ describe('a producer whose transactions a partition leader may commit', () => {
     expect(requestInit()).toMatchObject({ kind: 'ready' });
   });
 
-  test('retains no partitions when the epoch is exhausted', () => {
+  test('no partition stays registered for the next transaction when the producer epoch is exhausted', () => {
     const { value } = log.at(-1) as TransactionRecord;
     log = [{ transactionalId: ID, value: value && { ...value, producerEpoch: EXHAUSTED_EPOCH - 1 } }];
     takeOver();
@@ -411,7 +411,7 @@ describe('a producer that keeps its epoch', () => {
   };
   const client = { producerId: 7, producerEpoch: 0 };
 
-  test('waits for the markers of its previous transaction, however long they take', () => {
+  test('a producer that keeps its epoch waits for its previous transaction’s markers, however long they take', () => {
     initKept();
     expect(addKept(client)).toEqual({ kind: 'ready', ...client });
     end(client, false);
@@ -422,7 +422,7 @@ describe('a producer that keeps its epoch', () => {
     expect(addKept(client)).toEqual({ kind: 'ready', producerId: 7, producerEpoch: 1 });
   });
 
-  test('continues under a new producer id when the epochs run out', () => {
+  test('a producer continues under a new producer id when its epochs run out', () => {
     initKept();
     const last = { producerId: 7, producerEpoch: EXHAUSTED_EPOCH - 1 };
     write({
@@ -442,7 +442,7 @@ describe('a producer that keeps its epoch', () => {
     expect(() => add(last)).toThrow(expect.objectContaining({ errorName: 'INVALID_PRODUCER_ID_MAPPING' }));
   });
 
-  test('is fenced by a timeout, and recovers through an idempotent re-initialization', () => {
+  test('a producer fenced by a transaction timeout recovers through an idempotent re-initialization', () => {
     initKept();
     addKept(client);
     advance(1000);
@@ -453,7 +453,7 @@ describe('a producer that keeps its epoch', () => {
     expect(() => addKept(client)).toThrow(fenced);
   });
 
-  test('cannot recover once another producer has taken its transactional id', () => {
+  test('a fenced producer cannot recover once another producer has taken its transactional id', () => {
     initKept();
     initKept();
     expect(() => addKept(client)).toThrow(fenced);

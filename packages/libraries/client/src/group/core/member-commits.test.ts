@@ -51,7 +51,7 @@ test('coalesces commits while one is in flight, and notifies each caller once', 
   expect(commits.isIdle).toBe(true);
 });
 
-test('commits a rewind with a higher rewind count, so that an earlier commit cannot undo it', () => {
+test('a commit of a lower offset carries a higher rewind counter, so an earlier commit cannot undo it', () => {
   const commits = new MemberCommits<Partition>();
   const a = partition('a', 5);
   commits.want(a, at(10));

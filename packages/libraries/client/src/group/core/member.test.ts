@@ -76,7 +76,7 @@ function named(effects: readonly MemberEffect[], kind: MemberEffect['kind']): Me
   return effects.find((effect) => effect.kind === kind);
 }
 
-test('joins with epoch 0 and its full description, and owns the assigned partitions', () => {
+test('joins with epoch 0 and all of its settings, and owns the assigned partitions', () => {
   const script = new Script().start();
   const { id, heartbeat } = script.sent();
   expect(heartbeat).toMatchObject({
@@ -132,7 +132,7 @@ test('sends one heartbeat per interval if the coordinator does not long-poll', (
 });
 
 test.each(['answered', 'failed'] as const)(
-  'after stalling for a session timeout, doubts its membership until a new heartbeat is %s',
+  'after stalling for a session timeout, treats its membership as unconfirmed until a heartbeat is %s',
   (outcome) => {
     const script = new Script();
     const waiting = script.joined([partition(0)]);
@@ -384,7 +384,7 @@ describe('leaving the group', () => {
 describe('resumed membership', () => {
   const resume = { memberId: 'known', memberEpoch: 4, incarnation: 3, owned: [partition(0), partition(1)] };
 
-  test('resumes with the given incarnation and owned partitions, and with applied version -1', () => {
+  test('a resumed member sends its previous incarnation and partitions, and assignment version -1', () => {
     const script = new Script({ resume }).start();
     const { id, heartbeat } = script.sent();
     expect(heartbeat).toMatchObject({

@@ -55,7 +55,7 @@ function sendFive() {
   return { stream, streams, outcomes };
 }
 
-test('continues in order on a new stream after the old stream has responded', () => {
+test('requests continue in order on a replacement stream after the old stream has responded', () => {
   const { stream, streams, outcomes } = sendFive();
   expect([streams.length, streams[0]?.isEnded, stream.isWritable]).toEqual([1, true, false]);
   streams[0]?.finish();

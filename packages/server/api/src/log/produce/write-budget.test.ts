@@ -29,7 +29,7 @@ function createBudget(more: { readonly streamBytes?: number; readonly callerByte
 }
 
 describe('per-caller limits', () => {
-  it('a stalled caller gets two thirds of the budget and the next two thirds of the rest, leaving some free', () => {
+  it('a stalled caller holds two thirds of the write memory, and the next one two thirds of the rest', () => {
     const { budget, caller } = createBudget();
     const fill = () => {
       const greedy = caller();
@@ -140,7 +140,7 @@ describe('per-stream limits', () => {
 });
 
 describe('the total budget', () => {
-  it('notifies once when the budget is empty, counting zero-byte requests too', () => {
+  it('notifies once when all requests, including zero-byte ones, have released their memory', () => {
     const { budget, caller } = createBudget();
     let notifications = 0;
     budget.whenEmpty(() => (notifications += 1));

@@ -14,7 +14,7 @@ function identify(value: string, memberId: string, offset: number): RequestIdent
 
 const committed = (...calls: RequestIdentity[]): Buffer => Buffer.concat(calls.flatMap(({ digest }) => digest ?? []));
 
-test('a member’s call is a duplicate of its last commit if the records and positions are equal', () => {
+test('a group member’s Transact call repeats its last commit if the records and offsets are equal', () => {
   const last = committed(identify('a', 'm', 1));
   expect(identify('a', 'm', 1).isAmong(last)).toBe(true);
   expect(identify('b', 'm', 1).isAmong(last)).toBe(false);
