@@ -6,12 +6,12 @@ import { createRequire } from 'node:module';
 import path from 'node:path';
 
 const require = createRequire(import.meta.url);
-const at = process.argv.indexOf('--update-seeds');
+const flagIndex = process.argv.indexOf('--update-seeds');
 
-if (at === -1) {
+if (flagIndex === -1) {
   process.argv.splice(2, 0, 'scenario.test');
   require('jest/bin/jest');
 } else {
-  process.argv.splice(at, 1);
+  process.argv.splice(flagIndex, 1);
   require(path.join(path.dirname(require.resolve('@barnabas/sim')), 'seeds/update-seeds.js'));
 }

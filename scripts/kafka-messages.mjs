@@ -20,19 +20,19 @@ const HEADER =
 /** Yields the name and content of each file in a zip archive whose name matches the pattern. */
 function* filesIn(archive, pattern) {
   const end = archive.lastIndexOf('PK\x05\x06', undefined, 'latin1');
-  let at = archive.readUInt32LE(end + 16);
+  let position = archive.readUInt32LE(end + 16);
   for (let left = archive.readUInt16LE(end + 10); left > 0; left--) {
-    const [method, size, nameLength] = [at + 10, at + 20, at + 28].map((place, index) =>
+    const [method, size, nameLength] = [position + 10, position + 20, position + 28].map((place, index) =>
       index === 1 ? archive.readUInt32LE(place) : archive.readUInt16LE(place),
     );
-    const name = archive.toString('utf8', at + 46, at + 46 + nameLength);
+    const name = archive.toString('utf8', position + 46, position + 46 + nameLength);
     if (pattern.test(name)) {
-      const local = archive.readUInt32LE(at + 42);
+      const local = archive.readUInt32LE(position + 42);
       const start = local + 30 + archive.readUInt16LE(local + 26) + archive.readUInt16LE(local + 28);
       const bytes = archive.subarray(start, start + size);
       yield [name, (method === 0 ? bytes : inflateRawSync(bytes)).toString('utf8')];
     }
-    at += 46 + nameLength + archive.readUInt16LE(at + 30) + archive.readUInt16LE(at + 32);
+    position += 46 + nameLength + archive.readUInt16LE(position + 30) + archive.readUInt16LE(position + 32);
   }
 }
 

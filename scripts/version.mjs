@@ -73,9 +73,11 @@ if (fs.realpathSync(process.argv[1]) === fileURLToPath(import.meta.url)) {
     process.exit(2);
   }
   const { version } = JSON.parse(fs.readFileSync(path.join(root, 'package.json'), 'utf8'));
-  const found = disagreements(root, version);
-  if (found.length > 0) {
-    console.error(`The version in package.json is ${version}, but these places disagree:\n  ${found.join('\n  ')}`);
+  const mismatches = disagreements(root, version);
+  if (mismatches.length > 0) {
+    console.error(
+      `The version in package.json is ${version}, but these places disagree:\n  ${mismatches.join('\n  ')}`,
+    );
     console.error(`Run node scripts/version.mjs ${version}.`);
     process.exit(1);
   }

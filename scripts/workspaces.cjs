@@ -21,9 +21,9 @@ function workspaces(root) {
 
 /** Returns the folder of the workspace `@barnabas/NAME`. */
 function folderOf(root, name) {
-  const found = workspaces(root).find(({ manifest }) => manifest.name === `@barnabas/${name}`);
-  if (found === undefined) throw new Error(`No workspace is named @barnabas/${name}`);
-  return found.folder;
+  const match = workspaces(root).find(({ manifest }) => manifest.name === `@barnabas/${name}`);
+  if (match === undefined) throw new Error(`No workspace is named @barnabas/${name}`);
+  return match.folder;
 }
 
 /** Returns the folders that hold only build output. Git leaves them behind when a package is moved or deleted. */

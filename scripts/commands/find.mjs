@@ -76,18 +76,18 @@ function textOf(node) {
 
 function commandsInSource(file, content) {
   const source = ts.createSourceFile(file, content, ts.ScriptTarget.Latest);
-  const found = [];
+  const results = [];
   const visit = (node, isPart) => {
     const text = textOf(node);
     if (text?.includes('barnabas') && !isPart) {
-      found.push(...commandsIn(text, source.getLineAndCharacterOfPosition(node.getStart(source)).line + 1, false));
+      results.push(...commandsIn(text, source.getLineAndCharacterOfPosition(node.getStart(source)).line + 1, false));
     }
     ts.forEachChild(node, (child) => visit(child, text !== undefined && ts.isBinaryExpression(node)));
   };
   visit(source, false);
   // Documentation comments appear in editors and in the reference.
   const comments = content.replaceAll(/^(?!\s*(?:\/\/|\/?\*)).*$/gm, '');
-  return [...found, ...[...commandsIn(comments, 1, false)].filter(({ kind }) => kind === 'mention')];
+  return [...results, ...[...commandsIn(comments, 1, false)].filter(({ kind }) => kind === 'mention')];
 }
 
 /** Returns `{ line, kind, role, words }` for each command. `role` is set for the entry point of a single service. */

@@ -47,8 +47,8 @@ function errorOf(words, isComplete) {
 
 /** `topics create|delete` is two commands. */
 function alternativesOf(words) {
-  const at = words.findIndex((word) => /^[a-z-]+(\|[a-z-]+)+$/.test(word));
-  return at === -1 ? [words] : words[at].split('|').flatMap((item) => alternativesOf(words.with(at, item)));
+  const index = words.findIndex((word) => /^[a-z-]+(\|[a-z-]+)+$/.test(word));
+  return index === -1 ? [words] : words[index].split('|').flatMap((item) => alternativesOf(words.with(index, item)));
 }
 
 const commandNames = new Set(commandTree(true).commands.map((command) => command.name()));

@@ -50,17 +50,17 @@ export async function benchConditions({ rows, directory, scale }: Bench): Promis
 
 /** Records per second. */
 async function run(producer: Producer, inFlight: number, records: number, isConditional: boolean): Promise<number> {
-  const each = Math.ceil(records / inFlight);
+  const perSender = Math.ceil(records / inFlight);
   const runId = `${isConditional ? 'on' : 'off'}-${inFlight}-${performance.now()}`;
   const write = async (writer: number): Promise<void> => {
     const record = { topic: 'conditions', key: `${runId}-${writer}`, value: VALUE };
     let last = -1;
-    for (let count = 0; count < each; count++) {
+    for (let count = 0; count < perSender; count++) {
       last = (await producer.send(record, isConditional ? { expectedLastOffset: last } : undefined)).offset;
     }
   };
   const seconds = await timed(async () => {
     await Promise.all(Array.from({ length: inFlight }, (_, writer) => write(writer)));
   });
-  return (each * inFlight) / seconds;
+  return (perSender * inFlight) / seconds;
 }

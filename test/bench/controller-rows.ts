@@ -54,18 +54,18 @@ export async function benchController(bench: Bench): Promise<void> {
     await subject.stop();
   }
   const snapshot = await snapshotOf(directory, 100_000 * scale);
-  const what = `${snapshot.partitions.toLocaleString('en')} partitions`;
+  const description = `${snapshot.partitions.toLocaleString('en')} partitions`;
   const size = `${(snapshot.bytes / MiB).toFixed(1)} MiB`;
-  rows.add({ name: `snapshot of ${what}, written`, value: snapshot.writeMs, unit: 'ms', note: size });
+  rows.add({ name: `snapshot of ${description}, written`, value: snapshot.writeMs, unit: 'ms', note: size });
   const memory = `image ${(snapshot.imageBytes / MiB).toFixed(0)} MiB, process at most ${(snapshot.peakBytes / MiB).toFixed(0)} MiB`;
-  rows.add({ name: `snapshot of ${what}, loaded`, value: snapshot.loadMs, unit: 'ms', note: memory });
+  rows.add({ name: `snapshot of ${description}, loaded`, value: snapshot.loadMs, unit: 'ms', note: memory });
 }
 
 async function groupCommit({ rows, directory }: Bench, seconds: number, syncs: number): Promise<void> {
   const leader = await LocalLeader.start(directory, ELECTION_TIMEOUT_MS);
   try {
-    let made = 0;
-    const commit = () => change(leader.admin, made++);
+    let createdCount = 0;
+    const commit = () => change(leader.admin, createdCount++);
     await commitsPerSecond(commit, 256, seconds);
     for (const inFlight of IN_FLIGHT) {
       const rate = await commitsPerSecond(commit, inFlight, seconds);

@@ -74,7 +74,7 @@ export async function commitsPerSecond(
 
 export class ControllerSubject {
   #leaderId = 0;
-  #made = 0;
+  #createdCount = 0;
 
   private constructor(private readonly controllers: Controllers) {}
 
@@ -114,7 +114,7 @@ export class ControllerSubject {
 
   /** Milliseconds until a topic is committed. */
   async createTopic(partitions: number): Promise<number> {
-    const topic = v1.NewTopic.create({ name: `bench-${this.#made++}`, partitions });
+    const topic = v1.NewTopic.create({ name: `bench-${this.#createdCount++}`, partitions });
     const seconds = await timed(async () => {
       const { results } = await this.#admin().createTopics(v1.CreateTopicsRequest.create({ topics: [topic] }));
       if (results[0]?.error !== undefined) throw new Error(results[0].error.message);
@@ -143,7 +143,7 @@ export class ControllerSubject {
   }
 
   #change(): Promise<void> {
-    return change(this.#admin(), this.#made++);
+    return change(this.#admin(), this.#createdCount++);
   }
 
   #admin() {

@@ -48,15 +48,15 @@ export async function benchCores({ rows, directory, scale }: Bench): Promise<voi
     }
   }
   for (const [index, { records }] of LOADS.entries()) {
-    const of = (count: number, what: keyof Run) =>
+    const medianOf = (count: number, what: keyof Run) =>
       median((runs.get(count) ?? []).map((run) => run[index]?.[what] ?? 0));
     for (const count of BROKERS) {
-      const cores = `${of(count, 'busyCores').toFixed(2)} cores busy, ${of(count, 'clientCores').toFixed(2)} by the client`;
+      const cores = `${medianOf(count, 'busyCores').toFixed(2)} cores busy, ${medianOf(count, 'clientCores').toFixed(2)} by the client`;
       rows.add({
         name: `1 KiB records in batches of ${records} to ${count} broker${count === 1 ? '' : 's'} on this machine`,
-        value: of(count, 'rate'),
+        value: medianOf(count, 'rate'),
         unit: 'records/s',
-        note: `${(of(count, 'rate') / of(1, 'rate')).toFixed(2)} × one; ${cores}`,
+        note: `${(medianOf(count, 'rate') / medianOf(1, 'rate')).toFixed(2)} × one; ${cores}`,
       });
     }
   }

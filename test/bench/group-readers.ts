@@ -108,11 +108,11 @@ async function readInGroup(
         consumer.pause(partitions);
         share([...(shares.get(consumer) ?? []), ...partitions]);
       },
-      onRevoked: (partitions) => share((shares.get(consumer) ?? []).filter((one) => !holds(partitions, one))),
+      onRevoked: (partitions) => share((shares.get(consumer) ?? []).filter((item) => !holds(partitions, item))),
     });
     return consumer;
   });
-  const reading = members.map(async (consumer) => {
+  const readLoops = members.map(async (consumer) => {
     for await (const batch of consumer.batches()) {
       for (const record of batch.records) if (record.value !== null) seen++;
       if (seen >= records) await Promise.all(members.map((member) => member.close()));
@@ -121,9 +121,9 @@ async function readInGroup(
   await divided;
   const startedAt = performance.now();
   for (const [consumer, partitions] of shares) consumer.resume(partitions);
-  await Promise.race(reading);
+  await Promise.race(readLoops);
   const rate = records / ((performance.now() - startedAt) / 1000);
-  await Promise.allSettled(reading);
+  await Promise.allSettled(readLoops);
   return rate;
 }
 
@@ -161,5 +161,5 @@ async function subscribe(gateway: string, groupId: string, topic: string, record
 }
 
 function holds(partitions: readonly TopicPartition[], { topic, partition }: TopicPartition): boolean {
-  return partitions.some((one) => one.topic === topic && one.partition === partition);
+  return partitions.some((candidate) => candidate.topic === topic && candidate.partition === partition);
 }

@@ -42,22 +42,22 @@ async function readers({ rows, directory, bytes, scale }: Bench): Promise<void> 
 
 async function coordinators(subject: GroupSubject, { rows, scale }: Bench): Promise<void> {
   const moved = await subject.rebalance(Math.max(10, 100 * scale), Math.max(100, 1000 * scale));
-  const what = `${moved.members} members, ${moved.partitions.toLocaleString('en')} partitions`;
-  rows.add({ name: `${what}: all join at once`, value: moved.allJoinMs, unit: 'ms' });
+  const description = `${moved.members} members, ${moved.partitions.toLocaleString('en')} partitions`;
+  rows.add({ name: `${description}: all join at once`, value: moved.allJoinMs, unit: 'ms' });
   rows.add({
-    name: `${what}: one more joins`,
+    name: `${description}: one more joins`,
     value: moved.oneMoreMs,
     unit: 'ms',
     note: `until all have their target assignment; ${moved.oneMoreCpuMs.toFixed(0)} ms of the server's CPU`,
     goal: atMost(moved.oneMoreMs, 1000, '1,000 ms'),
   });
-  rows.add({ name: `${what}: one leaves`, value: moved.oneLessMs, unit: 'ms' });
+  rows.add({ name: `${description}: one leaves`, value: moved.oneLessMs, unit: 'ms' });
 
   const many = await subject.manyGroups(Math.max(50, 1000 * scale), secondsOf(10, 1, scale));
   const groupCount = many.groups.toLocaleString('en');
   const memory = many.memoryBytes / MiB;
-  const each = `${(many.memoryBytes / many.groups / 1024).toFixed(1)} KiB a group, a waiting call each`;
-  rows.add({ name: `${groupCount} groups of one member, memory`, value: memory, unit: 'MiB', note: each });
+  const details = `${(many.memoryBytes / many.groups / 1024).toFixed(1)} KiB a group, a waiting call each`;
+  rows.add({ name: `${groupCount} groups of one member, memory`, value: memory, unit: 'MiB', note: details });
   rows.add({ name: `${groupCount} members waiting for news`, value: many.waitingCores, unit: 'cores' });
   const calls = [
     ['no-op calls', many.emptyCallsPerSecond, many.emptyCallMicros],

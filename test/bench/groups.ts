@@ -145,19 +145,19 @@ export class GroupSubject {
     seconds: number,
     call: (n: number) => Promise<unknown>,
   ): Promise<{ readonly perSecond: number; readonly micros: number }> {
-    let made = 0;
+    let createdCount = 0;
     const workers = async (until: number): Promise<void> => {
       const worker = async (): Promise<void> => {
-        while (performance.now() < until) await call(made++);
+        while (performance.now() < until) await call(createdCount++);
       };
       await Promise.all(Array.from({ length: IN_FLIGHT }, worker));
     };
     // Warms up the JIT compiler.
     await workers(performance.now() + seconds * 300);
-    made = 0;
+    createdCount = 0;
     const cpuBefore = this.#cpu();
     const took = await timed(() => workers(performance.now() + seconds * 1000));
-    return { perSecond: made / took, micros: ((this.#cpu() - cpuBefore) / made) * 1e6 };
+    return { perSecond: createdCount / took, micros: ((this.#cpu() - cpuBefore) / createdCount) * 1e6 };
   }
 
   #groups(): Groups {

@@ -28,14 +28,14 @@ export async function benchJournal({ rows, directory, scale }: Bench): Promise<v
           present(runs.get(subject), 'runs').push(await write(subject, partitions, seconds));
         }
       }
-      const of = (subject: Subject, what: keyof Run) =>
+      const medianOf = (subject: Subject, what: keyof Run) =>
         median(present(runs.get(subject), 'runs').map((run) => run[what]));
-      const ratio = of(having, 'rate') / of(without, 'rate');
+      const ratio = medianOf(having, 'rate') / medianOf(without, 'rate');
       rows.add({
         name: `records to ${partitions} partition${partitions === 1 ? '' : 's'}, each awaited`,
-        value: of(having, 'rate'),
+        value: medianOf(having, 'rate'),
         unit: 'records/s',
-        note: `${ratio.toFixed(2)} × without a journal; p50 ${of(having, 'p50').toFixed(1)} ms, without ${of(without, 'p50').toFixed(1)} ms`,
+        note: `${ratio.toFixed(2)} × without a journal; p50 ${medianOf(having, 'p50').toFixed(1)} ms, without ${medianOf(without, 'p50').toFixed(1)} ms`,
         goal: atLeast(ratio, 0.95, '0.95 × without'),
       });
     }

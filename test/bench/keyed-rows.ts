@@ -60,14 +60,14 @@ export async function benchKeyed({ rows, directory, scale }: Bench): Promise<voi
         await subject.dropTopic(topic);
       }
       const ratios = rounds.map(({ ceiling, own }) => own.written / ceiling.written);
-      const of = (side: 'ceiling' | 'own', figure: keyof Measured): number =>
+      const medianOf = (side: 'ceiling' | 'own', figure: keyof Measured): number =>
         median(rounds.map((round) => round[side][figure]));
       const range = `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)}`;
       rows.add({
         name: `${partitions} partitions, ${callers} callers, ${records} per call`,
-        value: of('own', 'written'),
+        value: medianOf('own', 'written'),
         unit: 'records/s',
-        note: `${median(ratios).toFixed(2)} × without a log (${range}); read ${of('own', 'read').toFixed(0)}/s; p99 ${of('own', 'p99').toFixed(0)} ms, without a log ${of('ceiling', 'p99').toFixed(0)} ms`,
+        note: `${median(ratios).toFixed(2)} × without a log (${range}); read ${medianOf('own', 'read').toFixed(0)}/s; p99 ${medianOf('own', 'p99').toFixed(0)} ms, without a log ${medianOf('ceiling', 'p99').toFixed(0)} ms`,
         goal: atLeast(median(ratios), goal, `${goal} ×`),
       });
     }

@@ -96,9 +96,9 @@ async function map({ subject, topic, records, stateDir }: Trial): Promise<number
     .to(output);
   const client = { bootstrap: subject.server.bootstrap };
   const streams = new Streams(builder.build(), { applicationId: `${topic}-map`, client, stateDir });
-  const reading = readRate(subject.client, output, records);
+  const pendingRead = readRate(subject.client, output, records);
   await streams.start();
-  const rate = await Promise.race([streams.failed, reading]);
+  const rate = await Promise.race([streams.failed, pendingRead]);
   await streams.close();
   await subject.dropTopic(output);
   return rate;

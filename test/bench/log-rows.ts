@@ -86,8 +86,8 @@ async function barnabas(bench: Bench, ceilings: Ceilings): Promise<void> {
 async function flow({ rows }: Bench, subject: Subject, shape: ProduceShape, { echo, wideUpload }: Ceilings) {
   const { acks, recordBytes, fsync } = shape;
   const produced = await subject.produce(shape);
-  const what = recordBytes === BATCH_RECORD_BYTES ? '64 KiB batches' : `${recordBytes} B`;
-  const name = `produce ${what}, acks=${acks}, ${fsync ? 'fsync per write' : 'flush.messages relaxed'}`;
+  const description = recordBytes === BATCH_RECORD_BYTES ? '64 KiB batches' : `${recordBytes} B`;
+  const name = `produce ${description}, acks=${acks}, ${fsync ? 'fsync per write' : 'flush.messages relaxed'}`;
   const rate = produced.recordsPerSecond;
   const megabytes = produced.bytesPerSecond / MiB;
   if (recordBytes === 100) {

@@ -53,11 +53,11 @@ export function median(values: readonly number[]): number {
 export function noise(size: number, seed: number): Buffer {
   const bytes = Buffer.allocUnsafe(size);
   let state = (seed * 2654435761) >>> 0 || 1;
-  for (let at = 0; at + 4 <= size; at += 4) {
+  for (let position = 0; position + 4 <= size; position += 4) {
     state ^= state << 13;
     state ^= state >>> 17;
     state ^= state << 5;
-    bytes.writeInt32LE(state | 0, at);
+    bytes.writeInt32LE(state | 0, position);
   }
   return bytes;
 }

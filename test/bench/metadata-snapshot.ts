@@ -98,13 +98,13 @@ async function main(location: string, partitions: number): Promise<SnapshotFigur
   await node.stop();
   await store.close();
 
-  const again = await levelStoreFactory.open(location);
+  const reopened = await levelStoreFactory.open(location);
   const loaded = new ImageStateMachine(emptyImage);
   const loadStarted = performance.now();
-  const second = await start(again, loaded);
+  const second = await start(reopened, loaded);
   const loadMs = performance.now() - loadStarted;
   await second.stop();
-  await again.close();
+  await reopened.close();
   const [one, other] = [holder.image.topics.idsByName.size, loaded.image.topics.idsByName.size];
   if (one !== other) throw new Error(`the snapshot of ${one} topics was loaded as ${other}`);
   const peakBytes = process.resourceUsage().maxRSS * 1024;

@@ -26,12 +26,12 @@ export async function benchDatacenters({ rows, directory, scale }: Bench): Promi
   ] as const) {
     for (const delayMs of delays) {
       const histogram = await measure(directory, delayMs, seconds);
-      const at = (percentile: number) => histogram.getValueAtPercentile(percentile) / 1000;
+      const percentileOf = (percentile: number) => histogram.getValueAtPercentile(percentile) / 1000;
       rows.add({
         name: `${what}, ${delayMs} ms apart: end to end`,
-        value: at(50),
+        value: percentileOf(50),
         unit: 'ms (p50)',
-        note: `p99 ${at(99).toFixed(1)}`,
+        note: `p99 ${percentileOf(99).toFixed(1)}`,
       });
     }
   }

@@ -85,11 +85,11 @@ async function copy(from: BarnabasClient, to: BarnabasClient, topic: string, rec
 async function untilMirrored(client: BarnabasClient, topic: string, records: number): Promise<void> {
   const places = Array.from({ length: PARTITIONS }, (_, partition) => ({ topic, partition, spec: 'latest' as const }));
   for (let ends = 0; ends < records; await sleep(POLL_MS)) {
-    const found = await client
+    const offsets = await client
       .admin()
       .listOffsets(places)
       .catch(() => []);
-    ends = found.reduce((sum, { offset }) => sum + offset, 0);
+    ends = offsets.reduce((sum, { offset }) => sum + offset, 0);
   }
 }
 
@@ -110,9 +110,9 @@ export async function zoneDelay(directory: string, delayMs: number, seconds: num
   try {
     const configs = { 'min.insync.replicas': '2' };
     const workload = new Workload(client, { serverPids: () => [], replicationFactor: 3, configs });
-    for (const one of cluster.nodes) {
+    for (const node of cluster.nodes) {
       for (const other of cluster.nodes) {
-        if (one.id !== other.id) cluster.network.link(one.name, other.name).slow(withDelay(delayMs));
+        if (node.id !== other.id) cluster.network.link(node.name, other.name).slow(withDelay(delayMs));
       }
     }
     return await workload.endToEnd(RATE, seconds, true, async (topic) => {

@@ -14,9 +14,14 @@ export async function benchReplication({ rows, directory, bytes, scale }: Bench)
   for (const [factor, { produced, latency: histogram }] of [[1, one] as const, [3, three] as const]) {
     const name = `RF ${factor}, acks=all, 1 KiB records`;
     rows.add({ name, value: produced.bytesPerSecond / MiB, unit: 'MiB/s', note: coresOf(produced).slice(2) });
-    const at = (percentile: number) => histogram.getValueAtPercentile(percentile) / 1000;
-    const rest = `p90 ${at(90).toFixed(2)}, p99 ${at(99).toFixed(2)}, max ${(histogram.maxValue / 1000).toFixed(2)}`;
-    rows.add({ name: `RF ${factor}, end to end at 1,000 records/s`, value: at(50), unit: 'ms (p50)', note: rest });
+    const percentileOf = (percentile: number) => histogram.getValueAtPercentile(percentile) / 1000;
+    const rest = `p90 ${percentileOf(90).toFixed(2)}, p99 ${percentileOf(99).toFixed(2)}, max ${(histogram.maxValue / 1000).toFixed(2)}`;
+    rows.add({
+      name: `RF ${factor}, end to end at 1,000 records/s`,
+      value: percentileOf(50),
+      unit: 'ms (p50)',
+      note: rest,
+    });
   }
   const ratio = three.produced.bytesPerSecond / one.produced.bytesPerSecond;
   rows.add({ name: '  RF 3 against RF 1', value: ratio, unit: '×', goal: atLeast(ratio, 0.4, '0.4') });
@@ -27,12 +32,12 @@ export async function benchReplication({ rows, directory, bytes, scale }: Bench)
   rows.add({ name: 'a restarted follower catches up', value: speed.bytesPerSecond / MiB, unit: 'MiB/s', note });
 
   for (const { partitions, memoryBytes, cores: used, networkBytes } of await idlePartitions(directory, scale)) {
-    const each = `${(memoryBytes / partitions / 1024).toFixed(1)} KiB a partition; ${used.toFixed(3)} cores, ${(networkBytes / 1024).toFixed(1)} KiB/s on the network`;
+    const details = `${(memoryBytes / partitions / 1024).toFixed(1)} KiB a partition; ${used.toFixed(3)} cores, ${(networkBytes / 1024).toFixed(1)} KiB/s on the network`;
     rows.add({
       name: `${partitions} idle partitions of RF 3, memory of three brokers`,
       value: memoryBytes / MiB,
       unit: 'MiB',
-      note: each,
+      note: details,
     });
   }
 }

@@ -78,11 +78,11 @@ export async function idlePartitions(directory: string, scale: number): Promise<
     const memory = () => brokerPids().reduce((sum, pid) => sum + (residentBytes(pid) ?? 0), 0);
     const cpu = () => brokerPids().reduce((sum, pid) => sum + (cpuSeconds(pid) ?? 0), 0);
     const before = memory();
-    let made = 0;
+    let createdCount = 0;
     for (const partitions of new Set([100, 1000, 5000].map((count) => Math.max(10, count * scale)))) {
       const name = `idle-${partitions}`;
-      await client.admin().createTopics([{ name, partitions: partitions - made, replicationFactor: 3 }]);
-      made = partitions;
+      await client.admin().createTopics([{ name, partitions: partitions - createdCount, replicationFactor: 3 }]);
+      createdCount = partitions;
       await untilLevel(client, name);
       await sleep(10_000 * scale);
       const [start, cpuBefore, netBefore] = [performance.now(), cpu(), loopbackBytes()];

@@ -57,8 +57,8 @@ export class Rows {
       cores: os.cpus().length,
       memoryBytes: os.totalmem(),
     };
-    const found = { at: new Date().toISOString(), machine, rows: this.#rows };
-    fs.writeFileSync(file, `${JSON.stringify(found, null, 2)}\n`);
+    const report = { at: new Date().toISOString(), machine, rows: this.#rows };
+    fs.writeFileSync(file, `${JSON.stringify(report, null, 2)}\n`);
     console.log(`written to ${file}`);
   }
 }

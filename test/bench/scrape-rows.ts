@@ -23,8 +23,8 @@ export async function benchScrape({ rows, directory, scale }: Bench): Promise<vo
     await client.admin().createTopics([{ name: TOPIC, partitions, replicationFactor: 1 }]);
     const producer = client.producer();
     const all = Array.from({ length: partitions }, (_, partition) => ({ topic: TOPIC, partition }));
-    await Promise.all(all.map((one) => producer.send({ ...one, value: 'a record' })));
-    const positions = all.map((one) => ({ ...one, offset: 0 }));
+    await Promise.all(all.map((item) => producer.send({ ...item, value: 'a record' })));
+    const positions = all.map((item) => ({ ...item, offset: 0 }));
     await client.admin().alterGroupOffsets('readers', positions);
     const latencies = new Latencies();
     for (let n = 0; n < SCRAPES; n++) {

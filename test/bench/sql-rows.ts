@@ -19,28 +19,28 @@ export async function benchSql({ rows, directory, scale }: Bench): Promise<void>
   const { client } = subject;
   const records = Math.ceil(RECORDS * scale);
   const send = async (sql: string): Promise<readonly Record<string, unknown>[]> => {
-    const found: Record<string, unknown>[] = [];
-    for await (const row of client.sql(sql)) found.push(row);
-    return found;
+    const results: Record<string, unknown>[] = [];
+    for await (const row of client.sql(sql)) results.push(row);
+    return results;
   };
   try {
     await client.admin().createTopics([{ name: TOPIC, partitions: 4, replicationFactor: 1 }]);
     const producer = client.producer();
-    for (let at = 0; at < records; at++) {
-      const click = { user: `u${(at * 7919) % 10_000}`, page: `/p${at % 50}`, ms: at % 1_000 };
+    for (let index = 0; index < records; index++) {
+      const click = { user: `u${(index * 7919) % 10_000}`, page: `/p${index % 50}`, ms: index % 1_000 };
       producer.send({ topic: TOPIC, value: JSON.stringify(click) }).catch(() => undefined);
       if (!producer.writable) await producer.drained();
     }
     await producer.flush();
     const [read, selected]: [number[], number[]] = [[], []];
     for (let round = 0; round <= ROUNDS; round++) {
-      const reading = await timed(() => readAll(subject));
+      const readTiming = await timed(() => readAll(subject));
       const selecting = await timed(async () => {
         await send(`SELECT page, count(*) AS n, avg(ms) AS ms FROM ${TOPIC} GROUP BY page`);
       });
       // The first one warms up.
       if (round === 0) continue;
-      read.push(records / reading);
+      read.push(records / readTiming);
       selected.push(records / selecting);
     }
     rows.add({

@@ -44,7 +44,7 @@ export async function benchTransactions({ rows, directory, scale }: Bench): Prom
     });
 
     const many = (options: (at: number) => Parameters<typeof client.producer>[0]) =>
-      Array.from({ length: PRODUCERS }, (_, at) => client.producer({ lingerMs: 0, ...options(at) }));
+      Array.from({ length: PRODUCERS }, (_, index) => client.producer({ lingerMs: 0, ...options(index) }));
     const [without, within] = [many(() => ({})), many((at) => ({ transactionalId: `bench-${at}` }))];
     const plain100 = () => sendInHundreds(without, records, (producer) => Promise.all(sendHundred(producer)));
     const sent = await compare(plain100, () =>
@@ -97,8 +97,8 @@ const against = (what: string, { ratio }: Comparison, goal: number) => ({
 async function stream(producer: Producer, records: number): Promise<number> {
   let failure: BarnabasError | undefined;
   const seconds = await timed(async () => {
-    for (let at = 0; at < records; at++) {
-      producer.send({ topic: TOPIC, value: VALUES[at & 255] ?? null }).catch((error: unknown) => {
+    for (let index = 0; index < records; index++) {
+      producer.send({ topic: TOPIC, value: VALUES[index & 255] ?? null }).catch((error: unknown) => {
         failure ??= toBarnabasError(error);
       });
       if (!producer.writable) await producer.drained();
@@ -114,17 +114,17 @@ async function sendInHundreds(
   records: number,
   write: (producer: Producer) => Promise<unknown>,
 ): Promise<number> {
-  const each = Math.ceil(records / TRANSACTION / producers.length);
+  const perProducer = Math.ceil(records / TRANSACTION / producers.length);
   const seconds = await timed(async () => {
     await Promise.all(
       producers.map(async (producer) => {
-        for (let at = 0; at < each; at++) await write(producer);
+        for (let index = 0; index < perProducer; index++) await write(producer);
       }),
     );
   });
-  return (each * producers.length * TRANSACTION) / seconds;
+  return (perProducer * producers.length * TRANSACTION) / seconds;
 }
 
 function sendHundred(to: { send(record: ProducerRecord): Promise<unknown> }): Promise<unknown>[] {
-  return Array.from({ length: TRANSACTION }, (_, at) => to.send({ topic: TOPIC, value: VALUES[at] ?? null }));
+  return Array.from({ length: TRANSACTION }, (_, index) => to.send({ topic: TOPIC, value: VALUES[index] ?? null }));
 }

@@ -38,10 +38,10 @@ export class VersionedTable {
 
   /** Rows per second. */
   async run(inFlight: number, rows: number, value: Buffer): Promise<number> {
-    const each = Math.ceil(rows / inFlight);
+    const perSender = Math.ceil(rows / inFlight);
     const runId = this.#runs++;
     const write = async (writer: number): Promise<void> => {
-      for (let version = -1; version < each - 1; version++) {
+      for (let version = -1; version < perSender - 1; version++) {
         const { rowCount } = await this.pool.query({
           name: 'insert',
           text: INSERT,
@@ -53,7 +53,7 @@ export class VersionedTable {
     const seconds = await timed(async () => {
       await Promise.all(Array.from({ length: inFlight }, (_, writer) => write(writer)));
     });
-    return (each * inFlight) / seconds;
+    return (perSender * inFlight) / seconds;
   }
 
   async stop(): Promise<void> {

@@ -164,8 +164,8 @@ export class Workload {
         // The first record is sent immediately.
         const due = Math.min(total, Math.floor(((performance.now() - startedAt) / 1000) * recordsPerSecond) + 1);
         for (; sent < due; sent++) {
-          const at = startedAt + (sent * 1000) / recordsPerSecond;
-          producer.send({ topic, value: String(at).padEnd(100) }).catch(reject);
+          const dueMs = startedAt + (sent * 1000) / recordsPerSecond;
+          producer.send({ topic, value: String(dueMs).padEnd(100) }).catch(reject);
         }
         if (sent === total) resolve();
         else setTimeout(tick, 1);

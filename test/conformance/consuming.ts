@@ -6,7 +6,8 @@ import type { Run } from './driver.js';
 import { follow } from './lane.js';
 import type { Lane } from './lane.js';
 
-const range = (from: number, until: number): number[] => Array.from({ length: until - from }, (_, at) => from + at);
+const range = (from: number, until: number): number[] =>
+  Array.from({ length: until - from }, (_, index) => from + index);
 
 /** Record n has the key `k${n % 10}`. */
 async function produce({ driver }: Lane, topic: string, first: number, count: number): Promise<void> {

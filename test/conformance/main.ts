@@ -72,8 +72,8 @@ async function main(directory: string): Promise<number> {
   const observer = new BarnabasClient({ bootstrap, environment: { logger: silentLogger } });
   const logs = path.join(directory, 'logs');
   const addresses = { direct: cluster.bootstrap, nginx: [proxy.address] };
-  const lanes = programs.flatMap((one) =>
-    routes.map((route) => new Lane({ ...one, route, addresses: addresses[route], logs, observer })),
+  const lanes = programs.flatMap((program) =>
+    routes.map((route) => new Lane({ ...program, route, addresses: addresses[route], logs, observer })),
   );
   const stage: Stage = { cluster, observer, lanes, directory, records: values.short ? 60 : 300 };
   console.log(`lanes: ${lanes.map(({ name }) => name).join(', ')}`);

@@ -24,15 +24,15 @@ export function python(): Promise<string> {
     const interpreter = path.join(environment, 'bin', 'python');
     // Another suite may be using the environment, and a reinstall briefly removes the library.
     const inputs = ['src/barnabas', 'pyproject.toml', 'setup.py', 'requirements-dev.txt'];
-    const wanted = hashOf(inputs.map((input) => path.join(PYTHON_CLIENT, input)));
+    const expectedHash = hashOf(inputs.map((input) => path.join(PYTHON_CLIENT, input)));
     const stamp = path.join(environment, '.inputs');
-    if (fs.existsSync(stamp) && fs.readFileSync(stamp, 'utf8') === wanted) return interpreter;
+    if (fs.existsSync(stamp) && fs.readFileSync(stamp, 'utf8') === expectedHash) return interpreter;
     fs.rmSync(stamp, { force: true });
     const pip = (...args: string[]) => run(interpreter, ['-m', 'pip', 'install', '--quiet', ...args]);
     if (!fs.existsSync(interpreter)) await run('python3', ['-m', 'venv', environment]);
     await pip('-r', path.join(PYTHON_CLIENT, 'requirements-dev.txt'));
     await pip('--no-build-isolation', '--no-deps', '--force-reinstall', PYTHON_CLIENT);
-    fs.writeFileSync(stamp, wanted);
+    fs.writeFileSync(stamp, expectedHash);
     return interpreter;
   });
   return installedPython;

@@ -170,7 +170,9 @@ test.each(['gateway', 'broker'] as const)(
         })),
       );
     for (const [name, request] of Object.entries(GRPC_CHANGES)) {
-      const { service, key, method } = methods.find((one) => one.method.name === name) as (typeof methods)[number];
+      const { service, key, method } = methods.find(
+        (candidate) => candidate.method.name === name,
+      ) as (typeof methods)[number];
       const client = channel.client(service) as unknown as Record<string, (message: unknown) => unknown>;
       const message = (method.requestType as unknown as { create(base: object): unknown }).create(request);
       calls[name] = [name.replace('Incremental', ''), () => client[key]?.(message)];

@@ -55,7 +55,7 @@ test('restores a cluster from its backup', async () => {
   const tries = [{ index: 24, deliveries: 2, dueMs: 0, deadReason: '' }];
   const packed = { startOffset: 20, pages: [{ page: 0, finished: Buffer.from([0, 0, 0b0110_0000]), tries }] };
   const packers = await readShareGroupState(client.admin(), 'packers');
-  const partitions = packers.partitions.map((one) => ({ ...one, ...packed }));
+  const partitions = packers.partitions.map((partition) => ({ ...partition, ...packed }));
   await writeShareGroupState(client.admin(), { ...packers, partitions });
   const quotas = [{ entity: { user: 'ann', clientId: null }, quotas: { producer_byte_rate: 5_000 } }];
   await client.admin().alterClientQuotas(quotas);
@@ -110,8 +110,8 @@ test('restores a cluster from its backup', async () => {
   await send(restored, 120, 122);
   expect((await admin.describeMirrors()).links).toEqual([]);
 
-  const refused = await command(['backup', 'restore', directory, '--encryption-keys', keys], { bootstrap: to });
-  expect(refused).toMatchObject({ code: 1, err: expect.stringContaining('empty cluster') });
+  const rejected = await command(['backup', 'restore', directory, '--encryption-keys', keys], { bootstrap: to });
+  expect(rejected).toMatchObject({ code: 1, err: expect.stringContaining('empty cluster') });
   const other = path.join(nodes.root, 'other');
   mkdirSync(other);
   writeFileSync(path.join(other, 'letter.txt'), 'dear K.');

@@ -44,8 +44,8 @@ const produceRequest = (...entries: v1.ProduceEntry[]) => v1.ProduceRequest.crea
 /** Flips a bit after the header, which invalidates the CRC. */
 function corrupted(batch: Buffer): Buffer {
   const copy = Buffer.from(batch);
-  const at = copy.length - 2;
-  copy[at] = (copy[at] ?? 0) ^ 0x10;
+  const position = copy.length - 2;
+  copy[position] = (copy[position] ?? 0) ^ 0x10;
   return copy;
 }
 
@@ -73,7 +73,9 @@ describe.each(['gateway', 'broker'] as const)('invalid input to a %s', (role) =>
   /** The error name of the only entry. */
   async function produceError(entry: v1.ProduceEntry): Promise<{ name: ErrorName | undefined; text: string }> {
     const [result] = await produce(entry);
-    const name = (Object.keys(ERRORS) as ErrorName[]).find((one) => ERRORS[one].code === result?.error?.code);
+    const name = (Object.keys(ERRORS) as ErrorName[]).find(
+      (candidate) => ERRORS[candidate].code === result?.error?.code,
+    );
     expect(result?.baseOffset).toBe(-1);
     return { name, text: result?.error?.message ?? '' };
   }
@@ -201,7 +203,7 @@ describe.each(['gateway', 'broker'] as const)('invalid input to a %s', (role) =>
   async function fetch(...requests: v1.FetchRequest['request'][]): Promise<Outcome & { ended: v1.FetchResponse[] }> {
     const frames = requests.map((request) => framed(v1.FetchRequest.encode({ request }).finish()));
     const outcome = await wire.call(`${LOG}/Fetch`, Buffer.concat(frames));
-    const ended = outcome.messages.map((message) => v1.FetchResponse.decode(message)).filter((one) => one.ended);
+    const ended = outcome.messages.map((message) => v1.FetchResponse.decode(message)).filter((item) => item.ended);
     return { ...outcome, ended };
   }
 

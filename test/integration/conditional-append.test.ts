@@ -14,9 +14,9 @@ const nodes = new Nodes();
 afterAll(() => nodes.close(), 180_000);
 
 async function historyOf(client: BarnabasClient, topic: string, key: string): Promise<string[]> {
-  const found: string[] = [];
-  for await (const { value, offset } of client.history(topic, key)) found.push(`${String(value)}@${offset}`);
-  return found;
+  const results: string[] = [];
+  for await (const { value, offset } of client.history(topic, key)) results.push(`${String(value)}@${offset}`);
+  return results;
 }
 
 /** The conflicting offset that the error reports. */
@@ -164,7 +164,7 @@ test('no update is lost during leader changes', async () => {
     return stopped;
   };
   await Promise.all([count(client.producer()), count(client.producer()), count(client.producer())]);
-  expect((await historyOf(client, 'counters', 'n')).map((one) => Number(one.split('@')[0]))).toEqual(
+  expect((await historyOf(client, 'counters', 'n')).map((item) => Number(item.split('@')[0]))).toEqual(
     Array.from({ length: 3 * rounds }, (_, index) => index + 1),
   );
 }, 180_000);

@@ -61,9 +61,9 @@ test('the log aggregation example makes each record searchable and archives it o
   const values = lines().map((line) => (JSON.parse(line) as { readonly value: string }).value.slice(25));
   expect(new Set(values).size).toBe(300);
   expect(values).toHaveLength(300);
-  const found = await search(client, { text: 'order 20 failed' });
-  expect(found.map(({ file }) => path.basename(file)).sort()).toEqual(['mail.log', 'shop.log']);
-  expect(found[0]?.text).toMatch(/failed\n {4}at pay/);
+  const result = await search(client, { text: 'order 20 failed' });
+  expect(result.map(({ file }) => path.basename(file)).sort()).toEqual(['mail.log', 'shop.log']);
+  expect(result[0]?.text).toMatch(/failed\n {4}at pay/);
   expect(await search(client, { text: 'order 20 failed', since: Date.now() + 60_000 })).toEqual([]);
 }, 180_000);
 

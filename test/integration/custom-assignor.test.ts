@@ -16,7 +16,7 @@ test('a custom assignor gives each worker the same partition numbers of all topi
   const workers: Consumer[] = [];
   try {
     await client.admin().createTopics(['orders', 'payments'].map((name) => ({ name, partitions: 4 })));
-    const reading = ['worker-1', 'worker-0'].map(async (groupInstanceId) => {
+    const readLoops = ['worker-1', 'worker-0'].map(async (groupInstanceId) => {
       const worker = client.consumer({ groupId: 'g', groupInstanceId, groupRemoteAssignor: 'by-ordinal' });
       workers.push(worker);
       worker.subscribe(['orders', 'payments']);
@@ -35,7 +35,7 @@ test('a custom assignor gives each worker the same partition numbers of all topi
     const [group] = await client.admin().describeGroups(['g']);
     expect(group?.assignor).toBe('by-ordinal');
     await Promise.all(workers.map((worker) => worker.close()));
-    await Promise.all(reading);
+    await Promise.all(readLoops);
   } finally {
     await client.close();
     await server.stop();

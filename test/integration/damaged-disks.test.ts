@@ -14,12 +14,12 @@ afterEach(() => nodes.close());
 /** Flips bits of the first byte at the text's first place in a write-ahead file below the node's directory. */
 function flip(role: 'broker' | 'controller', text: string, bits = 1): void {
   const root = path.join(nodes.directory('node'), role);
-  for (const name of readdirSync(root, { recursive: true, encoding: 'utf8' }).filter((each) => each.endsWith('.log'))) {
+  for (const name of readdirSync(root, { recursive: true, encoding: 'utf8' }).filter((item) => item.endsWith('.log'))) {
     const file = path.join(root, name);
     const bytes = readFileSync(file);
-    const at = bytes.indexOf(text);
-    if (at === -1) continue;
-    bytes.writeUInt8(bytes.readUInt8(at) ^ bits, at);
+    const index = bytes.indexOf(text);
+    if (index === -1) continue;
+    bytes.writeUInt8(bytes.readUInt8(index) ^ bits, index);
     writeFileSync(file, bytes);
     return;
   }
@@ -128,8 +128,8 @@ test('a sole controller with a corrupt log starts only after accept-loss, and ke
     out: expect.stringContaining('the metadata log now ends at entry') as string,
   });
   expect(readdirSync(nodes.directory('node'))).toContainEqual(expect.stringMatching(/^controller\.damaged-\d+$/));
-  const again = await start();
-  const names = (await nodes.client(again).admin().listTopics()).map(({ name }) => name);
+  const restarted = await start();
+  const names = (await nodes.client(restarted).admin().listTopics()).map(({ name }) => name);
   expect(names).toEqual(['before']);
   const kept = readdirSync(path.join(nodes.directory('node'), 'broker')).filter((name) =>
     name.startsWith('forgotten-0.'),

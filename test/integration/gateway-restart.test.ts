@@ -25,7 +25,7 @@ const balancer = createServer((socket) => {
   const next = [...endpoints][turn++ % endpoints.size];
   const { host = '', port = 0 } = next?.addresses.get('gateway') ?? {};
   const other = connect(port, host);
-  for (const one of [socket, other]) sockets.add(one.once('close', () => sockets.delete(one)));
+  for (const endpoint of [socket, other]) sockets.add(endpoint.once('close', () => sockets.delete(endpoint)));
   // Closing either side closes the other.
   other.on('error', () => socket.destroy()).on('close', () => socket.destroy());
   socket.on('error', () => other.destroy()).on('close', () => other.destroy());

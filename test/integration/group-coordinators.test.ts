@@ -48,7 +48,7 @@ afterEach(async () => {
   await nodes?.close();
 });
 
-function at<
+function clientAt<
   S extends typeof v1.GroupServiceDefinition | typeof v1.AdminServiceDefinition | typeof v1.MetadataServiceDefinition,
 >(id: number, definition: S): ServiceClient<S> {
   const node = brokers.get(id);
@@ -60,7 +60,7 @@ function any<S extends typeof v1.AdminServiceDefinition | typeof v1.MetadataServ
   definition: S,
 ): ServiceClient<S> {
   const [id = 0] = brokers.keys();
-  return at(id, definition) as ServiceClient<S>;
+  return clientAt(id, definition) as ServiceClient<S>;
 }
 
 /** Follows redirects as a client does: calls the broker that an error names, until one succeeds. */
@@ -71,7 +71,7 @@ async function query<R extends { error?: ErrorMessage | undefined }>(
   for (;;) {
     try {
       const response = await call(
-        at(brokers.has(next) ? next : ([...brokers.keys()][0] ?? 0), v1.GroupServiceDefinition),
+        clientAt(brokers.has(next) ? next : ([...brokers.keys()][0] ?? 0), v1.GroupServiceDefinition),
       );
       if (response.error === undefined) return response;
       const error = errorFromProto(response.error);
@@ -132,15 +132,15 @@ const inSync = () =>
   until(async () => (await offsetsTopic()).partitions.every(({ isr, replicas }) => isr.length === replicas.length));
 
 test('concurrent brokers create the offsets topic once, with a replica on each', async () => {
-  const asked = BROKERS.flatMap((id) => GROUPS.map((groupId) => ({ id, groupId })));
+  const queries = BROKERS.flatMap((id) => GROUPS.map((groupId) => ({ id, groupId })));
   const found = await Promise.all(
-    asked.map(({ id, groupId }) => at(id, v1.GroupServiceDefinition).findCoordinator({ groupIds: [groupId] })),
+    queries.map(({ id, groupId }) => clientAt(id, v1.GroupServiceDefinition).findCoordinator({ groupIds: [groupId] })),
   );
   const topic = await offsetsTopic();
   expect(topic).toMatchObject({ internal: true, partitions: { length: 5 } });
   expect(topic.partitions.map(({ replicas }) => replicas.length)).toEqual([3, 3, 3, 3, 3]);
   for (const [index, { coordinators }] of found.entries()) {
-    const groupId = asked[index]?.groupId ?? '';
+    const groupId = queries[index]?.groupId ?? '';
     const partition = coordinatorPartition(groupId, 5);
     expect(coordinators).toMatchObject([{ groupId, partition, error: undefined }]);
     expect(BROKERS).toContain(coordinators[0]?.brokerId);
@@ -161,8 +161,8 @@ test('committed offsets survive a coordinator crash, and groups continue', async
   }
   // The member is unaffected, and has a new coordinator.
   const owned = { appliedVersion: assignment?.version ?? 0, partitions: assignment?.partitions ?? [] };
-  const again = await beat({ groupId: 'members', memberId: 'one', memberEpoch, incarnation: 1, owned });
-  expect(again).toMatchObject({ memberEpoch, assignment: undefined });
+  const secondResult = await beat({ groupId: 'members', memberId: 'one', memberEpoch, incarnation: 1, owned });
+  expect(secondResult).toMatchObject({ memberEpoch, assignment: undefined });
   expect(await coordinatorOf('members')).not.toBe(first);
   await commit('g', 70);
 
@@ -172,12 +172,15 @@ test('committed offsets survive a coordinator crash, and groups continue', async
 });
 
 test('a graceful stop moves the coordinator immediately, and notifies a pending heartbeat', async () => {
-  const one = await joining('one');
+  const firstMember = await joining('one');
   await inSync();
   const first = await coordinatorOf('g');
-  const owned = { appliedVersion: one.assignment?.version ?? 0, partitions: one.assignment?.partitions ?? [] };
+  const owned = {
+    appliedVersion: firstMember.assignment?.version ?? 0,
+    partitions: firstMember.assignment?.partitions ?? [],
+  };
   const request = { groupId: 'g', memberId: 'one', memberEpoch: 1, incarnation: 1, owned, maxWaitMs: 1_000 };
-  const waiting = at(first, v1.GroupServiceDefinition).consumerGroupHeartbeat(
+  const waiting = clientAt(first, v1.GroupServiceDefinition).consumerGroupHeartbeat(
     v1.ConsumerGroupHeartbeatRequest.create(request),
   );
   const stopped = nodes.stop(`broker-${first}`);
@@ -199,10 +202,10 @@ test('groups, members and offsets survive a restart of all brokers', async () =>
   expect(await beat({ groupId: 'members', memberId: 'one', memberEpoch, incarnation: 1 })).toMatchObject({
     memberEpoch,
   });
-  const refused = joining('two', { groupId: 'members', instanceId: 'place' });
-  await expect(refused).rejects.toMatchObject({ errorName: 'UNRELEASED_INSTANCE_ID' });
+  const rejected = joining('two', { groupId: 'members', instanceId: 'place' });
+  await expect(rejected).rejects.toMatchObject({ errorName: 'UNRELEASED_INSTANCE_ID' });
   const listed = await Promise.all(
-    BROKERS.map((id) => at(id, v1.GroupServiceDefinition).listGroups(v1.ListGroupsRequest.create({}))),
+    BROKERS.map((id) => clientAt(id, v1.GroupServiceDefinition).listGroups(v1.ListGroupsRequest.create({}))),
   );
   const ids = listed.flatMap(({ groups }) => groups.map(({ groupId }) => groupId));
   expect(ids.sort()).toEqual([...GROUPS, 'members'].sort());

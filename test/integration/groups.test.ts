@@ -140,11 +140,11 @@ async function allHandled(count: number, ...workers: readonly Worker[]): Promise
 
 /** A worker's offsets increase within a partition, unless the partition is assigned to it again. */
 function expectOrder(worker: Worker): void {
-  const given = worker.events.filter((line) => line.startsWith('+'));
+  const assignedEvents = worker.events.filter((line) => line.startsWith('+'));
   for (let partition = 0; partition < PARTITIONS; partition++) {
-    const offsets = worker.handled.filter((one) => one.partition === partition).map(({ offset }) => offset);
-    const stepsBack = offsets.filter((offset, at) => at > 0 && offset <= (offsets[at - 1] ?? -1)).length;
-    const times = given.filter((line) => line.includes(`${partition}`)).length;
+    const offsets = worker.handled.filter((item) => item.partition === partition).map(({ offset }) => offset);
+    const stepsBack = offsets.filter((offset, index) => index > 0 && offset <= (offsets[index - 1] ?? -1)).length;
+    const times = assignedEvents.filter((line) => line.includes(`${partition}`)).length;
     expect(stepsBack).toBeLessThanOrEqual(Math.max(0, times - 1));
   }
 }
@@ -154,7 +154,7 @@ async function committed(): Promise<readonly (number | undefined)[]> {
   const partitions = Array.from({ length: PARTITIONS }, (_, partition) => ({ topic: 't', partition }));
   const offsets = await kafkaClient.committed(partitions);
   await kafkaClient.close();
-  return offsets.map((one) => one?.offset);
+  return offsets.map((offset) => offset?.offset);
 }
 
 test('consumers share partitions, with no duplicates when one leaves and no loss when one dies', async () => {
@@ -242,12 +242,12 @@ test('restarting a static member moves no partitions', async () => {
   await allHandled(20, one, two);
   await one.consumer.close();
   await produce(20);
-  const again = new Worker(client(3), { groupInstanceId: 'one' });
-  await share(again, two);
-  expect(again.owned).toEqual(before);
-  expect(await allHandled(40, one, two, again)).toBe(0);
+  const rejoined = new Worker(client(3), { groupInstanceId: 'one' });
+  await share(rejoined, two);
+  expect(rejoined.owned).toEqual(before);
+  expect(await allHandled(40, one, two, rejoined)).toBe(0);
   expect(two.events).toHaveLength(reported);
-  await Promise.all([again, two].map(({ consumer }) => consumer.close()));
+  await Promise.all([rejoined, two].map(({ consumer }) => consumer.close()));
 }, 180_000);
 
 test('a pattern subscription picks up a topic that is created later', async () => {

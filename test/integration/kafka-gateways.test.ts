@@ -24,8 +24,8 @@ interface Gateway {
 
 async function startGateway(config: object = {}, given?: number): Promise<Gateway> {
   const [port = 0] = given === undefined ? await reservePorts(1) : [given];
-  const own = { 'controller.quorum.voters': voters, 'kafka.listener': `127.0.0.1:${port}`, ...config };
-  const node = await nodes.start({ name: `gateway-${port}`, roles: ['gateway'], config: own });
+  const ownConfig = { 'controller.quorum.voters': voters, 'kafka.listener': `127.0.0.1:${port}`, ...config };
+  const node = await nodes.start({ name: `gateway-${port}`, roles: ['gateway'], config: ownConfig });
   const stop = (graceMs?: number) => nodes.stop(`gateway-${port}`, graceMs);
   ends.push(stop);
   return { port, node, stop };
@@ -62,7 +62,7 @@ const brokersAt = (gateway: Pick<Gateway, 'port'>) =>
 /** Waits until each gateway advertises exactly these. */
 async function untilNamed(gateways: readonly Pick<Gateway, 'port'>[]): Promise<void> {
   const portsOf = (some: readonly { readonly port: number }[]) => String(some.map(({ port }) => port).toSorted());
-  for (const one of gateways) await until(async () => portsOf(await brokersAt(one)) === portsOf(gateways));
+  for (const gateway of gateways) await until(async () => portsOf(await brokersAt(gateway)) === portsOf(gateways));
 }
 
 /** The leader id of each partition. */
@@ -75,8 +75,8 @@ const toAll = (topic: string, value: string) => ({ topic, messages: ALL.map((par
 
 /** By partition. */
 async function valuesOf(topic: string): Promise<readonly string[]> {
-  const found = await readAll(client, topic, PARTITIONS);
-  return ALL.map((at) => String(found.filter(({ partition }) => partition === at).map(({ value }) => value)));
+  const records = await readAll(client, topic, PARTITIONS);
+  return ALL.map((at) => String(records.filter(({ partition }) => partition === at).map(({ value }) => value)));
 }
 
 beforeAll(async () => {
@@ -160,7 +160,8 @@ test('metadata omits gateways of other sets, networks and protocols', async () =
   const others = [await startGateway(), await startGateway()];
   await untilNamed(named);
   await untilNamed(others);
-  for (const one of alone) expect(await brokersAt(one)).toEqual([{ nodeId: 1, host: '127.0.0.1', port: one.port }]);
+  for (const gateway of alone)
+    expect(await brokersAt(gateway)).toEqual([{ nodeId: 1, host: '127.0.0.1', port: gateway.port }]);
 }, 60_000);
 
 test('a consumer and a producer continue when their only bootstrap gateway crashes', async () => {

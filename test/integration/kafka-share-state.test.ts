@@ -21,13 +21,16 @@ afterAll(async () => {
   await nodes.close();
 }, 120_000);
 
-const of = <P>(fields: P) => ({ groupId: 'jobs', topics: [{ topicId, partitions: [{ partition: 0, ...fields }] }] });
+const requestWith = <P>(fields: P) => ({
+  groupId: 'jobs',
+  topics: [{ topicId, partitions: [{ partition: 0, ...fields }] }],
+});
 const batch = (firstOffset: number, lastOffset: number, deliveryState: number, deliveryCount: number) => {
   return { firstOffset, lastOffset, deliveryState, deliveryCount };
 };
 const write = async (startOffset: number, ...stateBatches: ReturnType<typeof batch>[]) =>
-  (await kafkaClient.request('writeShareGroupState', of({ startOffset, stateBatches }))).results[0]?.partitions[0]
-    ?.errorCode;
+  (await kafkaClient.request('writeShareGroupState', requestWith({ startOffset, stateBatches }))).results[0]
+    ?.partitions[0]?.errorCode;
 
 test('share consumers resume from written share state, and their progress can be read back', async () => {
   const queue = client.queue('jobs');
@@ -41,7 +44,7 @@ test('share consumers resume from written share state, and their progress can be
   expect(await write(6)).toBe(v1.ErrorCode.NON_EMPTY_GROUP);
   await consumer.acknowledge({ topic: 'jobs', partition: 0, offset: 5 });
   await consumer.close();
-  const { results } = await kafkaClient.request('readShareGroupState', of({}));
+  const { results } = await kafkaClient.request('readShareGroupState', requestWith({}));
   expect(results[0]?.partitions).toMatchObject([
     { errorCode: 0, startOffset: 1, stateBatches: [batch(2, 3, 2, 1), batch(4, 4, 0, 2), batch(5, 5, 2, 1)] },
   ]);

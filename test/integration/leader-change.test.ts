@@ -62,10 +62,12 @@ test('clients only pause, without errors, when a leader dies, stops or is moved'
   ];
   const readers = [new DirectReader(options('reader'), new SeededRandom(1)), new ThinReader(options('thin-reader'))];
   const writing = Promise.all(writers.map((writer) => writer.run()));
-  const reading = Promise.all(readers.map((reader) => reader.run()));
+  const readLoop = Promise.all(readers.map((reader) => reader.run()));
   const waitForProgress = async () => {
     const before = [...recorder.acknowledged];
-    await until(() => Promise.resolve(recorder.acknowledged.every((count, at) => count > (before[at] ?? 0) + 10)));
+    await until(() =>
+      Promise.resolve(recorder.acknowledged.every((count, index) => count > (before[index] ?? 0) + 10)),
+    );
   };
   const inSync = () => until(async () => (await partitions()).every(({ isr }) => isr.length === 3));
   const leader = async () => nodes.broker((await partitions())[0]?.leader ?? -1);
@@ -95,7 +97,7 @@ test('clients only pause, without errors, when a leader dies, stops or is moved'
   await writing;
   const ends = await endOffsets(bootstrap, TOPIC, PARTITIONS);
   for (const reader of readers) reader.drain(ends);
-  await reading;
+  await readLoop;
   await readEverything({ bootstrap, recorder, topic: TOPIC }, ends);
   expect([...recorder.errors]).toEqual([]);
   expect(recorder.problems).toEqual([]);

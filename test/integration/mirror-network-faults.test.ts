@@ -99,8 +99,8 @@ test('a mirror follows a source topic that is grown, reconfigured, deleted and r
   await until(async () => {
     const [described] = await east.admin().describeConfigs([resource]);
     const retention = described?.entries.find(({ key }) => key === 'retention.ms')?.value;
-    const found = (await east.admin().listTopics()).find(({ name }) => name === 'moody');
-    return retention === '77777777' && found?.partitions.length === 2;
+    const match = (await east.admin().listTopics()).find(({ name }) => name === 'moody');
+    return retention === '77777777' && match?.partitions.length === 2;
   });
   await send('moody', ['kept']);
   await until(async () => exists('moody', 1));

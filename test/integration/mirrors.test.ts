@@ -147,7 +147,9 @@ test('bidirectional mirrors use topic prefixes, and a mirror follows a truncated
   await link(north, 'from-east', east, { ...topics, 'topic.prefix': 'east.' });
   await until(async () => exists(north, 'east.west.clicks'));
   await until(async () =>
-    (await west.admin().describeMirrors()).links.some((one) => one.name === 'from-east' && one.problems.length === 0),
+    (await west.admin().describeMirrors()).links.some(
+      (candidate) => candidate.name === 'from-east' && candidate.problems.length === 0,
+    ),
   );
   expect((await west.admin().listTopics()).map(({ name }) => name)).not.toContain('east.west.clicks');
 
@@ -201,8 +203,8 @@ test('queue workers resume on a promoted mirror, even after delayed records', as
     const state = await readShareGroupState(client.admin(), 'jobs').catch(() => undefined);
     return JSON.stringify(state?.partitions.map(({ startOffset, pages }) => [startOffset, pages]));
   };
-  const wanted = await stateIn(west);
-  await until(async () => (await stateIn(north)) === wanted);
+  const expectedState = await stateIn(west);
+  await until(async () => (await stateIn(north)) === expectedState);
   await north.admin().alterMirrors('queues', 'promote');
   await north.queue('jobs').send({ value: '4' });
   expect(await work(north, 1)).toEqual(['4']);

@@ -73,9 +73,9 @@ test('a reassignment moves replicas with their records, shows progress, and sets
     expect([2, 3]).toContain(partition.leader);
     expect(partition.replicaStates.map(({ inSync }) => inSync)).toEqual([true, true]);
   }
-  const found = await readAll(nodes.client(first), 't', 2);
-  expect(new Set(found.map(({ value }) => Number(value))).size).toBe(500);
-  expect(found).toHaveLength(500);
+  const records = await readAll(nodes.client(first), 't', 2);
+  expect(new Set(records.map(({ value }) => Number(value))).size).toBe(500);
+  expect(records).toHaveLength(500);
 }, 180_000);
 
 test('a broker is decommissioned, stopped and unregistered without stalling clients', async () => {

@@ -52,8 +52,8 @@ async function produce(from: number, to: number): Promise<void> {
 }
 
 async function values(): Promise<readonly (number | null)[]> {
-  const found = await readAll(client, TOPIC.topic, 1);
-  return found.map(({ offset, value }) => (value === valueOf(offset) ? offset : null));
+  const records = await readAll(client, TOPIC.topic, 1);
+  return records.map(({ offset, value }) => (value === valueOf(offset) ? offset : null));
 }
 
 const leaderOf = async () => {
@@ -87,8 +87,8 @@ it('a tiered log stays readable after a leader change and a lost disk, and is de
   // The boundary between local and remote storage. Segments may move between two reads.
   await until(async () => {
     const specs = ['earliest', 'earliest-local', 'latest-tiered', 'earliest-pending-upload'] as const;
-    const found = await client.admin().listOffsets(specs.map((spec) => ({ ...TOPIC, spec })));
-    const [start = -1, local = -1, tiered = -1, pending = -1] = found.map(({ offset }) => offset);
+    const offsets = await client.admin().listOffsets(specs.map((spec) => ({ ...TOPIC, spec })));
+    const [start = -1, local = -1, tiered = -1, pending = -1] = offsets.map(({ offset }) => offset);
     return start === 0 && local > 0 && local <= pending && pending === tiered + 1 && pending < RECORDS;
   });
 

@@ -139,7 +139,7 @@ test('a replica that lost its files is not treated as having their records', asy
   // Waits for the checkpoint, which is the only remaining evidence of the loss.
   await nodes.stop(`broker-${robbed}`, 5_000);
   const logs = path.join(nodes.directory(`broker-${robbed}`), 'broker');
-  for (const name of readdirSync(logs).filter((one) => one.startsWith('robbed-0.'))) {
+  for (const name of readdirSync(logs).filter((item) => item.startsWith('robbed-0.'))) {
     rmSync(path.join(logs, name), { recursive: true });
   }
   await startBroker(robbed);
@@ -183,8 +183,8 @@ test('a consumer fetches from the replica in its rack, and deleted records leave
   expect(local.batches.length).toBeGreaterThan(0);
   // The follower learns the high watermark without requesting it.
   await until(async () => (await read(near, 'near', `rack-${near}`)).batches.length > 0);
-  const refused = await read(near, 'near', undefined);
-  expect(refused.error?.code).toBe(v1.ErrorCode.NOT_LEADER_OR_FOLLOWER);
+  const rejected = await read(near, 'near', undefined);
+  expect(rejected.error?.code).toBe(v1.ErrorCode.NOT_LEADER_OR_FOLLOWER);
 
   const consumer = client.consumer({ clientRack: `rack-${near}`, autoOffsetReset: 'earliest' });
   await consumer.assign([{ topic: 'near', partition: 0, position: 'earliest' }]);

@@ -95,7 +95,9 @@ describe('with two replicas and a restored first leader', () => {
   }
 
   function copyOfPartition(): () => void {
-    const name = readdirSync(path.join(nodes.directory('broker-1'), 'broker')).find((each) => each.startsWith('t-0.'));
+    const name = readdirSync(path.join(nodes.directory('broker-1'), 'broker')).find((candidate) =>
+      candidate.startsWith('t-0.'),
+    );
     return copyOf('broker-1', path.join('broker', name ?? ''));
   }
 

@@ -187,8 +187,8 @@ function overHttp(user: string, path: string, body?: string): Opened {
     const response = await secured.fetch(user, path, body, { signal: closing.signal });
     for await (const chunk of response.body ?? []) text += Buffer.from(chunk as Uint8Array).toString();
   };
-  const ended = () => void (hasEnded = true);
-  read().then(ended, ended);
+  const markEnded = () => void (hasEnded = true);
+  read().then(markEnded, markEnded);
   return {
     isWorking: () => text.includes('early'),
     isRevoked: () => hasEnded,

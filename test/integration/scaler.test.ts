@@ -39,7 +39,9 @@ async function request(metadata: Record<string, string>): Promise<readonly [numb
 
 async function fill(topic: string, values: number): Promise<void> {
   const producer = client.producer();
-  await Promise.all(Array.from({ length: values }, (_, at) => producer.send({ topic, partition: at % 2, value: 'v' })));
+  await Promise.all(
+    Array.from({ length: values }, (_, index) => producer.send({ topic, partition: index % 2, value: 'v' })),
+  );
   await producer.close();
 }
 
@@ -89,8 +91,10 @@ test('the scaler uses the queue depth of a share group, before and after its fir
 }, 60_000);
 
 test('the scaler rejects an unknown topic, a missing topic and an unknown key', async () => {
-  const refused = (metadata: Record<string, string>) => expect(scaler().isActive(scaled(metadata))).rejects;
-  await refused({ consumerGroup: 'g', topic: 'nowhere' }).toMatchObject({ errorName: 'UNKNOWN_TOPIC_OR_PARTITION' });
-  await refused({ shareGroup: 'nobody' }).toThrow('Set topic');
-  await refused({ consumerGroup: 'g', topics: 'orders' }).toThrow('unknown key topics');
+  const expectRejection = (metadata: Record<string, string>) => expect(scaler().isActive(scaled(metadata))).rejects;
+  await expectRejection({ consumerGroup: 'g', topic: 'nowhere' }).toMatchObject({
+    errorName: 'UNKNOWN_TOPIC_OR_PARTITION',
+  });
+  await expectRejection({ shareGroup: 'nobody' }).toThrow('Set topic');
+  await expectRejection({ consumerGroup: 'g', topics: 'orders' }).toThrow('unknown key topics');
 });

@@ -118,11 +118,11 @@ test('records that the TypeScript client sends directly or through a gateway are
     );
     expect(new Set((await Promise.all(sent)).map(({ partition }) => partition)).size).toBe(PARTITIONS);
   }
-  const found = await readAll(direct, 'keyed', PARTITIONS);
-  expect(found).toHaveLength(600);
-  expect(await readAll(routed, 'keyed', PARTITIONS)).toEqual(found);
+  const records = await readAll(direct, 'keyed', PARTITIONS);
+  expect(records).toHaveLength(600);
+  expect(await readAll(routed, 'keyed', PARTITIONS)).toEqual(records);
   for (let key = 0; key < 17; key++) {
-    const withKey = found.filter((record) => record.key === `key-${key}`);
+    const withKey = records.filter((record) => record.key === `key-${key}`);
     expect(new Set(withKey.map(({ partition }) => partition)).size).toBe(1);
     const numbers = Array.from({ length: 300 }, (_, n) => n).filter((n) => n % 17 === key);
     expect(withKey.map(({ value }) => value)).toEqual(
@@ -185,7 +185,7 @@ test('an altered batch size limit takes effect, and so does reverting it', async
   const resource = { type: 'topic', name: 'limited' } as const;
   await admin.incrementalAlterConfigs([{ resource, ops: [{ key: 'max.message.bytes', value: '1000' }] }]);
   // The broker applies the old limit until it has seen the change in the metadata log.
-  const refused = await until(
+  const rejected = await until(
     () =>
       produce().then(
         () => false,
@@ -193,8 +193,8 @@ test('an altered batch size limit takes effect, and so does reverting it', async
       ),
     'a rejected write',
   );
-  expect(refused).toMatchObject({ errorName: 'MESSAGE_TOO_LARGE' });
-  expect(String(refused)).toMatch(/max\.message\.bytes|1000/);
+  expect(rejected).toMatchObject({ errorName: 'MESSAGE_TOO_LARGE' });
+  expect(String(rejected)).toMatch(/max\.message\.bytes|1000/);
 
   await admin.incrementalAlterConfigs([{ resource, ops: [{ key: 'max.message.bytes', op: 'delete' }] }]);
   await until(produce, { what: 'an accepted write', retryErrors: true });
@@ -212,8 +212,8 @@ class MessageCollector<T> {
 
   async first(matches: (message: T) => boolean): Promise<T> {
     for (;;) {
-      const found = this.#messages.find(matches);
-      if (found !== undefined) return found;
+      const message = this.#messages.find(matches);
+      if (message !== undefined) return message;
       await new Promise<void>((resolve) => this.#waiting.push(resolve));
     }
   }

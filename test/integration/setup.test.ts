@@ -82,7 +82,7 @@ test.each([
   ['whose process id was reused', '.setup-lock/pid', String(process.pid)],
 ])('setup takes over a stale lock %s', (_, file, text) => {
   write(file, text);
-  for (const one of [file, '.setup-lock']) fs.utimesSync(path.join(clone, one), 0, 0);
+  for (const lockFile of [file, '.setup-lock']) fs.utimesSync(path.join(clone, lockFile), 0, 0);
   expect(barnabas().out).toBe('one');
 });
 

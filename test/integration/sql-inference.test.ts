@@ -85,7 +85,7 @@ test.each([
 });
 
 test('the catalog has the columns of every topic that a query can return', async () => {
-  const names = Array.from({ length: 105 }, (_, at) => `many_${at}`);
+  const names = Array.from({ length: 105 }, (_, index) => `many_${index}`);
   await client.admin().createTopics(names.map((name) => ({ name, partitions: 1 })));
   const producer = client.producer();
   await Promise.all(names.map((topic) => producer.send({ topic, value: '{"id":1}' })));

@@ -49,8 +49,8 @@ test('the threads of a streams instance divide the tasks, and count each record 
   await until(async () => (await shares()).filter(({ assignment }) => assignment.length === 8).length === 2);
   const producer = client.producer();
   await Promise.all(
-    Array.from({ length: 40 }, (_, at) =>
-      producer.send({ topic: 'lines', partition: at % PARTITIONS, value: 'a b c' }),
+    Array.from({ length: 40 }, (_, index) =>
+      producer.send({ topic: 'lines', partition: index % PARTITIONS, value: 'a b c' }),
     ),
   );
   await until(async () => (await readCommitted(client)).counts.length >= 120);

@@ -77,7 +77,7 @@ test.each(['dies', 'falls silent, and comes back'])(
     const newest = new Map<string, number>();
     /** Collects every update of every key in order, which reveals duplicated or missing counts. */
     const updates: string[] = [];
-    const reading = (async () => {
+    const readLoop = (async () => {
       for await (const { key, value } of reader) {
         const count = Number(value?.readBigInt64BE());
         const name = String(key);
@@ -123,7 +123,7 @@ test.each(['dies', 'falls silent, and comes back'])(
     first.connector.close();
     await network.close();
     reader.wakeup();
-    await reading;
+    await readLoop;
   },
   120_000,
 );

@@ -25,7 +25,7 @@ interface Sent {
 }
 
 const TRACE = '0af7651916cd43dd8448eb211c80319c';
-const found: Found[] = [];
+const results: Found[] = [];
 let collector: Server;
 let nodes: Nodes;
 let broker: RunningNode;
@@ -40,7 +40,7 @@ beforeAll(async () => {
       const { resourceSpans } = JSON.parse(Buffer.concat(parts).toString()) as Sent;
       for (const { resource, scopeSpans } of resourceSpans) {
         const service = resource.attributes[0].value.stringValue;
-        for (const { spans } of scopeSpans) found.push(...spans.map((span) => ({ ...span, service })));
+        for (const { spans } of scopeSpans) results.push(...spans.map((span) => ({ ...span, service })));
       }
       response.end('{}');
     });
@@ -60,7 +60,7 @@ afterAll(async () => {
 });
 
 const spanOf = (service: string, name: string, traceId: string) =>
-  found.find((span) => span.service === service && span.name === name && span.traceId === traceId);
+  results.find((span) => span.service === service && span.name === name && span.traceId === traceId);
 
 test('a record from the TypeScript client is traced through the producer, the leader and the consumer', async () => {
   const tracer = new OtlpTracer({ endpoint, serviceName: 'shop' });
@@ -73,7 +73,7 @@ test('a record from the TypeScript client is traced through the producer, the le
     await client.close();
     await tracer.close();
   }
-  const sent = found.find(({ name }) => name === 'send clicks');
+  const sent = results.find(({ name }) => name === 'send clicks');
   const traceId = sent?.traceId ?? '';
   await until(async () => spanOf('barnabas-broker', 'produce clicks', traceId) !== undefined);
   const produced = spanOf('barnabas-broker', 'produce clicks', traceId);
@@ -100,7 +100,7 @@ test('trace context in gRPC metadata propagates through gateway and broker into 
   const atGateway = spanOf('barnabas-gateway', 'produce orders', TRACE);
   expect(atGateway?.parentSpanId).toBe('b7ad6b7169203331');
   expect(spanOf('barnabas-broker', 'produce orders', TRACE)?.parentSpanId).toBe(atGateway?.spanId);
-  expect(found.filter(({ name }) => name === 'produce orders')).toHaveLength(2);
+  expect(results.filter(({ name }) => name === 'produce orders')).toHaveLength(2);
 
   const consumer = nodes.client(broker).consumer();
   await consumer.assign([{ topic: 'orders', partition: 0, position: 'earliest' }]);

@@ -74,12 +74,12 @@ function subscribe(connector: Connector, address: string): () => number {
 function consume(client: BarnabasClient): Consumer {
   const consumer = client.consumer({ groupId: 'g', autoOffsetReset: 'earliest' });
   consumer.subscribe(TOPIC);
-  const reading = (async () => {
+  const readLoop = (async () => {
     for await (const record of consumer) void record;
   })().catch(() => undefined);
   closing.push(async () => {
     await consumer.close(0);
-    await reading;
+    await readLoop;
   });
   return consumer;
 }
@@ -118,7 +118,8 @@ test.each([
     const survivor = clientOf({ bootstrap: nodes.bootstrap });
     await survivor.admin().createTopics([{ name: TOPIC, partitions: PARTITIONS, replicationFactor: 1 }]);
     const producer = survivor.producer();
-    for (let at = 0; at < 40; at++) await producer.send({ topic: TOPIC, partition: at % PARTITIONS, value: `${at}` });
+    for (let index = 0; index < 40; index++)
+      await producer.send({ topic: TOPIC, partition: index % PARTITIONS, value: `${index}` });
 
     const connector = lostConnector(proxies);
     const [node] = nodes.of(how === 'direct' ? 'broker' : how);

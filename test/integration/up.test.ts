@@ -44,8 +44,8 @@ class Up {
 
   async line(matches: (line: Line) => boolean): Promise<Line> {
     for (;;) {
-      const found = this.lines.find(matches);
-      if (found !== undefined) return found;
+      const line = this.lines.find(matches);
+      if (line !== undefined) return line;
       if (this.process.exitCode !== null) throw new Error(`up ended with ${this.process.exitCode}`);
       await new Promise<void>((resolve) => this.#more.push(resolve));
     }

@@ -190,7 +190,7 @@ describe('SQL', () => {
 });
 
 describe('authentication', () => {
-  const refused = { errorName: 'SASL_AUTHENTICATION_FAILED' };
+  const rejected = { errorName: 'SASL_AUTHENTICATION_FAILED' };
   const step = (role: 'gateway' | 'broker', message: string, state = '', mechanism = 'SCRAM-SHA-512') =>
     secured.channel('', role).client(v1.AuthenticationServiceDefinition).authenticate({ mechanism, message, state });
 
@@ -201,7 +201,7 @@ describe('authentication', () => {
     const final = await client.final(message);
     expect((await step('broker', final, state)).token).not.toBe('');
     for (const role of ['gateway', 'broker'] as const)
-      await expect(step(role, final, state)).rejects.toMatchObject(refused);
+      await expect(step(role, final, state)).rejects.toMatchObject(rejected);
   });
 
   test('the salt of an unknown user is the same on all listeners, and differs by mechanism', async () => {
@@ -215,12 +215,12 @@ describe('authentication', () => {
     await admin().users().setPassword('dora', 'dora-secret');
     await admin().users().setGroups('dora', ['operators']);
     const tokens = secured.channel(basic('dora')).client(v1.DelegationTokenServiceDefinition);
-    const made = await Promise.all(
+    const created = await Promise.all(
       ['', 'User:ann'].map((owner) => tokens.createDelegationToken(v1.CreateDelegationTokenRequest.create({ owner }))),
     );
     const statuses = () =>
       Promise.all(
-        made.map(
+        created.map(
           async ({ token, hmac }) =>
             (
               await secured.fetch('', '/v1/topics/prices/records', undefined, {
@@ -271,7 +271,7 @@ describe('groups of an OAuth token', () => {
     await until(async () => (await status([...member, 'guests'])) === 403 && (await status(member)) === 200);
     expect([await status([]), await status('other, operators')]).toEqual([403, 200]);
     expect(await (await get(member, '/v1/sql', 'SELECT word FROM reports')).text()).toBe('{"word":"report"}\n');
-    expect(await status(Array.from({ length: 700 }, (_, at) => `${at} ü ü`))).toBe(401);
+    expect(await status(Array.from({ length: 700 }, (_, index) => `${index} ü ü`))).toBe(401);
 
     const sasl = { mechanism: 'oauthbearer', oauthBearerProvider: async () => ({ value: tokenOf(member) }) } as const;
     const kafka = new Kafka({ brokers: [`127.0.0.1:${kafkaPort}`], sasl, logLevel: logLevel.NOTHING }).admin();

@@ -8,9 +8,9 @@ export async function flip(location: string, text: string): Promise<void> {
   let flipped = 0;
   for await (const entries of store.read({ chunkBytes: 1 << 20 })) {
     for (const { key, value } of entries) {
-      const at = value.indexOf(text);
-      if (at === -1) continue;
-      value[at] = (value[at] ?? 0) ^ 0x04;
+      const index = value.indexOf(text);
+      if (index === -1) continue;
+      value[index] = (value[index] ?? 0) ^ 0x04;
       await store.write([{ type: 'put', key, value }], { sync: true });
       flipped += 1;
     }
@@ -24,9 +24,9 @@ export async function forge(location: string, text: string, other: string): Prom
   const store = await logStoreFactory.open(location, { createIfMissing: false });
   for await (const entries of store.read({ chunkBytes: 1 << 20 })) {
     for (const { key, value } of entries) {
-      const at = value.indexOf(text);
-      if (at === -1) continue;
-      value.write(other, at);
+      const index = value.indexOf(text);
+      if (index === -1) continue;
+      value.write(other, index);
       // Rewrites the existing values, which recomputes the checksum.
       setProducerState(value, 0, readBatchHeader(value));
       await store.write([{ type: 'put', key, value }], { sync: true });

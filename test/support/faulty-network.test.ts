@@ -144,8 +144,8 @@ it('refuses connections to a node that is not listening, and resets them on dema
   network.reset('b', 'a');
   await until(() => client.closed);
   await new Promise((resolve) => node.close(resolve));
-  const refused = dial();
-  await until(() => refused.closed);
+  const rejected = dial();
+  await until(() => rejected.closed);
 });
 
 (canFindSocketOwners ? it : it.skip)('is told which process dials', async () => {

@@ -43,8 +43,8 @@ export class GroupMember {
 
   constructor({ program, bootstrap, group, topic, instanceId, logFile, listener }: GroupMemberOptions) {
     this.#listener = listener;
-    const given = [bootstrap.join(','), group, topic, ...(instanceId === undefined ? [] : [instanceId])];
-    const child = spawn(program.command, [...program.args, ...given], {
+    const args = [bootstrap.join(','), group, topic, ...(instanceId === undefined ? [] : [instanceId])];
+    const child = spawn(program.command, [...program.args, ...args], {
       env: { ...process.env, ...program.environment },
       stdio: ['ignore', 'pipe', logFile === undefined ? 'inherit' : 'pipe'],
     });
@@ -90,8 +90,8 @@ export class GroupMember {
         this.#listener.onJoined(rest[0] ?? '', rest[1] ?? '');
         return;
       case 'assigned':
-        for (const one of rest) {
-          const [partition, offset] = one.split('@').map(Number);
+        for (const text of rest) {
+          const [partition, offset] = text.split('@').map(Number);
           this.#listener.onAssigned(partition ?? -1, offset ?? -1);
         }
         return;

@@ -53,15 +53,17 @@ export function endWith(run: () => Promise<number>): void {
 export function chosen<T extends string>(list: string, known: readonly T[], what: string): readonly T[] {
   if (list === 'none') return [];
   return list.split(',').map((name) => {
-    const found = known.find((one) => one === name.trim());
-    if (found === undefined) throw new Error(`there is no ${what} ${name}: choose from ${known.join(', ')}`);
-    return found;
+    const match = known.find((candidate) => candidate === name.trim());
+    if (match === undefined) throw new Error(`there is no ${what} ${name}: choose from ${known.join(', ')}`);
+    return match;
   });
 }
 
 /** Parses repeated `--set KEY=VALUE` options. */
 export function settingsOf(assignments: readonly string[]): Readonly<Record<string, string>> {
-  return Object.fromEntries(assignments.map((one) => one.split(/=(.*)/s).slice(0, 2) as [string, string]));
+  return Object.fromEntries(
+    assignments.map((assignment) => assignment.split(/=(.*)/s).slice(0, 2) as [string, string]),
+  );
 }
 
 /** Provides an empty directory: `--data-dir`, or a temporary one that is removed after a successful run. */

@@ -69,22 +69,22 @@ export function addressOf(node: RunningNode, role: RoleName): string {
 /** Reads every record of the partitions up to their current end offsets, sorted by partition and offset. */
 export async function readAll(client: BarnabasClient, topic: string, partitions: number): Promise<readonly Found[]> {
   const consumer = client.consumer();
-  const found: Found[] = [];
+  const results: Found[] = [];
   try {
     const all = Array.from({ length: partitions }, (_, partition) => ({ topic, partition }));
     const ends = new Map((await consumer.endOffsets(all)).map(({ partition, offset }) => [partition, offset]));
-    await consumer.assign(all.map((one) => ({ ...one, position: 'earliest' as const })));
+    await consumer.assign(all.map((item) => ({ ...item, position: 'earliest' as const })));
     const left = new Set(all.map(({ partition }) => partition).filter((partition) => ends.get(partition) !== 0));
-    if (left.size === 0) return found;
+    if (left.size === 0) return results;
     for await (const { partition, offset, key, value } of consumer) {
-      found.push({ partition, offset, key: key?.toString() ?? null, value: value?.toString() ?? null });
+      results.push({ partition, offset, key: key?.toString() ?? null, value: value?.toString() ?? null });
       if (offset === (ends.get(partition) ?? 0) - 1) left.delete(partition);
       if (left.size === 0) break;
     }
   } finally {
     await consumer.close();
   }
-  return found.sort((left, right) => left.partition - right.partition || left.offset - right.offset);
+  return results.sort((left, right) => left.partition - right.partition || left.offset - right.offset);
 }
 
 export interface Found {
@@ -98,7 +98,7 @@ export interface Found {
 export async function metric(node: Pick<RunningNode, 'http'>, name: string): Promise<number> {
   const url = `http://${node.http === undefined ? '' : formatAddress(node.http)}/metrics`;
   const text = await (await fetch(url)).text();
-  const line = text.split('\n').find((one) => one.startsWith(`${name} `));
+  const line = text.split('\n').find((candidate) => candidate.startsWith(`${name} `));
   if (line === undefined) throw new Error(`there is no metric ${name}`);
   return Number(line.slice(name.length + 1));
 }

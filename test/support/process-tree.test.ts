@@ -10,9 +10,9 @@ onLinux('finds the children and grandchildren of a process', async () => {
   const pids = processTree(shell.pid ?? 0);
   expect(pids[0]).toBe(shell.pid);
   expect(pids).toContain(Number(line.toString()));
-  const ended = once(shell, 'exit');
+  const exited = once(shell, 'exit');
   signalAll(pids, 'SIGKILL');
-  await ended;
+  await exited;
 });
 
 it('skips processes that have exited', async () => {

@@ -86,10 +86,10 @@ export function framed(message: Uint8Array): Buffer {
 
 function unframed(bytes: Buffer): Buffer[] {
   const messages: Buffer[] = [];
-  for (let at = 0; at + 5 <= bytes.length; ) {
-    const end = at + 5 + bytes.readUInt32BE(at + 1);
-    messages.push(bytes.subarray(at + 5, end));
-    at = end;
+  for (let position = 0; position + 5 <= bytes.length; ) {
+    const end = position + 5 + bytes.readUInt32BE(position + 1);
+    messages.push(bytes.subarray(position + 5, end));
+    position = end;
   }
   return messages;
 }

@@ -36,8 +36,8 @@ export class SecuredNode {
 
   /** A client that calls the gateway only. */
   client(user = 'admin'): BarnabasClient {
-    const known = this.#clients.get(user);
-    if (known !== undefined) return known;
+    const existingClient = this.#clients.get(user);
+    if (existingClient !== undefined) return existingClient;
     const connector = this.#connector(basic(user));
     const client = new BarnabasClient({ bootstrap: this.node.bootstrap ?? '', route: 'bootstrap', connector });
     this.#clients.set(user, client);

@@ -74,11 +74,11 @@ function reportedLogger(name: string): Logger {
     return lines.length === 0 ? '' : `Log of the node in ${name}:\n${lines.splice(0).map(format).join('\n')}`;
   });
   const loggerWith = (shared: LogFacts): Logger => {
-    const at = (level: string) => (message: string, facts?: LogFacts) => {
+    const logAt = (level: string) => (message: string, facts?: LogFacts) => {
       if (lines.push([new Date(), level, message, { ...shared, ...facts }]) > REPORTED_LINES) lines.shift();
     };
     const child = (facts: LogFacts) => loggerWith({ ...shared, ...facts });
-    return { debug() {}, info: at('INFO'), warn: at('WARN'), error: at('ERROR'), child };
+    return { debug() {}, info: logAt('INFO'), warn: logAt('WARN'), error: logAt('ERROR'), child };
   };
   return loggerWith({});
 }

@@ -27,8 +27,8 @@ export async function until<T>(
   condition: () => T | false | undefined | null | Promise<T | false | undefined | null>,
   options: UntilOptions | string = {},
 ): Promise<T> {
-  const given: UntilOptions = typeof options === 'string' ? { what: options } : options;
-  const { what = condition.toString(), timeoutMs = 45_000, intervalMs, retryErrors = false } = given;
+  const untilOptions: UntilOptions = typeof options === 'string' ? { what: options } : options;
+  const { what = condition.toString(), timeoutMs = 45_000, intervalMs, retryErrors = false } = untilOptions;
   // Created before the first await, so that its stack shows the caller.
   const failure = new WaitTimeout();
   let timer: NodeJS.Timeout | undefined;

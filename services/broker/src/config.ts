@@ -478,11 +478,11 @@ const COARSER_UNIT_KEYS: Readonly<Record<string, readonly (readonly [key: keyof 
 /** Returns the broker's static configuration by key, with millisecond values derived from any hour or minute keys. */
 export function brokerConfigEntries(config: BrokerConfig): readonly ConfigEntry[] {
   const entries = brokerConfig.entries(config);
-  const given = new Map(entries.map((entry) => [entry.key, entry]));
+  const entriesByKey = new Map(entries.map((entry) => [entry.key, entry]));
   return entries.map((entry) => {
     if (entry.source !== 'default') return entry;
     for (const [key, unitMs] of COARSER_UNIT_KEYS[entry.key] ?? []) {
-      const coarse = given.get(key);
+      const coarse = entriesByKey.get(key);
       if (coarse === undefined || coarse.value === null) continue;
       return { ...entry, value: String(Number(coarse.value) * unitMs), source: coarse.source };
     }

@@ -19,8 +19,8 @@ test('a controller without configured peers bootstraps its own cluster, with a r
   expect(bootstrapped.clusterId).toMatch(/^[A-Za-z0-9_-]{22}$/);
   expect(bootstrapped.endpoint).toBe('127.0.0.1:7800');
   expect(bootstrapped.initialVoters).toMatchObject([{ id: 1, endpoint: '127.0.0.1:7800' }]);
-  const again = membership({}, { random: new SeededRandom(2) });
-  expect(again.initialVoters[0]?.directoryId).not.toBe(bootstrapped.initialVoters[0]?.directoryId);
+  const secondMembership = membership({}, { random: new SeededRandom(2) });
+  expect(secondMembership.initialVoters[0]?.directoryId).not.toBe(bootstrapped.initialVoters[0]?.directoryId);
 });
 
 test('takes the initial voters from controller.quorum.voters', () => {

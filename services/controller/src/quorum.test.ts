@@ -137,8 +137,8 @@ test('a standby controller returns NOT_CONTROLLER with the active controller’s
     errorName: 'NOT_CONTROLLER',
     message: expect.stringContaining(`active controller is ${leader} at ${addressOf(leader)}`) as string,
   });
-  const known = await channel.client(internal.ControllerServiceDefinition).describeQuorum({});
-  expect(known).toMatchObject({ leaderId: leader, clusterId: CLUSTER_ID });
+  const quorum = await channel.client(internal.ControllerServiceDefinition).describeQuorum({});
+  expect(quorum).toMatchObject({ leaderId: leader, clusterId: CLUSTER_ID });
 });
 
 test('DescribeNodes lists the followers of every controller, and no version for a controller that is down', async () => {

@@ -73,8 +73,8 @@ test('ISR changes and offline replica reports reach metadata followers', async (
       eligibleLeaderReplicas: [2, 3],
     },
   ]);
-  const again = await alter(topicId, 1, [0, 0], [1]);
-  expect(again.results[0]?.error?.code).toBe(ErrorCode.INVALID_UPDATE_VERSION);
+  const secondResult = await alter(topicId, 1, [0, 0], [1]);
+  expect(secondResult.results[0]?.error?.code).toBe(ErrorCode.INVALID_UPDATE_VERSION);
   const stale = controller.client.alterPartition({ brokerId: 1, brokerEpoch: 0, partitions: [] });
   await expect(stale).rejects.toMatchObject({ errorName: 'STALE_BROKER_EPOCH' });
 

@@ -92,9 +92,9 @@ async function latency(driver: Driver, { topic, rate, seconds, warmUpSeconds }: 
     driver.sendNow(topic, Buffer.from('-1'.padEnd(100))).catch(reject);
   });
   latencies.sort((a, b) => a - b);
-  const at = (share: number): number =>
+  const percentileOf = (share: number): number =>
     latencies[Math.min(latencies.length - 1, Math.floor(latencies.length * share))] ?? NaN;
-  return { records: latencies.length, p50: at(0.5), p99: at(0.99), max: at(1) };
+  return { records: latencies.length, p50: percentileOf(0.5), p99: percentileOf(0.99), max: percentileOf(1) };
 }
 
 function measure(driver: Driver, plan: ClientPlan): Promise<Produced | Consumed | Latency> {

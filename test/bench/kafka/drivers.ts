@@ -42,9 +42,9 @@ function barnabasDriver(bootstrap: string): Promise<Driver> {
     async produce({ topic, values, records, warmUp, warm, batchBytes }) {
       const producer = client.producer({ acks: 'all', batchSize: batchBytes });
       const failures: unknown[] = [];
-      for (let at = 0; at < records && failures.length === 0; at++) {
-        if (at === warmUp) warm();
-        producer.send({ topic, value: values[at & 255] ?? null }).catch((error: unknown) => failures.push(error));
+      for (let index = 0; index < records && failures.length === 0; index++) {
+        if (index === warmUp) warm();
+        producer.send({ topic, value: values[index & 255] ?? null }).catch((error: unknown) => failures.push(error));
         if (!producer.writable) await producer.drained();
       }
       await producer.flush();
@@ -85,7 +85,7 @@ async function inBatches(send: Send, plan: ProducePlan): Promise<void> {
       if (from <= warmUp && warmUp < next) warm();
       await send(
         topic,
-        Array.from({ length: count }, (_, at) => values[(from + at) & 255] as Buffer),
+        Array.from({ length: count }, (_, index) => values[(from + index) & 255] as Buffer),
       );
     }
   };

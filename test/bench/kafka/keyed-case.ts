@@ -100,7 +100,7 @@ async function startBarnabas(directory: string, brokers: number): Promise<Broker
       'broker',
       ...roles,
       ...node,
-      ...settings.flatMap((one) => ['--set', one]),
+      ...settings.flatMap((setting) => ['--set', setting]),
     ];
     return new ServerProcess(process.execPath, [program, ...args], {
       log: path.join(directory, `${id}.out`),
@@ -109,7 +109,7 @@ async function startBarnabas(directory: string, brokers: number): Promise<Broker
   });
   await Promise.all(processes.map(({ ready }) => ready));
   const stop = async (): Promise<void> => {
-    for (const each of processes.reverse()) await each.stop();
+    for (const child of processes.reverse()) await child.stop();
   };
   return { bootstrap: kafkaPorts.map((port) => `127.0.0.1:${port}`).join(','), stop };
 }

@@ -22,7 +22,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
   });
 }
 
-const ended = (child: ChildProcess): boolean => child.exitCode !== null || child.signalCode !== null;
+const hasExited = (child: ChildProcess): boolean => child.exitCode !== null || child.signalCode !== null;
 
 /** A server; its output goes into a file. */
 export class ServerProcess {
@@ -80,7 +80,7 @@ export class ServerProcess {
   }
 
   get hasEnded(): boolean {
-    return ended(this.#child);
+    return hasExited(this.#child);
   }
 
   async stop(): Promise<void> {

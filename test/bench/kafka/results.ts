@@ -38,7 +38,9 @@ export class Results {
   constructor(private readonly rounds: number) {}
 
   add(test: string, variant: Variant, { what = '', unit, value }: Figure): void {
-    let row = this.#rows.find((each) => each.test === test && each.variant === variant && each.what === what);
+    let row = this.#rows.find(
+      (candidate) => candidate.test === test && candidate.variant === variant && candidate.what === what,
+    );
     if (row === undefined) this.#rows.push((row = { test, variant, what, unit, values: [] }));
     row.values.push(value);
   }
@@ -60,7 +62,7 @@ export class Results {
       test === row.test && what === row.what && variant.group === row.variant.group && isWanted(variant);
     const reference = this.#rows.find(isMatch)?.values ?? [];
     if (reference.length !== row.values.length) return undefined;
-    return `${median(row.values.map((value, at) => (reference[at] ?? NaN) / value)).toFixed(2)} ×`;
+    return `${median(row.values.map((value, index) => (reference[index] ?? NaN) / value)).toFixed(2)} ×`;
   }
 
   markdown(titles: Readonly<Record<string, string>>): string {
@@ -82,9 +84,9 @@ export class Results {
       );
       for (const row of rows) {
         const range = `${format(Math.min(...row.values))} – ${format(Math.max(...row.values))}`;
-        const what = row.what === '' ? '' : `: ${row.what}`;
+        const description = row.what === '' ? '' : `: ${row.what}`;
         lines.push(
-          `| ${row.variant.label}${what} | ${format(median(row.values))} ${row.unit} | ${range} | ${this.#ratio(row)} | ${this.#sameClient(row)} |`,
+          `| ${row.variant.label}${description} | ${format(median(row.values))} ${row.unit} | ${range} | ${this.#ratio(row)} | ${this.#sameClient(row)} |`,
         );
       }
     }

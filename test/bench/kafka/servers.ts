@@ -68,23 +68,23 @@ export class KafkaServer implements Server {
     return this.#processes[0]?.spawnedAt ?? 0;
   }
   get hasEnded(): boolean {
-    return this.#processes.some((each) => each.hasEnded);
+    return this.#processes.some((candidate) => candidate.hasEnded);
   }
 
   async launch(): Promise<void> {
     if (this.#files.length === 0) await this.#format();
-    this.#processes = this.#files.map((file, at) => {
-      const log = path.join(this.directory, `node-${at + 1}.out`);
+    this.#processes = this.#files.map((file, index) => {
+      const log = path.join(this.directory, `node-${index + 1}.out`);
       return new ServerProcess(
         'java',
-        [...KAFKA_JVM, ...this.#logging(`node-${at + 1}`), '-cp', classPath, 'kafka.Kafka', file],
+        [...KAFKA_JVM, ...this.#logging(`node-${index + 1}`), '-cp', classPath, 'kafka.Kafka', file],
         { log },
       );
     });
   }
 
   async #format(): Promise<void> {
-    const ids = Array.from({ length: this.brokers }, (_, at) => at + 1);
+    const ids = Array.from({ length: this.brokers }, (_, index) => index + 1);
     const ports = await reservePorts(this.brokers * 2);
     const client = (id: number): string => `127.0.0.1:${ports[id - 1]}`;
     const controller = (id: number): string => `127.0.0.1:${ports[this.brokers + id - 1]}`;
@@ -98,7 +98,7 @@ export class KafkaServer implements Server {
       const settings = {
         'process.roles': 'broker,controller',
         'node.id': id,
-        'controller.quorum.voters': ids.map((each) => `${each}@${controller(each)}`).join(','),
+        'controller.quorum.voters': ids.map((item) => `${item}@${controller(item)}`).join(','),
         listeners: `PLAINTEXT://${client(id)},CONTROLLER://${controller(id)}`,
         'advertised.listeners': `PLAINTEXT://${client(id)}`,
         'controller.listener.names': 'CONTROLLER',
@@ -228,11 +228,11 @@ export class BarnabasServer implements Server {
     if (this.#ports.length === 0) this.#ports = await reservePorts(5);
     const names = ['--port', '--http-port', '--broker-port', '--controller-port'];
     const kafka = `127.0.0.1:${this.#ports[4]}`;
-    const ports = names.flatMap((name, at) => [name, `${this.#ports[at]}`]);
-    const one = ['start', '--json', ...ports, '--set', `kafka.listener=PLAINTEXT://${kafka}`];
+    const ports = names.flatMap((name, index) => [name, `${this.#ports[index]}`]);
+    const startArgs = ['start', '--json', ...ports, '--set', `kafka.listener=PLAINTEXT://${kafka}`];
     const sizes = ['--brokers', `${this.brokers}`, '--controllers', `${this.brokers}`, '--gateways', '1'];
     const several = ['up', ...sizes, '--base-port', '0', '--set', 'min.insync.replicas=2'];
-    const args = [...(this.brokers === 1 ? one : several), '--data-dir', path.join(this.directory, 'data')];
+    const args = [...(this.brokers === 1 ? startArgs : several), '--data-dir', path.join(this.directory, 'data')];
     const log = path.join(this.directory, 'barnabas.out');
     this.#process = new ServerProcess(process.execPath, [program, ...args], { log, ready: '"ready":true' });
     this.bootstrap = `127.0.0.1:${this.#ports[0]}`;

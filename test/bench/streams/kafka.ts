@@ -56,7 +56,7 @@ export async function measureKafka(records: number, directory: string): Promise<
     let text = '';
     java.stdout?.on('data', (data) => (text += String(data)));
     const [code] = (await once(java, 'close')) as [number];
-    const line = text.split('\n').find((one) => one.startsWith('{'));
+    const line = text.split('\n').find((candidate) => candidate.startsWith('{'));
     if (code !== 0 || line === undefined) {
       throw new Error(
         `The Kafka benchmark exited with ${code}: ${fs.readFileSync(path.join(directory, 'kafka.log'), 'utf8').slice(-2_000)}`,

@@ -57,9 +57,9 @@ async function compare(root: string): Promise<void> {
     }
   }
   for (const kind of KINDS) {
-    const of = (name: string) => median((results.get(name) ?? []).map((rates) => rates[kind]));
-    const ratio = sides.length === 2 ? `, ratio ${(of('barnabas') / of('kafka')).toFixed(2)}` : '';
-    console.log(`${kind}: ${sides.map(([name]) => `${name} ${of(name)} records/s`).join(', ')}${ratio}`);
+    const medianOf = (name: string) => median((results.get(name) ?? []).map((rates) => rates[kind]));
+    const ratio = sides.length === 2 ? `, ratio ${(medianOf('barnabas') / medianOf('kafka')).toFixed(2)}` : '';
+    console.log(`${kind}: ${sides.map(([name]) => `${name} ${medianOf(name)} records/s`).join(', ')}${ratio}`);
   }
 }
 

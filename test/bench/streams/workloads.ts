@@ -43,9 +43,11 @@ export async function write(
   const producer = client.producer({ lingerMs: 20, batchSize: 65_536 });
   const failed: unknown[] = [];
   const begin = Date.now() - records;
-  for (let at = 0; at < records; at++) {
+  for (let index = 0; index < records; index++) {
     for (const topic of topics) {
-      producer.send({ topic, key: `k${at % keys}`, value, timestamp: begin + at }).catch((error) => failed.push(error));
+      producer
+        .send({ topic, key: `k${index % keys}`, value, timestamp: begin + index })
+        .catch((error) => failed.push(error));
     }
     if (!producer.writable) await producer.drained();
   }

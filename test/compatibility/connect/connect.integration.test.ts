@@ -101,7 +101,7 @@ test('the tasks of a dead worker resume on another, and each record is written o
   gate.isOpen = true;
 
   const lines = await committedLines('numbers', LINES * TASKS);
-  const expected = Array.from({ length: LINES }, (_, at) => at + 1);
+  const expected = Array.from({ length: LINES }, (_, index) => index + 1);
   expect([...lines].sort()).toEqual(Array.from({ length: TASKS }, (_, part) => [String(part), expected]));
 }, 240_000);
 
@@ -303,9 +303,9 @@ test('source offsets can be read past the open transaction of another task', asy
   };
   const other = await write('other', 'earlier');
   await (await write('own', 'later')).commit();
-  const reading = operations.offsets('later');
+  const pendingRead = operations.offsets('later');
   // Long enough for a reader that did not wait to finish.
   for (let calls = 0; calls < 100; calls++) await client.admin().describeTopics(['connect-offsets']);
   await other.abort();
-  expect(await reading).toEqual([{ partition: { part: '0' }, offset: { at: 7 } }]);
+  expect(await pendingRead).toEqual([{ partition: { part: '0' }, offset: { at: 7 } }]);
 }, 240_000);

@@ -6,8 +6,8 @@ import { CALLS, walk } from './rest-calls.js';
 
 async function main([base = 'http://127.0.0.1:8083']: readonly string[]): Promise<void> {
   const responses = await walk(base);
-  const lines = responses.map((response, at) =>
-    JSON.stringify({ call: `${CALLS[at]?.method} ${CALLS[at]?.path}`, ...response }),
+  const lines = responses.map((response, index) =>
+    JSON.stringify({ call: `${CALLS[index]?.method} ${CALLS[index]?.path}`, ...response }),
   );
   process.stdout.write(`[\n${lines.join(',\n')}\n]\n`);
 }

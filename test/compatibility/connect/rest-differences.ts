@@ -58,8 +58,8 @@ function comparable({ status, body }: RestResponse): string {
 export async function unexplainedDifferences(url: string): Promise<readonly string[]> {
   const kafka = kafkaResponses();
   const ours = await walk(url);
-  const different = CALLS.filter((_, at) => {
-    const [own, theirs] = [ours[at], kafka[at]];
+  const different = CALLS.filter((_, index) => {
+    const [own, theirs] = [ours[index], kafka[index]];
     return own === undefined || theirs === undefined || comparable(own) !== comparable(theirs);
   });
   return different.map(nameOf).filter((name) => DIFFERENCES[name] === undefined);

@@ -48,17 +48,17 @@ export class Move {
   constructor(private readonly directory: string) {
     this.#kafka = new KafkaServer(path.join(directory, 'kafka'), 1, (client, controller) => {
       const secured = `SECURED://${this.#secured}`;
-      const own = 'listener.name.secured';
+      const listenerPrefix = 'listener.name.secured';
       const modules = 'org.apache.kafka.common.security';
       return {
         listeners: `PLAINTEXT://${client},${secured},CONTROLLER://${controller}`,
         'advertised.listeners': `PLAINTEXT://${client},${secured}`,
         'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,SECURED:SASL_SSL,CONTROLLER:PLAINTEXT',
-        [`${own}.ssl.keystore.type`]: 'PEM',
-        [`${own}.ssl.keystore.location`]: path.join(directory, 'certs/node.pem'),
-        [`${own}.sasl.enabled.mechanisms`]: 'PLAIN,SCRAM-SHA-512',
-        [`${own}.plain.sasl.jaas.config`]: `${modules}.plain.PlainLoginModule required user_mirror="${PASSWORD}";`,
-        [`${own}.scram-sha-512.sasl.jaas.config`]: `${modules}.scram.ScramLoginModule required;`,
+        [`${listenerPrefix}.ssl.keystore.type`]: 'PEM',
+        [`${listenerPrefix}.ssl.keystore.location`]: path.join(directory, 'certs/node.pem'),
+        [`${listenerPrefix}.sasl.enabled.mechanisms`]: 'PLAIN,SCRAM-SHA-512',
+        [`${listenerPrefix}.plain.sasl.jaas.config`]: `${modules}.plain.PlainLoginModule required user_mirror="${PASSWORD}";`,
+        [`${listenerPrefix}.scram-sha-512.sasl.jaas.config`]: `${modules}.scram.ScramLoginModule required;`,
       };
     });
   }
@@ -116,9 +116,12 @@ export class Move {
       value: at % 11 === 0 ? null : `order ${at}`,
       ...(at % 4 === 0 && { headers: { source: 'shop', at: String(at) } }),
     });
-    for (let at = 0; at < 300; at += 30) {
-      await producer.send({ topic: 'orders', messages: Array.from({ length: 30 }, (_, index) => order(at + index)) });
-      await producer.send({ topic: 'table', messages: [{ key: `k${at % 60}`, value: `${at}` }] });
+    for (let position = 0; position < 300; position += 30) {
+      await producer.send({
+        topic: 'orders',
+        messages: Array.from({ length: 30 }, (_, index) => order(position + index)),
+      });
+      await producer.send({ topic: 'table', messages: [{ key: `k${position % 60}`, value: `${position}` }] });
     }
     await producer.disconnect();
     await this.#transactions(client, 'before');
@@ -150,7 +153,7 @@ export class Move {
     await producer.connect();
     for (const outcome of ['commit', 'abort', 'commit'] as const) {
       const transaction = await producer.transaction();
-      const messages = Array.from({ length: 5 }, (_, at) => ({ key: 'tx', value: `${name} ${outcome} ${at}` }));
+      const messages = Array.from({ length: 5 }, (_, index) => ({ key: 'tx', value: `${name} ${outcome} ${index}` }));
       await transaction.send({ topic: 'orders', messages });
       await transaction[outcome]();
     }
@@ -231,23 +234,23 @@ export class Move {
       for (const isolation of ['read_uncommitted', 'read_committed']) {
         const [theirs, ours] = [await this.#readKafka(topic, isolation), await this.#readBarnabas(topic, isolation)];
         if (theirs.length === 0) this.#problems.push(`${topic}: Kafka's consumer read nothing`);
-        const at = theirs.findIndex((line, index) => line !== ours[index]);
-        if (at >= 0 || ours.length !== theirs.length) {
-          const pair = `${JSON.stringify(theirs[at])} at Kafka, ${JSON.stringify(ours[at])} here`;
+        const position = theirs.findIndex((line, index) => line !== ours[index]);
+        if (position >= 0 || ours.length !== theirs.length) {
+          const pair = `${JSON.stringify(theirs[position])} at Kafka, ${JSON.stringify(ours[position])} here`;
           this.#problems.push(`${topic}, ${isolation}: ${theirs.length} and ${ours.length} records, ${pair}`);
         }
         this.#step(`${topic}, ${isolation}: ${theirs.length} records compared`);
       }
     }
     const committed = JSON.parse(await this.#barnabas('groups', 'describe', 'billing', '--json')) as unknown;
-    const found = JSON.stringify(committed);
+    const committedJson = JSON.stringify(committed);
     for (const [partition, offset] of [
       [0, 20],
       [1, 11],
       [2, 9],
     ]) {
-      if (!new RegExp(`"partition":${partition}[^}]*"committed(Offset)?":${offset}\\b`).test(found)) {
-        this.#problems.push(`billing is not at offset ${offset} of partition ${partition}: ${found}`);
+      if (!new RegExp(`"partition":${partition}[^}]*"committed(Offset)?":${offset}\\b`).test(committedJson)) {
+        this.#problems.push(`billing is not at offset ${offset} of partition ${partition}: ${committedJson}`);
       }
     }
   }
@@ -261,10 +264,10 @@ export class Move {
     ]);
     const form = /^(?:CreateTime|LogAppendTime):(\d+)\tPartition:(\d+)\tOffset:(\d+)\t(.*)$/;
     const lines = out.split('\n').flatMap((line) => {
-      const found = form.exec(line);
-      return found === null
+      const match = form.exec(line);
+      return match === null
         ? []
-        : [`${found[2]} ${found[3]} ${found[1]} ${(found[4] ?? '').replace('NO_HEADERS', '')}`];
+        : [`${match[2]} ${match[3]} ${match[1]} ${(match[4] ?? '').replace('NO_HEADERS', '')}`];
     });
     return sorted(lines);
   }
@@ -276,8 +279,8 @@ export class Move {
     const records = out.split('\n').flatMap((line) => (line === '' ? [] : [JSON.parse(line) as PrintedRecord]));
     return sorted(
       records.map(({ partition, offset, timestamp, headers = [], key, value }) => {
-        const shown = headers.map((header) => `${header.key}:${header.value}`).join(',');
-        return `${partition} ${offset} ${timestamp} ${shown}\t${key ?? 'NULL'}\t${value ?? 'NULL'}`;
+        const displayed = headers.map((header) => `${header.key}:${header.value}`).join(',');
+        return `${partition} ${offset} ${timestamp} ${displayed}\t${key ?? 'NULL'}\t${value ?? 'NULL'}`;
       }),
     );
   }

@@ -74,8 +74,8 @@ test.each(['python', 'go'] as const)(
     await outputs(to, RECORDS);
     // Any duplicate would appear before this record.
     await send(['last']);
-    const found = await outputs(to, RECORDS + 1);
-    expect(found.sort()).toEqual([...inputs, 'last'].map((value) => value.toUpperCase()).sort());
+    const result = await outputs(to, RECORDS + 1);
+    expect(result.sort()).toEqual([...inputs, 'last'].map((value) => value.toUpperCase()).sort());
   },
   BUILD_MS,
 );

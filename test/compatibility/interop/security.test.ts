@@ -125,13 +125,13 @@ async function readsAs(what: string, one: Program, bootstrap: string): Promise<v
     },
   });
   const early = member.exited.then(({ code }) => `it has ended with ${code}`);
-  const found = await Promise.race([value, early]);
+  const result = await Promise.race([value, early]);
   member.signal('SIGTERM');
-  expect([found, await member.exited]).toEqual(['hello', { code: 0, signal: null }]);
+  expect([result, await member.exited]).toEqual(['hello', { code: 0, signal: null }]);
 }
 
 const loggedIn = async (language: Language): Promise<string> => {
-  const source = withScram.find((one) => one === language) ?? withScram[0];
+  const source = withScram.find((candidate) => candidate === language) ?? withScram[0];
   if (source === undefined) throw new Error('no language logs in by SCRAM here');
   const { command, args, environment } = await example(source, 'scram');
   const line = [command, ...args, address, 'ann'].map((word) => `'${word}'`).join(' ');
@@ -139,7 +139,7 @@ const loggedIn = async (language: Language): Promise<string> => {
   return (await run('bash', ['-c', `${line} < '${fileOf('password.txt')}'`], { env })).stdout.trim();
 };
 
-for (const language of LANGUAGES.filter((one) => !present.includes(one))) {
+for (const language of LANGUAGES.filter((item) => !present.includes(item))) {
   it.skip(`${language}: ${leftOut(language)}`, () => {});
 }
 
@@ -184,8 +184,8 @@ describe.each(present)('%s', (language) => {
     async (_, security, text) => {
       const { command, args, environment } = secured(group, security);
       const env = { ...process.env, ...environment };
-      const ended = run(command, [...args, address, 'billing-refused', 'clicks'], { env, timeout: 60_000 });
-      await expect(ended).rejects.toMatchObject({ code: 1, stderr: expect.stringContaining(text) as string });
+      const completion = run(command, [...args, address, 'billing-refused', 'clicks'], { env, timeout: 60_000 });
+      await expect(completion).rejects.toMatchObject({ code: 1, stderr: expect.stringContaining(text) as string });
     },
     90_000,
   );

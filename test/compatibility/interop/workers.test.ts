@@ -44,7 +44,7 @@ async function start(language: Language): Promise<string[]> {
 }
 
 // Reports unavailable languages as skipped.
-for (const language of WITH_WORKER.filter((one) => !LANGUAGES.includes(one))) {
+for (const language of WITH_WORKER.filter((item) => !LANGUAGES.includes(item))) {
   test.skip(`${language}: ${leftOut(language)}`, () => {});
 }
 

@@ -150,8 +150,8 @@ export class Cluster {
     const advertised = this.options.advertised?.[index];
     const kafka = this.at !== 'brokers' ? {} : { 'kafka.listener': this.#places[index] };
     const reported = advertised === undefined ? {} : { 'kafka.advertised.listener': advertised };
-    const own = this.options.configOf?.(id, this.directory);
-    const config = { ...this.#quorum, ...kafka, ...reported, ...PACE, ...own, 'node.id': id };
+    const ownConfig = this.options.configOf?.(id, this.directory);
+    const config = { ...this.#quorum, ...kafka, ...reported, ...PACE, ...ownConfig, 'node.id': id };
     const name = `broker-${id}`;
     if (this.options.canKill !== true) {
       await this.#nodes.start({ name, roles: ['broker'], config });

@@ -56,7 +56,7 @@ export async function moveLines(cluster: Cluster, step: (text: string) => void):
     });
     step('Connect: two workers share five tasks');
     for (let line = 0; line < LINES; line += BATCH) {
-      fs.appendFileSync(input, Array.from({ length: BATCH }, (_, at) => `line ${line + at}\n`).join(''));
+      fs.appendFileSync(input, Array.from({ length: BATCH }, (_, index) => `line ${line + index}\n`).join(''));
       if (line === LINES * 0.3) await workers[1]?.end('SIGKILL');
       if (line === LINES * 0.7) await cluster.restartCoordinator(GROUP);
       await pause(PAUSE_MS);
@@ -66,7 +66,7 @@ export async function moveLines(cluster: Cluster, step: (text: string) => void):
       new Set(fs.readdirSync(output).flatMap((name) => fs.readFileSync(path.join(output, name), 'utf8').split('\n')));
     const missing = () => {
       const all = moved();
-      return Array.from({ length: LINES }, (_, at) => `line ${at}`).filter((line) => !all.has(line));
+      return Array.from({ length: LINES }, (_, index) => `line ${index}`).filter((line) => !all.has(line));
     };
     await waitFor('all lines', async () => missing().length === 0).catch(() => undefined);
     const lost = missing();
@@ -95,7 +95,7 @@ interface Task {
 }
 
 async function tasksAt(port: number): Promise<readonly Task[]> {
-  const found = await Promise.all(['source', 'sink'].map((name) => query(port, `connectors/${name}/status`)));
-  const tasks = found.flatMap((status) => (status as { readonly tasks: readonly Task[] } | undefined)?.tasks ?? []);
+  const statuses = await Promise.all(['source', 'sink'].map((name) => query(port, `connectors/${name}/status`)));
+  const tasks = statuses.flatMap((status) => (status as { readonly tasks: readonly Task[] } | undefined)?.tasks ?? []);
   return tasks.filter(({ state }) => state === 'RUNNING');
 }

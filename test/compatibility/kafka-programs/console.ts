@@ -55,13 +55,13 @@ function openConsole({ kafka, directory }: Cluster): Monitor {
     await tmux('new-session', '-d', '-s', session, '-x', '200', '-y', '70', program, ...words.split(' '), '-b', kafka);
     for (const [keys, rows] of screens) {
       await tmux('send-keys', '-t', session, ...keys);
-      const wanted = rows.map((cells) => new RegExp(`\\s${cells.join(' +')}\\s`));
+      const rowPatterns = rows.map((cells) => new RegExp(`\\s${cells.join(' +')}\\s`));
       let text = '';
       const isShown = await comesTrue(async () => {
         text = await tmux('capture-pane', '-p', '-t', session);
-        return wanted.every((row) => row.test(text));
+        return rowPatterns.every((row) => row.test(text));
       });
-      if (!isShown) return [`${wanted.find((row) => !row.test(text))} is not on the screen:\n${text}`];
+      if (!isShown) return [`${rowPatterns.find((row) => !row.test(text))} is not on the screen:\n${text}`];
     }
     await tmux('kill-session', '-t', session);
     return [];

@@ -25,12 +25,12 @@ async function follow(client: BarnabasClient, isolationLevel: 'read_committed' |
   const consumer = client.consumer({ isolationLevel });
   await consumer.assign(PARTITIONS.map((partition) => ({ topic: OUTPUT, partition, position: 'earliest' as const })));
   const values: string[] = [];
-  const reading = (async (): Promise<void> => {
+  const readLoop = (async (): Promise<void> => {
     for await (const { value } of consumer) values.push(value?.toString() ?? '');
   })();
   // `close` reports the error.
-  reading.catch(() => undefined);
-  return { values, close: (): Promise<void> => consumer.close().then(() => reading) };
+  readLoop.catch(() => undefined);
+  return { values, close: (): Promise<void> => consumer.close().then(() => readLoop) };
 }
 
 /** Restarts each broker in turn, and runs `write` during each restart. Throws unless every partition changed its leader. */

@@ -19,7 +19,7 @@ export async function loseGateway(cluster: Cluster, step: (text: string) => void
   const ports = await reservePorts(2);
   const gateways = ports.map((port) => {
     const own = [`kafka.listener=127.0.0.1:${port}`, `kafka.gateway.set=${TOPIC}`];
-    const set = [...own, `controller.quorum.voters=${cluster.voters}`].flatMap((one) => ['--set', one]);
+    const set = [...own, `controller.quorum.voters=${cluster.voters}`].flatMap((item) => ['--set', item]);
     const args = ['start', '--json', '--stop-with-stdin', '--role', 'gateway', '--port', '0', '--http-port', '0'];
     return new NodeProcess({ args: [...args, ...set], logFile: logOf(`${port}`) });
   });
@@ -47,10 +47,10 @@ export async function loseGateway(cluster: Cluster, step: (text: string) => void
     const end = performance.now() + LIMIT_MS;
     await until(async () => members.every((member) => readBy(member) === all) || performance.now() > end);
     const failures = programs.flatMap(({ lines }) => lines.filter((line) => line.startsWith('#')));
-    step(`${TOPIC}: the members have read ${members.map((one) => valuesOf(one).length).join(' and ')} records`);
+    step(`${TOPIC}: the members have read ${members.map((member) => valuesOf(member).length).join(' and ')} records`);
     const short = members
-      .filter((one) => readBy(one) !== all)
-      .map((one) => `a member has read ${readBy(one)} of ${all}`);
+      .filter((member) => readBy(member) !== all)
+      .map((member) => `a member has read ${readBy(member)} of ${all}`);
     return [...failures, ...short].map((problem) => `${TOPIC}: ${problem}`);
   } finally {
     await Promise.all(programs.map((program) => program.end('SIGTERM')));

@@ -45,12 +45,13 @@ export async function copyTopics(cluster: Cluster, step: (text: string) => void)
   try {
     const producer = client.producer();
     let seen: ReadonlySet<string> = new Set();
-    for (let at = 0; at < RECORDS; at += BATCH) {
-      if (at === RECORDS * 0.2) await waitFor('a copy of the topic', async () => (await countOf(targetCluster)) > 0);
-      if (at === RECORDS * 0.4) await nodes[1]?.end('SIGKILL');
-      if (at === RECORDS * 0.5) seen = await readHalf(cluster);
-      if (at === RECORDS * 0.7) await targetCluster.restartServers();
-      const values = Array.from({ length: BATCH }, (_, index) => `${at + index}`);
+    for (let position = 0; position < RECORDS; position += BATCH) {
+      if (position === RECORDS * 0.2)
+        await waitFor('a copy of the topic', async () => (await countOf(targetCluster)) > 0);
+      if (position === RECORDS * 0.4) await nodes[1]?.end('SIGKILL');
+      if (position === RECORDS * 0.5) seen = await readHalf(cluster);
+      if (position === RECORDS * 0.7) await targetCluster.restartServers();
+      const values = Array.from({ length: BATCH }, (_, index) => `${position + index}`);
       await Promise.all(values.map((value) => producer.send({ topic: TOPIC, key: value, value })));
       await pause(PAUSE_MS);
     }

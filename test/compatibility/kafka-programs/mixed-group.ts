@@ -30,14 +30,14 @@ export async function joinTogether(cluster: Cluster, step: (text: string) => voi
   let first = startStatic();
   const matching = begin('matching', '~crowd(ed|ing)');
   const classic = begin('classic', TOPIC, 'group.protocol=classic');
-  const own = client.consumer({ groupId: GROUP, autoOffsetReset: 'earliest' });
+  const ownConsumer = client.consumer({ groupId: GROUP, autoOffsetReset: 'earliest' });
   const read: string[] = [];
-  const reading = (async () => {
-    own.subscribe([TOPIC]);
-    for await (const { value } of own) read.push(value?.toString() ?? '');
+  const readLoop = (async () => {
+    ownConsumer.subscribe([TOPIC]);
+    for await (const { value } of ownConsumer) read.push(value?.toString() ?? '');
   })();
   try {
-    await Promise.all([first, matching, classic].map((one) => one.waitForLine(ASSIGNED)));
+    await Promise.all([first, matching, classic].map((item) => item.waitForLine(ASSIGNED)));
     step(`${GROUP}: members of three protocols have partitions`);
     const events = new Map<number, () => Promise<unknown>>([
       [RECORDS * 0.2, () => matching.end('SIGKILL')],
@@ -52,10 +52,10 @@ export async function joinTogether(cluster: Cluster, step: (text: string) => voi
       [RECORDS * 0.8, () => cluster.restartServers()],
     ]);
     const producer = client.producer();
-    for (let at = 0; at < RECORDS; at += BATCH) {
-      const event = events.get(at);
+    for (let position = 0; position < RECORDS; position += BATCH) {
+      const event = events.get(position);
       if (event !== undefined) await event();
-      const values = Array.from({ length: BATCH }, (_, index) => `${at + index}`);
+      const values = Array.from({ length: BATCH }, (_, index) => `${position + index}`);
       await Promise.all(values.map((value) => producer.send({ topic: TOPIC, key: value, value })));
       await pause(PAUSE_MS);
     }
@@ -64,7 +64,7 @@ export async function joinTogether(cluster: Cluster, step: (text: string) => voi
     const missing = (): readonly string[] => {
       const values = programs.flatMap(({ lines }) => lines.filter((line) => line.startsWith('=')));
       const all = new Set([...values.map((line) => line.slice(1)), ...read]);
-      return Array.from({ length: RECORDS }, (_, at) => `${at}`).filter((value) => !all.has(value));
+      return Array.from({ length: RECORDS }, (_, index) => `${index}`).filter((value) => !all.has(value));
     };
     const end = performance.now() + LIMIT_MS;
     while (missing().length > 0 && performance.now() < end) await pause(200);
@@ -74,8 +74,8 @@ export async function joinTogether(cluster: Cluster, step: (text: string) => voi
     if (lost.length > 0) problems.push(`${GROUP}: no member has read ${lost.length} records, such as ${lost[0]}`);
     return problems.length > 0 ? problems : await lagOf(cluster);
   } finally {
-    await own.close();
-    await reading;
+    await ownConsumer.close();
+    await readLoop;
     await Promise.all(programs.map((program) => program.end('SIGTERM')));
   }
 }

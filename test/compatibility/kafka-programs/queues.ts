@@ -34,18 +34,18 @@ export async function workTogether(cluster: Cluster, step: (text: string) => voi
     programs.push(implicit);
     const worker = queue.process(({ value }) => void done.push(value?.toString() ?? ''));
     step(`${QUEUE}: workers of both protocols share a queue`);
-    for (let at = 0; at < RECORDS; at += BATCH) {
-      if (at === RECORDS * 0.4) await implicit.end('SIGKILL');
-      if (at === RECORDS * 0.7) await cluster.restartCoordinator(QUEUE, SHARE_GROUP_STATE_TOPIC);
-      if (at === RECORDS * 0.85) await cluster.restartServers();
-      await Promise.all(Array.from({ length: BATCH }, (_, index) => queue.send({ value: `${at + index}` })));
+    for (let position = 0; position < RECORDS; position += BATCH) {
+      if (position === RECORDS * 0.4) await implicit.end('SIGKILL');
+      if (position === RECORDS * 0.7) await cluster.restartCoordinator(QUEUE, SHARE_GROUP_STATE_TOPIC);
+      if (position === RECORDS * 0.85) await cluster.restartServers();
+      await Promise.all(Array.from({ length: BATCH }, (_, index) => queue.send({ value: `${position + index}` })));
       await pause(PAUSE_MS);
     }
     step(`${QUEUE}: ${RECORDS} records are written`);
     const missing = (): readonly string[] => {
       const reported = programs.flatMap(({ lines }) => lines.map((line) => line.split(' ')[0]));
       const all = new Set([...reported, ...done]);
-      return Array.from({ length: RECORDS }, (_, at) => `${at}`).filter((value) => !all.has(value));
+      return Array.from({ length: RECORDS }, (_, index) => `${index}`).filter((value) => !all.has(value));
     };
     const left = async (): Promise<number> => {
       const [group] = await client.admin().shareGroups().describe([QUEUE]);

@@ -41,10 +41,10 @@ export async function countWords(
       [RECORDS * 0.85, () => cluster.restartServers()],
     ]);
     const producer = client.producer();
-    for (let at = 0; at < RECORDS; at += BATCH) {
-      const event = events.get(at);
+    for (let position = 0; position < RECORDS; position += BATCH) {
+      const event = events.get(position);
       if (event !== undefined) await event();
-      const values = Array.from({ length: BATCH }, (_, index) => `word-${(at + index) % WORDS}`);
+      const values = Array.from({ length: BATCH }, (_, index) => `word-${(position + index) % WORDS}`);
       await Promise.all(
         values.map((value, index) => producer.send({ topic: `${application}-in`, key: `${index}`, value })),
       );

@@ -36,7 +36,7 @@ export async function transferOn(cluster: Cluster, step: (text: string) => void)
   step(`${TOPIC}: ${read.length} records are read`);
   const expected = Array.from(
     { length: TRANSACTIONS * RECORDS },
-    (_, at) => `${Math.floor(at / RECORDS)}/${at % RECORDS}`,
+    (_, index) => `${Math.floor(index / RECORDS)}/${index % RECORDS}`,
   );
   return read.join() === expected.join() ? [] : [`${TOPIC}: ${read.length} records, not each once and in order`];
 }

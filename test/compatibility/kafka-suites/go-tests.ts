@@ -9,8 +9,8 @@ import type { Outcome } from './suite.js';
 /** Replaces `folder` with a writable copy of a module, given as PATH@VERSION. */
 export function copyModule(module: string, folder: string): void {
   fs.rmSync(folder, { recursive: true, force: true });
-  const found = execFileSync('go', ['mod', 'download', '-json', module], { encoding: 'utf8', cwd: repository });
-  const { Dir } = JSON.parse(found) as { readonly Dir: string };
+  const moduleJson = execFileSync('go', ['mod', 'download', '-json', module], { encoding: 'utf8', cwd: repository });
+  const { Dir } = JSON.parse(moduleJson) as { readonly Dir: string };
   fs.cpSync(Dir, folder, { recursive: true });
   // Go keeps modules read-only.
   execFileSync('chmod', ['-R', 'u+w', folder]);
@@ -53,11 +53,11 @@ export async function runSelection(
   args: readonly string[],
   options: ProgramOptions,
 ): Promise<readonly Outcome[]> {
-  const wanted = tests.filter((test) => only === undefined || new RegExp(only).test(test));
+  const selectedTests = tests.filter((test) => only === undefined || new RegExp(only).test(test));
   const skipped = excluded
     .flatMap(({ tests: names, reason }) => names.map((test): Outcome => ({ test, result: 'skipped', message: reason })))
-    .filter(({ test }) => wanted.includes(test.split('/')[0] ?? ''));
-  const expected = wanted.filter((name) => !skipped.some(({ test }) => test === name));
+    .filter(({ test }) => selectedTests.includes(test.split('/')[0] ?? ''));
+  const expected = selectedTests.filter((name) => !skipped.some(({ test }) => test === name));
   if (expected.length === 0) return skipped;
   const patterns = skipped.map(({ test }) => `^${test.replaceAll('/', '$/^')}$`);
   const filters = ['-test.run', `^(${expected.join('|')})$`, '-test.skip', patterns.join('|')];

@@ -38,8 +38,8 @@ const NEEDS_USERS = /Acls\.spec/;
 
 function install(): void {
   const stamp = path.join(folder, 'installed');
-  const wanted = JSON.stringify(PACKAGES);
-  if (fs.existsSync(stamp) && fs.readFileSync(stamp, 'utf8') === wanted) return;
+  const expectedPackages = JSON.stringify(PACKAGES);
+  if (fs.existsSync(stamp) && fs.readFileSync(stamp, 'utf8') === expectedPackages) return;
   const from = checkoutOf(VARIABLE);
   fs.rmSync(folder, { recursive: true, force: true });
   for (const name of ['index.js', 'package.json', 'src', 'testHelpers']) {
@@ -50,7 +50,7 @@ function install(): void {
   fs.writeFileSync(path.join(folder, 'package.json'), JSON.stringify(own, undefined, 2));
   const args = ['install', '--no-audit', '--no-fund', '--no-package-lock', '--loglevel=error'];
   execFileSync('npm', args, { cwd: folder, stdio: ['ignore', 'inherit', 'inherit'] });
-  fs.writeFileSync(stamp, wanted);
+  fs.writeFileSync(stamp, expectedPackages);
 }
 
 function testFiles(): readonly string[] {

@@ -35,8 +35,8 @@ function install(): void {
 /** Test numbers such as `0001`, without the local and interactive tests. */
 function numbersOfTests(): readonly string[] {
   const list = fs.readFileSync(path.join(tests, 'test.c'), 'utf8');
-  const found = [...list.matchAll(/^ +_TEST\((\d+)_\w+,\s*([^,)]+)/gm)];
-  const chosen = found.filter(([, , flags = '']) => !/TEST_F_(LOCAL|MANUAL)/.test(flags));
+  const matches = [...list.matchAll(/^ +_TEST\((\d+)_\w+,\s*([^,)]+)/gm)];
+  const chosen = matches.filter(([, , flags = '']) => !/TEST_F_(LOCAL|MANUAL)/.test(flags));
   return [...new Set(chosen.map(([, number = '']) => number))];
 }
 
@@ -49,8 +49,8 @@ const IS_FILTERED = /negative test flags/;
 function outcomesOf(number: string, text: string): readonly Outcome[] {
   // Strips the colour codes.
   const lines = text.replaceAll(/\u001B\[[\d;]*m/g, '').split('\n');
-  const found = lines.flatMap((line) => /^\| (\d+_\w+) +\| +(\w+) \| +[\d.]+s +\| ?(.*)$/.exec(line) ?? []);
-  const rows = Array.from({ length: found.length / 4 }, (_, at) => found.slice(at * 4, at * 4 + 4));
+  const matches = lines.flatMap((line) => /^\| (\d+_\w+) +\| +(\w+) \| +[\d.]+s +\| ?(.*)$/.exec(line) ?? []);
+  const rows = Array.from({ length: matches.length / 4 }, (_, index) => matches.slice(index * 4, index * 4 + 4));
   if (rows.length === 0)
     return [{ test: number, result: 'failed', message: `did not end: ${lines.slice(-5).join(' ')}` }];
   return rows

@@ -30,14 +30,14 @@ export function installPython(suite: PythonSuite): void {
   const { name, packages, fetch } = suite;
   const [folder, { python, sources }] = [path.join(cache, name), placeOf(suite)];
   const stamp = path.join(folder, 'installed');
-  const wanted = packages.join('\n');
-  if (fs.existsSync(stamp) && fs.readFileSync(stamp, 'utf8') === wanted) return;
+  const expectedPackages = packages.join('\n');
+  if (fs.existsSync(stamp) && fs.readFileSync(stamp, 'utf8') === expectedPackages) return;
   fs.rmSync(folder, { recursive: true, force: true });
   fs.mkdirSync(sources, { recursive: true });
   run(folder, 'python3', '-m', 'venv', 'environment');
   run(folder, python, '-m', 'pip', 'install', '--quiet', ...packages);
   fetch(sources, python);
-  fs.writeFileSync(stamp, wanted);
+  fs.writeFileSync(stamp, expectedPackages);
 }
 
 const run = (folder: string, program: string, ...args: readonly string[]) =>

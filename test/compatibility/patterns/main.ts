@@ -11,7 +11,7 @@ import { JavaPattern } from '@barnabas/common/java-regex';
 const { values } = parseArgs({ options: { patterns: { type: 'string' }, seed: { type: 'string' } } });
 const seed = Number(values.seed ?? 1);
 const random = new SeededRandom(seed);
-const one = <T>(among: readonly T[]): T => among[random.below(among.length)] as T;
+const pick = <T>(among: readonly T[]): T => among[random.below(among.length)] as T;
 const several = (min: number, max: number, make: () => string): string[] =>
   Array.from({ length: min + random.below(max - min + 1) }, make);
 
@@ -32,18 +32,18 @@ const COUNTS = '* + ? {2} {1,2} {0,} *? +? ?? *+ ++ ?+ {1,2}+'.split(' ');
 function characterClass(depth: number): string {
   const member = (): string => {
     if (depth > 0 && random.below(5) === 0) return characterClass(depth - 1);
-    return one(one([SETS, LITERALS, ['a-z', 'A-b', '0-9', '.', '^', '&&', '&&']]));
+    return pick(pick([SETS, LITERALS, ['a-z', 'A-b', '0-9', '.', '^', '&&', '&&']]));
   };
-  return `[${one(['', '', '^'])}${several(1, 4, member).join('')}]`;
+  return `[${pick(['', '', '^'])}${several(1, 4, member).join('')}]`;
 }
 
 function patternOf(depth: number): string {
   const atom = (): string => {
     const kind = random.below(depth > 0 ? 7 : 5);
-    if (kind >= 5) return `${one(GROUP_OPENERS)}${patternOf(depth - 1)})`;
-    return kind === 4 ? characterClass(1) : one(one([LITERALS, LITERALS, SETS, OTHERS]));
+    if (kind >= 5) return `${pick(GROUP_OPENERS)}${patternOf(depth - 1)})`;
+    return kind === 4 ? characterClass(1) : pick(pick([LITERALS, LITERALS, SETS, OTHERS]));
   };
-  const sequence = () => several(1, 3, () => atom() + (random.below(3) === 0 ? one(COUNTS) : '')).join('');
+  const sequence = () => several(1, 3, () => atom() + (random.below(3) === 0 ? pick(COUNTS) : '')).join('');
   return random.below(4) === 0 ? `${sequence()}|${sequence()}` : sequence();
 }
 
@@ -52,7 +52,7 @@ const cases = Array.from({ length: Number(values.patterns ?? 20_000) }, () => {
   // Before Java 19, \b counts letters outside ASCII as word characters.
   const characters = CHARACTERS.filter((character) => character !== 'é' || !/\\b/i.test(pattern));
   const groups = pattern.match(/\((?!\?)/g)?.length ?? 0;
-  const texts = several(24, 24, () => several(0, 4, () => one(characters)).join(''));
+  const texts = several(24, 24, () => several(0, 4, () => pick(characters)).join(''));
   return { pattern, replacement: `<$0|$${random.below(groups + 1)}\\$>`, texts };
 });
 
@@ -82,8 +82,8 @@ for (const [at, { pattern, replacement, texts }] of cases.entries()) {
   const wrong = results.findIndex((result, index) => result !== expected[index]);
   if (!isValid) differences.push(`${pattern}: accepted, but the JVM rejects it`);
   else if (wrong !== -1) {
-    const shown = { replacement, text: texts[wrong], here: results[wrong], jvm: expected[wrong] };
-    differences.push(`${pattern}: ${JSON.stringify(shown)}`);
+    const displayed = { replacement, text: texts[wrong], here: results[wrong], jvm: expected[wrong] };
+    differences.push(`${pattern}: ${JSON.stringify(displayed)}`);
   }
 }
 console.log(

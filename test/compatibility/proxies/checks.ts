@@ -61,7 +61,9 @@ export async function largeRequests(route: Route): Promise<void> {
     }
     stream.end();
     const { status, messages } = await outcome;
-    const offsets = messages.map((one) => v1.ProduceStreamResponse.decode(one).response?.results[0]?.baseOffset ?? -1);
+    const offsets = messages.map(
+      (message) => v1.ProduceStreamResponse.decode(message).response?.results[0]?.baseOffset ?? -1,
+    );
     assert.deepEqual([status, offsets.length, Math.min(...offsets), Math.max(...offsets)], [0, 16, 1, 16]);
   });
 }

@@ -43,7 +43,7 @@ const REMOVED_SETTINGS: Readonly<Record<ProxyKind, readonly (readonly [RegExp, s
 /** The code blocks of the proxy's section, with this run's addresses and files. */
 function configurations({ kind, settings, gateways, directory }: ProxyPlan, port: number): string[] {
   const page = fs.readFileSync(path.join(repository, 'docs', 'proxies.md'), 'utf8');
-  let section = page.split(/^## /m).find((one) => one.toLowerCase().startsWith(`${kind}\n`)) ?? '';
+  let section = page.split(/^## /m).find((candidate) => candidate.toLowerCase().startsWith(`${kind}\n`)) ?? '';
   for (const [pattern, replacement] of settings === 'default' ? REMOVED_SETTINGS[kind] : []) {
     const changed = section.replace(pattern, replacement);
     if (changed === section) throw new Error(`The ${kind} section of docs/proxies.md no longer matches ${pattern}.`);

@@ -28,7 +28,7 @@ type Check = (open: (more?: Partial<S3Options>) => S3Bucket, url: string) => Pro
 const COMMON: Readonly<Record<string, Check>> = {
   async 'keys with special characters are written, listed, read and deleted'(open) {
     const bucket = open();
-    for (const name of ['a b+c', "year=2026/(it's)*!", 'ü/日本/%41?x#y&<z>'].map((one) => `odd/${one}`)) {
+    for (const name of ['a b+c', "year=2026/(it's)*!", 'ü/日本/%41?x#y&<z>'].map((item) => `odd/${item}`)) {
       await bucket.put(name, SMALL);
       assert.deepEqual(await bucket.list(name), [{ name, sizeInBytes: SMALL.length }]);
       assert.deepEqual(await bucket.get(name), SMALL);
@@ -53,8 +53,8 @@ const COMMON: Readonly<Record<string, Check>> = {
   async 'a listing continues after the first 1,000 objects'(open) {
     const bucket = open();
     const names = Array.from({ length: 1_010 }, (_, index) => `many/${String(index).padStart(4, '0')}`);
-    for (let at = 0; at < names.length; at += 10)
-      await Promise.all(names.slice(at, at + 10).map((name) => bucket.put(name, SMALL)));
+    for (let position = 0; position < names.length; position += 10)
+      await Promise.all(names.slice(position, position + 10).map((name) => bucket.put(name, SMALL)));
     assert.deepEqual(
       (await bucket.list('many/')).map(({ name }) => name),
       names,

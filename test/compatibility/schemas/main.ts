@@ -53,10 +53,10 @@ async function main(): Promise<number> {
     for (const kind of KINDS) {
       const consumer = client.consumer();
       await consumer.assign([{ topic: `python-${kind}`, partition: 0, position: 'earliest' }]);
-      const found: unknown[] = [];
-      for await (const { value } of consumer) if (found.push(await serde.decode(value)) === ORDERS.length) break;
+      const results: unknown[] = [];
+      for await (const { value } of consumer) if (results.push(await serde.decode(value)) === ORDERS.length) break;
       await consumer.close();
-      compare(`${kind}: from Python to TypeScript`, found);
+      compare(`${kind}: from Python to TypeScript`, results);
     }
     const producer = client.producer();
     for (const kind of KINDS) {

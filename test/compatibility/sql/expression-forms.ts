@@ -356,7 +356,7 @@ export const ZONED: readonly string[] = [
   "to_char(at, 'YYYY-MM-DD HH24:MI')::timestamptz",
   "to_char(at::date, 'DD HH24')",
   ...['1 day', '24 hours', '-1 day 2 hours', '1 week', '1 month', '1 month 1 day'].map(
-    (one) => `at + INTERVAL '${one}'`,
+    (item) => `at + INTERVAL '${item}'`,
   ),
   "at - INTERVAL '1 day'",
   "at + a * INTERVAL '1 day'",

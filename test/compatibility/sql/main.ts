@@ -58,20 +58,22 @@ async function checkTableAcrossKills(directory: string): Promise<readonly string
     );
     const producer = client.producer();
     for (let part = 0; part <= kills; part++) {
-      const sent = Array.from({ length: CLICKS }, (_, at) =>
-        producer.send({ topic: 'clicks', value: JSON.stringify({ user: `u${at % USERS}`, ms: at }) }),
+      const sent = Array.from({ length: CLICKS }, (_, index) =>
+        producer.send({ topic: 'clicks', value: JSON.stringify({ user: `u${index % USERS}`, ms: index }) }),
       );
       await Promise.all(sent);
       if (part === kills) break;
       await server.kill();
       server = await Server.start({ dataDir, ports });
     }
-    const wanted = sorted(await rowsOf(client, 'SELECT user, count(*) AS n, sum(ms) AS ms FROM clicks GROUP BY user'));
+    const expectedRows = sorted(
+      await rowsOf(client, 'SELECT user, count(*) AS n, sum(ms) AS ms FROM clicks GROUP BY user'),
+    );
     for (const until = Date.now() + 120_000; ; await new Promise((resolve) => setTimeout(resolve, 500))) {
-      const found = sorted(await rowsOf(client, 'SELECT user, n, ms FROM totals'));
-      if (JSON.stringify(found) === JSON.stringify(wanted)) return [];
+      const rows = sorted(await rowsOf(client, 'SELECT user, n, ms FROM totals'));
+      if (JSON.stringify(rows) === JSON.stringify(expectedRows)) return [];
       if (Date.now() > until)
-        return [`the materialized table has ${found[0] ?? 'no rows'}, and should have ${wanted[0] ?? 'none'}`];
+        return [`the materialized table has ${rows[0] ?? 'no rows'}, and should have ${expectedRows[0] ?? 'none'}`];
     }
   } finally {
     await client.close(1_000);

@@ -36,7 +36,10 @@ async function fill(random: RandomQueries, barnabas: BarnabasClient, postgres: C
     for (let id = 0; id < count; id++) {
       const row = random.row(id);
       const values = Object.values({ ...row, j: row.j === null ? null : JSON.stringify(row.j) });
-      await postgres.query(`INSERT INTO ${table} VALUES (${values.map((_, at) => `$${at + 1}`).join(', ')})`, values);
+      await postgres.query(
+        `INSERT INTO ${table} VALUES (${values.map((_, index) => `$${index + 1}`).join(', ')})`,
+        values,
+      );
       await producer.send({ topic: table, key: `${id}`, value: JSON.stringify(row) });
     }
   }
@@ -115,28 +118,31 @@ export async function compareWithPostgres(
   const differences: string[] = [];
   let compared = 0;
   const compare = async (text: string, mustRun = false): Promise<void> => {
-    const wanted = await rowsOf(postgres, text);
-    if (wanted instanceof Error) {
-      if (mustRun) differences.push(`${text}\n  PostgreSQL: ${wanted.message}`);
+    const expectedRows = await rowsOf(postgres, text);
+    if (expectedRows instanceof Error) {
+      if (mustRun) differences.push(`${text}\n  PostgreSQL: ${expectedRows.message}`);
       return;
     }
     compared += 1;
-    const found = await rowsOf(own, text);
-    if (found instanceof Error) {
-      differences.push(`${text}\n  here: ${found.message}`);
+    const rows = await rowsOf(own, text);
+    if (rows instanceof Error) {
+      differences.push(`${text}\n  here: ${rows.message}`);
       return;
     }
-    if (JSON.stringify(found) === JSON.stringify(wanted)) return;
-    const [here, there] = [found.find((row) => !wanted.includes(row)), wanted.find((row) => !found.includes(row))];
+    if (JSON.stringify(rows) === JSON.stringify(expectedRows)) return;
+    const [here, there] = [
+      rows.find((row) => !expectedRows.includes(row)),
+      expectedRows.find((row) => !rows.includes(row)),
+    ];
     differences.push(
-      `${text}\n  here:       ${here ?? `${found.length} rows`}\n  PostgreSQL: ${there ?? `${wanted.length} rows`}`,
+      `${text}\n  here:       ${here ?? `${rows.length} rows`}\n  PostgreSQL: ${there ?? `${expectedRows.length} rows`}`,
     );
   };
   for (const text of random.forms()) await compare(text);
-  for (let at = 0; at < queries; at++) await compare(random.query());
-  for (let at = 0; at < MIXED_TOPICS; at++) {
-    await fillMixed(`mixed_${at}`, random, clients.barnabas, postgres);
-    for (const text of MIXED_QUERIES) await compare(text.replace('{table}', `mixed_${at}`), true);
+  for (let index = 0; index < queries; index++) await compare(random.query());
+  for (let index = 0; index < MIXED_TOPICS; index++) {
+    await fillMixed(`mixed_${index}`, random, clients.barnabas, postgres);
+    for (const text of MIXED_QUERIES) await compare(text.replace('{table}', `mixed_${index}`), true);
   }
   for (const zone of ZONES) {
     await Promise.all([own, postgres].map((client) => client.query(`SET TIME ZONE '${zone}'`)));

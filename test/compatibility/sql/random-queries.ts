@@ -30,7 +30,7 @@ export class RandomQueries {
   row(id: number): Readonly<Record<keyof typeof COLUMNS, unknown>> {
     const maybe = (value: unknown): unknown => (this.#below(8) === 0 ? null : value);
     const word = (): string =>
-      Array.from({ length: this.#below(4) }, () => this.#one(['a', 'b', 'B', '€', '%', '_', ' '])).join('');
+      Array.from({ length: this.#below(4) }, () => this.#pick(['a', 'b', 'B', '€', '%', '_', ' '])).join('');
     return {
       id,
       a: maybe(this.#below(7) - 3),
@@ -48,7 +48,7 @@ export class RandomQueries {
   /** Half of the times are within hours of a change to or from daylight saving time, or a day away from one. */
   #time(): number {
     if (this.#below(2) === 0) return LATEST - this.#below(2_000) * DAY_MS - this.#below(DAY_MS);
-    return Date.parse(this.#one(OFFSET_CHANGES)) + (this.#below(3) - 1) * DAY_MS + (this.#below(13) - 6) * 1_800_000;
+    return Date.parse(this.#pick(OFFSET_CHANGES)) + (this.#below(3) - 1) * DAY_MS + (this.#below(13) - 6) * 1_800_000;
   }
 
   /** Numbers of which only the oldest few may have fractions, so that the newest records suggest integers. */
@@ -61,13 +61,13 @@ export class RandomQueries {
   /** Each form that depends on a time zone. */
   *zoned(): Generator<string> {
     const names = ZONES.filter((zone) => zone !== '-7');
-    for (const form of ZONED) yield `SELECT id, ${form.replaceAll('{zone}', `'${this.#one(names)}'`)} AS v FROM facts`;
+    for (const form of ZONED) yield `SELECT id, ${form.replaceAll('{zone}', `'${this.#pick(names)}'`)} AS v FROM facts`;
     yield* ZONED_QUERIES;
   }
 
   #json(word: () => string): unknown {
-    const member = (): unknown => this.#one([this.#below(10), word(), true, { c: word() }, [1, this.#below(3)]]);
-    return this.#one([{ a: this.#below(9), b: member() }, { a: member() }, [this.#below(3), word()]]);
+    const member = (): unknown => this.#pick([this.#below(10), word(), true, { c: word() }, [1, this.#below(3)]]);
+    return this.#pick([{ a: this.#below(9), b: member() }, { a: member() }, [this.#below(3), word()]]);
   }
 
   /** Each form by itself, over all rows. */
@@ -92,22 +92,22 @@ export class RandomQueries {
       () => this.#first(),
       () => this.#shaped(),
     ];
-    return this.#one(shapes)();
+    return this.#pick(shapes)();
   }
 
   #plain(): string {
     const items = Array.from(
       { length: 1 + this.#below(3) },
-      (_, at) => `${this.expression(this.#one(KINDS), 2)} AS c${at}`,
+      (_, index) => `${this.expression(this.#pick(KINDS), 2)} AS c${index}`,
     );
     return `SELECT ${items.join(', ')} FROM facts${this.#where()}`;
   }
 
   #grouped(): string {
-    const by = this.expression(this.#one(PLAIN), 1);
+    const by = this.expression(this.#pick(PLAIN), 1);
     const items = Array.from(
       { length: 1 + this.#below(3) },
-      (_, at) => `${this.#filled(this.#one(AGGREGATES), 1)} AS x${at}`,
+      (_, index) => `${this.#filled(this.#pick(AGGREGATES), 1)} AS x${index}`,
     );
     const having = this.#below(3) === 0 ? ` HAVING count(*) > ${this.#below(4)}` : '';
     const isWhole = this.#below(4) === 0;
@@ -116,22 +116,22 @@ export class RandomQueries {
   }
 
   #joined(): string {
-    const kind = this.#one(['JOIN', 'LEFT JOIN', 'RIGHT JOIN', 'FULL JOIN']);
-    const on = this.#one(['f1.a = n.id', 'f1.a = n.a', 'f1.s = n.s', 'f1.a = n.id AND f1.b > 100']);
-    const where = this.#one(['', ' WHERE n.id IS NULL', ' WHERE f1.id IS NULL', ' WHERE f1.a > 0 OR n.f']);
+    const kind = this.#pick(['JOIN', 'LEFT JOIN', 'RIGHT JOIN', 'FULL JOIN']);
+    const on = this.#pick(['f1.a = n.id', 'f1.a = n.a', 'f1.s = n.s', 'f1.a = n.id AND f1.b > 100']);
+    const where = this.#pick(['', ' WHERE n.id IS NULL', ' WHERE f1.id IS NULL', ' WHERE f1.a > 0 OR n.f']);
     return `SELECT f1.id AS i, f1.s AS s, n.id AS m, n.s AS n FROM facts f1 ${kind} names n ON ${on}${where}`;
   }
 
   #nested(): string {
-    const where = this.#one([
-      `a ${this.#one(['', 'NOT '])}IN (SELECT id FROM names${this.#below(2) === 0 ? ' WHERE s IS NOT NULL' : ''})`,
-      `s ${this.#one(['', 'NOT '])}IN (SELECT s FROM names)`,
-      `${this.#one(['', 'NOT '])}EXISTS (SELECT 1 FROM names n WHERE n.id = facts.a)`,
-      `b ${this.#one(['>', '<='])} (SELECT avg(b) FROM facts)`,
+    const where = this.#pick([
+      `a ${this.#pick(['', 'NOT '])}IN (SELECT id FROM names${this.#below(2) === 0 ? ' WHERE s IS NOT NULL' : ''})`,
+      `s ${this.#pick(['', 'NOT '])}IN (SELECT s FROM names)`,
+      `${this.#pick(['', 'NOT '])}EXISTS (SELECT 1 FROM names n WHERE n.id = facts.a)`,
+      `b ${this.#pick(['>', '<='])} (SELECT avg(b) FROM facts)`,
       `b > ALL (SELECT b FROM names n WHERE n.id = facts.a)`,
       `b < ANY (SELECT b FROM names)`,
     ]);
-    const item = this.#one([
+    const item = this.#pick([
       '(SELECT max(n.s) FROM names n WHERE n.id = facts.a)',
       '(SELECT count(*) FROM facts o WHERE o.a = facts.a)',
       's',
@@ -144,7 +144,7 @@ export class RandomQueries {
   /** Templates of typical whole queries. */
   #shaped(): string {
     const where = this.expression('boolean', 1);
-    return this.#one([
+    return this.#pick([
       `WITH few AS (SELECT a, count(*) AS n FROM facts WHERE ${where} GROUP BY a), more AS (SELECT * FROM few WHERE n > 1)
         SELECT f.a, f.n, m.n AS m FROM few f LEFT JOIN more m ON m.a = f.a`,
       `WITH RECURSIVE up (i, n) AS (SELECT 1, id FROM names WHERE id = 0 UNION ALL SELECT up.i + 1, f.id FROM up JOIN facts f ON f.id = up.n + 1 WHERE up.i < 5)
@@ -172,15 +172,15 @@ export class RandomQueries {
 
   /** Queries with the same columns, which have the same types in both systems. */
   #union(): string {
-    const kinds = Array.from({ length: 1 + this.#below(2) }, () => this.#one(PLAIN));
+    const kinds = Array.from({ length: 1 + this.#below(2) }, () => this.#pick(PLAIN));
     const part = (): string => {
-      const items = kinds.map((kind, at) => `${this.expression(kind, 1)} AS c${at}`);
+      const items = kinds.map((kind, index) => `${this.expression(kind, 1)} AS c${index}`);
       return `SELECT ${items.join(', ')} FROM facts${this.#where()}`;
     };
     let sql = part();
     for (let more = 1 + this.#below(2); more > 0; more--) {
       const next = this.#below(4) === 0 ? `(${part()} UNION ${part()})` : part();
-      sql += ` ${this.#one(['UNION', 'UNION', 'INTERSECT', 'EXCEPT'])} ${this.#one(['', 'ALL '])}${next}`;
+      sql += ` ${this.#pick(['UNION', 'UNION', 'INTERSECT', 'EXCEPT'])} ${this.#pick(['', 'ALL '])}${next}`;
     }
     return this.#below(3) > 0 ? sql : `SELECT c0 AS g, count(*) AS n FROM (${sql}) AS found GROUP BY c0`;
   }
@@ -197,13 +197,13 @@ export class RandomQueries {
       'sum(b)',
       'count(*)',
     ];
-    const order = this.#one(['id', 'b DESC, id', 's, id']);
-    return `SELECT id, ${this.#one(functions)} OVER (${partition}ORDER BY ${order}) AS v FROM facts`;
+    const order = this.#pick(['id', 'b DESC, id', 's, id']);
+    return `SELECT id, ${this.#pick(functions)} OVER (${partition}ORDER BY ${order}) AS v FROM facts`;
   }
 
   /** Selects the first rows under a total order. */
   #first(): string {
-    const by = this.#one(['a', 's', 'f', 'b DESC', 'at DESC NULLS LAST', 's NULLS FIRST', 'x DESC']);
+    const by = this.#pick(['a', 's', 'f', 'b DESC', 'at DESC NULLS LAST', 's NULLS FIRST', 'x DESC']);
     const distinct = this.#below(4) === 0;
     if (distinct) return `SELECT DISTINCT a, f FROM facts ORDER BY a DESC, f LIMIT ${this.#below(9)}`;
     return `SELECT id, a, s FROM facts${this.#where()} ORDER BY ${by}, id LIMIT ${this.#below(20)} OFFSET ${this.#below(5)}`;
@@ -215,27 +215,27 @@ export class RandomQueries {
 
   expression(kind: Kind, depth: number): string {
     if (depth === 0 || this.#below(4) === 0) return this.#leaf(kind);
-    return this.#filled(this.#one(FORMS[kind]), depth - 1);
+    return this.#filled(this.#pick(FORMS[kind]), depth - 1);
   }
 
   #filled(form: string, depth: number): string {
     return form.replace(/\{(\w+)\}/g, (whole, name: string) => {
       if (name === 'n') return `${this.#below(4)}`;
-      if (name === 'key') return this.#one(KEYS);
+      if (name === 'key') return this.#pick(KEYS);
       return (KINDS as readonly string[]).includes(name) ? this.expression(name as Kind, depth) : whole;
     });
   }
 
   #leaf(kind: Kind): string {
     const columns = Object.entries(COLUMNS).flatMap(([name, column]) => (column.kind === kind ? [name] : []));
-    return this.#one(columns.length === 0 || this.#below(4) === 0 ? LITERALS[kind] : columns);
+    return this.#pick(columns.length === 0 || this.#below(4) === 0 ? LITERALS[kind] : columns);
   }
 
   #below(limit: number): number {
     return this.#random.below(limit);
   }
 
-  #one<T>(among: readonly T[]): T {
+  #pick<T>(among: readonly T[]): T {
     return among[this.#below(among.length)] as T;
   }
 }

@@ -106,13 +106,15 @@ async function entriesOf(driver: TopologyTestDriver, read: Read): Promise<[strin
   if (kind === 'session') {
     const sessions = driver.getSessionStore<string, string>(store);
     const of = key ?? 'x';
-    const found = isBackward ? sessions.backwardFindSessions(of, from, to) : sessions.findSessions(of, from, to);
-    return found.map(([{ window }, value]) => [`${of}@${window.start}/${window.end}`, value]);
+    const sessionEntries = isBackward
+      ? sessions.backwardFindSessions(of, from, to)
+      : sessions.findSessions(of, from, to);
+    return sessionEntries.map(([{ window }, value]) => [`${of}@${window.start}/${window.end}`, value]);
   }
   const windows = driver.getWindowStore<string, string>(store);
   if (key !== undefined) {
-    const found = isBackward ? windows.backwardFetch(key, from, to) : windows.fetch(key, from, to);
-    return found.map(({ start, value }) => [`${key}@${start}`, value]);
+    const windowEntries = isBackward ? windows.backwardFetch(key, from, to) : windows.fetch(key, from, to);
+    return windowEntries.map(({ start, value }) => [`${key}@${start}`, value]);
   }
   const all = await listed(isBackward ? windows.backwardFetchAll(from, to) : windows.fetchAll(from, to));
   // Such reads promise an order within each key only.
@@ -457,10 +459,10 @@ export function randomCase(seed: number): Case {
   let time = random.below(30);
   const records = Array.from({ length: 5 + random.below(20) }, (): InputRow => {
     time += pick([0, 1, 1, 3, 8, 40]);
-    const at = random.below(4) === 0 ? Math.max(0, time - random.below(30)) : time;
+    const timeMs = random.below(4) === 0 ? Math.max(0, time - random.below(30)) : time;
     const key = random.below(12) === 0 ? null : pick(['x', 'y', 'z']);
     const value = random.below(7) === 0 ? null : `${pick(['x', 'y', 'z'])}${random.below(100)}`;
-    return [pick(topics), key, value, at];
+    return [pick(topics), key, value, timeMs];
   });
   const reads = stores.flatMap(({ store, kind }) =>
     [false, true].flatMap((isBackward) => {

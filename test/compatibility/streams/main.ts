@@ -47,15 +47,15 @@ async function main(): Promise<number> {
   const responses = createInterface({ input: java.stdout })[Symbol.asyncIterator]();
   const recorded: { readonly test: Case; readonly answer: CaseResult }[] = [];
   let differences = 0;
-  let refused = 0;
-  for (let at = seed; at < seed + count; at++) {
-    const test = randomCase(at);
+  let rejected = 0;
+  for (let index = seed; index < seed + count; index++) {
+    const test = randomCase(index);
     java.stdin.write(`${JSON.stringify(test)}\n`);
     const { value: line } = await responses.next();
     const theirs = JSON.parse(String(line)) as CaseResult;
     if (theirs.error !== undefined) {
-      refused += 1;
-      if (process.env.SHOW_REFUSED !== undefined) console.log(at, theirs.error);
+      rejected += 1;
+      if (process.env.SHOW_REFUSED !== undefined) console.log(index, theirs.error);
       continue;
     }
     if (recorded.length < Number(values.record ?? 0)) recorded.push({ test, answer: theirs });
@@ -64,13 +64,13 @@ async function main(): Promise<number> {
     differences += 1;
     if (differences > 10) continue;
     console.log(
-      `seed ${at} differs: ${JSON.stringify(test)}\n  Kafka: ${JSON.stringify(theirs)}\n  ours:  ${JSON.stringify(ours)}`,
+      `seed ${index} differs: ${JSON.stringify(test)}\n  Kafka: ${JSON.stringify(theirs)}\n  ours:  ${JSON.stringify(ours)}`,
     );
   }
   java.stdin.end();
   if (values.record !== undefined)
     fs.writeFileSync(path.join(root, 'test/compatibility/streams/vectors.json'), `${JSON.stringify(recorded)}\n`);
-  console.log(`${count - refused} cases compared, ${differences} differ; Kafka refused ${refused}`);
+  console.log(`${count - rejected} cases compared, ${differences} differ; Kafka refused ${rejected}`);
   return differences === 0 ? 0 : 1;
 }
 

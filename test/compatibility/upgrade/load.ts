@@ -11,7 +11,7 @@ export class Load {
   readonly errors: string[] = [];
   #isWriting = true;
   #writing: Promise<void> = Promise.resolve();
-  #reading: Promise<void> = Promise.resolve();
+  #pendingRead: Promise<void> = Promise.resolve();
 
   constructor(private readonly client: BarnabasClient) {}
 
@@ -21,7 +21,7 @@ export class Load {
 
   begin(): void {
     this.#writing = this.#write();
-    this.#reading = this.#readAll().catch((error: unknown) => void this.errors.push(`read: ${String(error)}`));
+    this.#pendingRead = this.#readAll().catch((error: unknown) => void this.errors.push(`read: ${String(error)}`));
   }
 
   /** Resolves with the problems found, once every written record has been read. */
@@ -31,7 +31,7 @@ export class Load {
     const deadlineMs = performance.now() + timeoutMs;
     while (this.#read.length < this.#acknowledged.length && performance.now() < deadlineMs) await pause(50);
     await this.client.close();
-    await this.#reading;
+    await this.#pendingRead;
     const read = new Set(this.#read);
     const missing = this.#acknowledged.filter((number) => !read.has(number));
     return [
@@ -57,7 +57,7 @@ export class Load {
   async #readAll(): Promise<void> {
     const consumer = this.client.consumer();
     const all = Array.from({ length: PARTITIONS }, (_, partition) => ({ topic: TOPIC, partition }));
-    await consumer.assign(all.map((one) => ({ ...one, position: 'earliest' as const })));
+    await consumer.assign(all.map((item) => ({ ...item, position: 'earliest' as const })));
     for await (const { value } of consumer) this.#read.push(Number(String(value)));
   }
 }

@@ -47,13 +47,14 @@ async function main(): Promise<number> {
     load.begin();
     const nodes = [...cluster.of('gateway'), ...cluster.of('controller'), ...cluster.of('broker')];
     for (const node of nodes) {
-      if (node === nodes.at(-1)) await refused('turning transactions on too early', enableTransactions, problems);
+      if (node === nodes.at(-1))
+        await expectRejected('turning transactions on too early', enableTransactions, problems);
       await cluster.stop(node);
       upgraded.add(node.name);
       await cluster.startNode(node);
       await waitForProgress(load, node.name, problems);
     }
-    await refused('a transaction before they are on', () => transact(client), problems, 'UNSUPPORTED_VERSION');
+    await expectRejected('a transaction before they are on', () => transact(client), problems, 'UNSUPPORTED_VERSION');
     await enableTransactions();
     await transact(client);
     console.log('transactions are on, and work');
@@ -80,7 +81,7 @@ async function transact(client: BarnabasClient): Promise<void> {
   }
 }
 
-async function refused(
+async function expectRejected(
   what: string,
   work: () => Promise<void>,
   problems: string[],

@@ -34,7 +34,7 @@ export class Runbook {
   ) {
     const sections = readDoc('runbooks.md').split(/^#{2,3} /m);
     const own = alerts.map((alert) => sections.find((section) => section.startsWith(`${alert}\n`)));
-    const missing = alerts.filter((_, at) => own[at] === undefined);
+    const missing = alerts.filter((_, index) => own[index] === undefined);
     if (missing.length > 0) throw new Error(`docs/runbooks.md has no ${missing.join(', ')}`);
     this.#text = [...own, readDoc('operations.md')].join('\n');
   }

@@ -66,8 +66,8 @@ export const edgeDrills: readonly Drill[] = [
       const held = Array.from({ length: MAX_CONNECTIONS }, open);
       drillCluster.afterwards(() => held.forEach((socket) => socket.destroy()));
       repeatUntilDone(drillCluster, async () => {
-        const one = open();
-        one.setTimeout(EVERY_MS, () => one.destroy());
+        const firstMember = open();
+        firstMember.setTimeout(EVERY_MS, () => firstMember.destroy());
       });
     },
     remedy: async (drillCluster) => {

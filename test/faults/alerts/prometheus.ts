@@ -27,7 +27,7 @@ interface Rules {
 }
 
 export const prometheusProgram = [process.env['PROMETHEUS'], 'prometheus'].find(
-  (one) => one !== undefined && spawnSync(one, ['--version']).status === 0,
+  (candidate) => candidate !== undefined && spawnSync(candidate, ['--version']).status === 0,
 );
 
 const rulesFile = path.join(repository, 'k8s/chart/monitoring/alerts.yaml');

@@ -107,21 +107,28 @@ class Check {
       if (process !== FINAL) log.seen.add(value);
       else log.finalOffsets.set(value, [...(log.finalOffsets.get(value) ?? []), offset]);
       const send = this.#sendOf.get(value);
-      if (send === undefined) this.#report('unsent', `${at(partition, offset)} has ${value}, which was never sent`);
+      if (send === undefined)
+        this.#report('unsent', `${positionLabel(partition, offset)} has ${value}, which was never sent`);
       else if (send.partition !== partition) {
-        this.#report('unsent', `${at(partition, offset)} has ${value}, which was sent to partition ${send.partition}`);
+        this.#report(
+          'unsent',
+          `${positionLabel(partition, offset)} has ${value}, which was sent to partition ${send.partition}`,
+        );
       } else if (send.outcome === 'fail') {
-        this.#report('G1a', `${at(partition, offset)} has ${value}, whose send by ${send.process} failed`);
+        this.#report('G1a', `${positionLabel(partition, offset)} has ${value}, whose send by ${send.process} failed`);
       }
     });
   }
 
   #place(partition: number, offset: number, value: number, how: string): void {
     const { valueAt } = this.#log(partition);
-    const known = valueAt.get(offset);
-    if (known === undefined) valueAt.set(offset, value);
-    else if (known !== value) {
-      this.#report('inconsistent-offsets', `${at(partition, offset)} was ${known}, and ${value} was ${how}`);
+    const existing = valueAt.get(offset);
+    if (existing === undefined) valueAt.set(offset, value);
+    else if (existing !== value) {
+      this.#report(
+        'inconsistent-offsets',
+        `${positionLabel(partition, offset)} was ${existing}, and ${value} was ${how}`,
+      );
     }
   }
 
@@ -137,7 +144,7 @@ class Check {
         const before = last.get(stream);
         if (before !== undefined && offset <= before.offset) {
           const kind = send.values.includes(before.value) ? 'int-nonmonotonic-send' : 'nonmonotonic-send';
-          const detail = `${send.process} sent ${before.value} before ${value}; they are at ${at(send.partition, before.offset)} and ${offset}`;
+          const detail = `${send.process} sent ${before.value} before ${value}; they are at ${positionLabel(send.partition, before.offset)} and ${offset}`;
           this.#report(kind, detail);
         }
         last.set(stream, { offset, value });
@@ -158,7 +165,7 @@ class Check {
     for (let index = 1; index < places.length; index++) {
       const [previous, offset] = [places[index - 1], places[index]];
       if (previous === undefined || offset === undefined || offset <= previous + 1) continue;
-      const detail = `${send.process} sent ${send.values.join(', ')} at once; between ${at(send.partition, previous)} and ${offset} there are others`;
+      const detail = `${send.process} sent ${send.values.join(', ')} at once; between ${positionLabel(send.partition, previous)} and ${offset} there are others`;
       (send.isContiguous ? this.#anomalies : this.#declared).push({ kind: 'int-send-skip', detail });
     }
   }
@@ -168,33 +175,33 @@ class Check {
     for (const [value, send] of this.#sendOf) {
       const { partition, process } = send;
       const log = this.#log(partition);
-      const found = log.finalOffsets.get(value);
+      const entry = log.finalOffsets.get(value);
       const isAcknowledged = send.outcome === 'ok';
       const isSeen = log.seen.has(value);
-      if (found === undefined) {
+      if (entry === undefined) {
         if (isAcknowledged) {
-          const where = send.offset === undefined ? '' : ` at ${at(partition, send.offset)}`;
+          const where = send.offset === undefined ? '' : ` at ${positionLabel(partition, send.offset)}`;
           this.#report('lost-write', `${value} of ${process} was acknowledged${where} and is gone`);
         } else if (isSeen) this.#report('lost-write', `${value} of ${process} was delivered to a reader and is gone`);
         continue;
       }
-      if (found.length > 1) {
+      if (entry.length > 1) {
         const anomaly = {
           kind: 'duplicate',
-          detail: `${value} of ${process} is at ${at(partition, found[0] ?? -1)} and ${found.slice(1).join(', ')}`,
+          detail: `${value} of ${process} is at ${positionLabel(partition, entry[0] ?? -1)} and ${entry.slice(1).join(', ')}`,
         } as const;
         (send.mayDuplicate ? this.#declared : this.#anomalies).push(anomaly);
       }
-      if (send.offset !== undefined && value === send.values[0] && !found.includes(send.offset)) {
+      if (send.offset !== undefined && value === send.values[0] && !entry.includes(send.offset)) {
         this.#report(
           'inconsistent-offsets',
-          `${value} of ${process} was acknowledged at ${at(partition, send.offset)} and is at ${found.join(', ')}`,
+          `${value} of ${process} was acknowledged at ${positionLabel(partition, send.offset)} and is at ${entry.join(', ')}`,
         );
       }
       if (isAcknowledged && !isSeen && hasReaders) {
         this.#report(
           'unseen',
-          `${value} of ${process} is at ${at(partition, found[0] ?? -1)} and no reader received it`,
+          `${value} of ${process} is at ${positionLabel(partition, entry[0] ?? -1)} and no reader received it`,
         );
       }
     }
@@ -217,13 +224,16 @@ class Check {
         const before = last.get(stream);
         const prefix = index === 0 ? '' : 'int-';
         if (before !== undefined && offset <= before) {
-          this.#report(`${prefix}nonmonotonic-poll`, `${process} was given ${at(partition, offset)} after ${before}`);
+          this.#report(
+            `${prefix}nonmonotonic-poll`,
+            `${process} was given ${positionLabel(partition, offset)} after ${before}`,
+          );
         } else if (before !== undefined && process !== FINAL) {
           const skipped = between(known.get(partition) ?? new Float64Array(), before, offset);
           if (skipped !== undefined) {
             this.#report(
               `${prefix}poll-skip`,
-              `${process} was given ${at(partition, offset)} after ${before}, without ${skipped}`,
+              `${process} was given ${positionLabel(partition, offset)} after ${before}, without ${skipped}`,
             );
           }
         }
@@ -233,7 +243,7 @@ class Check {
   }
 }
 
-function at(partition: number, offset: number): string {
+function positionLabel(partition: number, offset: number): string {
   return `${partition}@${offset}`;
 }
 

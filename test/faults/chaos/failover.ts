@@ -187,17 +187,17 @@ class Failover {
       const lines = readFileSync(path.join(this.dataDir, 'logs', `${name}.log`), 'utf8').split('\n');
       for (const line of lines.reverse()) {
         if (!line.includes('Fenced a broker')) continue;
-        const at = Date.parse((JSON.parse(line) as { time: string }).time);
-        if (at >= after) return at;
+        const timeMs = Date.parse((JSON.parse(line) as { time: string }).time);
+        if (timeMs >= after) return timeMs;
       }
     }
     return Number.NaN;
   }
 
   #add(name: string, ms: number): void {
-    const known = this.#results.get(name) ?? new Latencies();
-    this.#results.set(name, known);
-    known.add(ms);
+    const existing = this.#results.get(name) ?? new Latencies();
+    this.#results.set(name, existing);
+    existing.add(ms);
   }
 }
 

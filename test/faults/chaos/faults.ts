@@ -97,8 +97,8 @@ export interface Pausable {
 
 /** Pauses all victims at once. A victim that restarts in the meantime is not affected. */
 export function pause(victims: readonly (Pausable | undefined)[]): RunningFault | undefined {
-  const paused = victims.flatMap((one) =>
-    one?.process === undefined ? [] : [{ name: one.name, process: one.process }],
+  const paused = victims.flatMap((item) =>
+    item?.process === undefined ? [] : [{ name: item.name, process: item.process }],
   );
   if (paused.length === 0 || paused.length < victims.length) return undefined;
   for (const { process } of paused) process.signal('SIGSTOP');

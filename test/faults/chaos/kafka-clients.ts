@@ -137,8 +137,8 @@ export class KafkaGroupReader implements Reader {
 
   /** Acknowledged records that no member received. */
   get missing(): readonly number[] {
-    const acknowledged = this.options.recorder.history.flatMap((one) =>
-      one.kind === 'send' && one.outcome === 'ok' ? one.values : [],
+    const acknowledged = this.options.recorder.history.flatMap((item) =>
+      item.kind === 'send' && item.outcome === 'ok' ? item.values : [],
     );
     return acknowledged.filter((value) => !this.#given.has(value));
   }

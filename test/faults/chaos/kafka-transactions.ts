@@ -207,12 +207,12 @@ class OffsetChecker {
 
   async #poll({ name, requestedOffsets }: KafkaTransactionalWriter): Promise<void> {
     for (; this.#isRunning; await sleep(OFFSET_POLL_MS)) {
-      const found = await this.client
+      const offsets = await this.client
         .admin()
         .listGroupOffsets(name)
         .catch(() => undefined);
-      if (found === undefined) continue;
-      const [offset, latest] = [found[0]?.offset ?? -1, this.#latest.get(name) ?? -1];
+      if (offsets === undefined) continue;
+      const [offset, latest] = [offsets[0]?.offset ?? -1, this.#latest.get(name) ?? -1];
       if (offset < latest) this.#report(`group ${name} has offset ${offset} after ${latest}`);
       if (offset >= 0 && !requestedOffsets.has(offset))
         this.#report(`group ${name} has offset ${offset} of an aborted transaction`);

@@ -98,9 +98,9 @@ export class DirectReader implements Reader {
 
   async #move(offset: (partition: number) => number): Promise<void> {
     const { topic, recorder, name } = this.options;
-    const assignment = all(topic, recorder.partitions).map((one) => ({
-      ...one,
-      position: { offset: offset(one.partition) },
+    const assignment = all(topic, recorder.partitions).map((item) => ({
+      ...item,
+      position: { offset: offset(item.partition) },
     }));
     await this.#consumer.assign(assignment);
     recorder.assign(name);
@@ -174,8 +174,8 @@ export class ThinReader implements Reader {
 
   async #readPartition(partition: number): Promise<void> {
     const { bootstrap, recorder, name } = this.options;
-    for (let turn = partition; !this.#isStopped && !this.#exists(partition); turn++) {
-      const error = await this.#consume(bootstrap[turn % bootstrap.length] ?? '', partition);
+    for (let round = partition; !this.#isStopped && !this.#exists(partition); round++) {
+      const error = await this.#consume(bootstrap[round % bootstrap.length] ?? '', partition);
       if (error === undefined || this.#isStopped) continue;
       recorder.error(name, error);
       if (!error.retriable || error.action === 'retry-briefly')
@@ -226,8 +226,8 @@ export async function endOffsets(
 ): Promise<readonly number[]> {
   const client = new BarnabasClient({ bootstrap, clientId: 'ends', requestTimeoutMs: 10_000 });
   try {
-    const found = await client.consumer().endOffsets(all(topic, partitions));
-    return found.map(({ offset }) => offset);
+    const offsets = await client.consumer().endOffsets(all(topic, partitions));
+    return offsets.map(({ offset }) => offset);
   } finally {
     await client.close();
   }
@@ -242,7 +242,7 @@ export async function readEverything(options: Omit<ReaderOptions, 'name'>, ends:
   try {
     const left = new Set(ends.flatMap((end, partition) => (end > 0 ? [partition] : [])));
     if (left.size === 0) return;
-    await consumer.assign(all(topic, recorder.partitions).map((one) => ({ ...one, position: 'earliest' as const })));
+    await consumer.assign(all(topic, recorder.partitions).map((item) => ({ ...item, position: 'earliest' as const })));
     for await (const { partition, records, nextOffset } of consumer.batches()) {
       const values = records.map(({ value }) => decodeValue(value));
       recorder.poll({ process: FINAL, partition, offsets: records.map(({ offset }) => offset), values });

@@ -63,8 +63,8 @@ export class Recorder {
     this.errors.set(name, before + 1);
     // Under any fault, a client must receive a named error.
     if (errorName === 'UNKNOWN_SERVER_ERROR' && before === 0) {
-      const why = cause instanceof Error ? `, by ${cause.stack}` : '';
-      this.problem(`${process} received an error without a name: ${message} ${JSON.stringify(facts ?? {})}${why}`);
+      const reason = cause instanceof Error ? `, by ${cause.stack}` : '';
+      this.problem(`${process} received an error without a name: ${message} ${JSON.stringify(facts ?? {})}${reason}`);
     }
   }
 

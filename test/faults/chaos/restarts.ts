@@ -65,8 +65,8 @@ class Restarts {
     const [lost, ...brokers] = cluster.of('broker').toReversed();
     if (lost !== undefined) {
       const isEmpty = options.catchUpMb > 0;
-      const what = isEmpty ? `${lost.name} comes back empty` : lost.name;
-      await this.#watch(what, () => this.#restartBroker(lost, isEmpty));
+      const description = isEmpty ? `${lost.name} comes back empty` : lost.name;
+      await this.#watch(description, () => this.#restartBroker(lost, isEmpty));
     }
     for (const broker of brokers) await this.#watch(broker.name, () => this.#restartBroker(broker, false));
     const { leaderId } = await this.admin.describeQuorum();
@@ -117,8 +117,8 @@ class Restarts {
     await cluster.startNode(controller);
     for (;;) {
       const quorum = await admin.describeQuorum().catch(() => undefined);
-      const own = quorum?.voters.find(({ id }) => id === controller.id);
-      if (own !== undefined && own.lag === 0 && own.lastContactMs < SETTLE_MS) return;
+      const ownVoter = quorum?.voters.find(({ id }) => id === controller.id);
+      if (ownVoter !== undefined && ownVoter.lag === 0 && ownVoter.lastContactMs < SETTLE_MS) return;
       await sleep(POLL_MS);
     }
   }
@@ -188,7 +188,7 @@ async function main(): Promise<number> {
     await client.close(0);
     await cluster.close();
   }
-  const failed = recorder.history.filter((one) => one.kind === 'send' && one.outcome !== 'ok').length;
+  const failed = recorder.history.filter((item) => item.kind === 'send' && item.outcome !== 'ok').length;
   const { anomalies } = check(recorder.history);
   // No reader ran meanwhile, so that only the log counts.
   const wrong = anomalies.filter(({ kind }) => kind !== 'unseen');

@@ -143,7 +143,7 @@ class Run {
       const writers = this.#writers(cluster);
       const readers = this.#readers(cluster);
       const writing = Promise.all(writers.map((writer) => writer.run()));
-      const reading = Promise.all(readers.map((reader) => reader.run()));
+      const readLoop = Promise.all(readers.map((reader) => reader.run()));
       transactions.begin();
       this.#startedMs = performance.now();
       await this.#injectFaults(cluster, client);
@@ -157,7 +157,7 @@ class Run {
       await this.#within(OUTCOMES_MS, outcomes, 'a writer has sends without an outcome');
       const ends = await endOffsets(cluster.bootstrap, TOPIC, this.#options.partitions);
       for (const reader of readers) reader.drain(ends);
-      await this.#within(DRAIN_MS, reading, 'a reader has not reached the end');
+      await this.#within(DRAIN_MS, readLoop, 'a reader has not reached the end');
       for (const reader of readers) reader.stop();
       const { bootstrap } = cluster;
       const final = readEverything({ bootstrap, recorder: this.#recorder, topic: TOPIC }, ends);

@@ -55,16 +55,16 @@ test('reports a cycle (G1c) when a record that was read before a transaction beg
 });
 
 describe('the history checker also covers transactional records', () => {
-  const found = (...history: History) => check(history).anomalies.map(({ kind }) => kind);
+  const anomalyKinds = (...history: History) => check(history).anomalies.map(({ kind }) => kind);
   const reads = (...records: readonly (readonly [number, number])[]) => [
     poll('r', 0, ...records),
     poll(FINAL, 0, ...records),
   ];
 
   test('reports an aborted read (G1a) for a visible record of an aborted transaction', () =>
-    expect(found(begin(1), send(1, 10, 0, 'fail'), ...reads([0, 10]))).toEqual(['G1a', 'G1a']));
+    expect(anomalyKinds(begin(1), send(1, 10, 0, 'fail'), ...reads([0, 10]))).toEqual(['G1a', 'G1a']));
   test('reports lost-write for a missing record of a committed transaction', () =>
-    expect(found(begin(1), send(1, 10, 0), request(1), ...second, ...reads([2, 12]))).toEqual(['lost-write']));
+    expect(anomalyKinds(begin(1), send(1, 10, 0), request(1), ...second, ...reads([2, 12]))).toEqual(['lost-write']));
   test('reports a duplicate transactional record', () =>
-    expect(found(begin(1), send(1, 10, 0), request(1), ...reads([0, 10], [1, 10]))).toEqual(['duplicate']));
+    expect(anomalyKinds(begin(1), send(1, 10, 0), request(1), ...reads([0, 10], [1, 10]))).toEqual(['duplicate']));
 });

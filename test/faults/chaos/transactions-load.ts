@@ -31,7 +31,7 @@ export class TransactionsLoad {
   readonly #writers: readonly Writer[];
   readonly #readers: readonly Reader[];
   #writing: Promise<unknown> = Promise.resolve();
-  #reading: Promise<unknown> = Promise.resolve();
+  #pendingRead: Promise<unknown> = Promise.resolve();
 
   constructor(options: LoadOptions) {
     const { bootstrap, random, partitions, recordsPerSecond } = options;
@@ -53,7 +53,7 @@ export class TransactionsLoad {
 
   begin(): void {
     this.#writing = Promise.all(this.#writers.map((writer) => writer.run()));
-    this.#reading = Promise.all(this.#readers.map((reader) => reader.run()));
+    this.#pendingRead = Promise.all(this.#readers.map((reader) => reader.run()));
   }
 
   /** Resolves when each transaction has its outcome, and each partition a last record. */
@@ -68,7 +68,7 @@ export class TransactionsLoad {
     const { bootstrap, partitions } = this.#options;
     const ends = await endOffsets(bootstrap, TRANSACTIONS_TOPIC, partitions);
     for (const reader of this.#readers) reader.drain(ends);
-    await this.#reading;
+    await this.#pendingRead;
     const { recorder } = this;
     await readEverything({ bootstrap, recorder, topic: TRANSACTIONS_TOPIC, isCommittedOnly: true }, ends);
   }

@@ -76,8 +76,8 @@ const COUNT = { 'connector.class': 'CountSource', topic: 'numbers', parts: `${pa
 
 /** Injects one fault, and returns its repair. */
 async function injectFault(workers: RunningWorker[], random: () => number, bootstrap: string): Promise<void> {
-  const at = Math.floor(random() * workers.length);
-  const victim = workers[at];
+  const workerIndex = Math.floor(random() * workers.length);
+  const victim = workers[workerIndex];
   if (victim === undefined) return;
   const kind =
     ['kill', 'stop', 'freeze', 'restart tasks', 'divide again', 'divide again'][Math.floor(random() * 6)] ?? '';
@@ -100,7 +100,7 @@ async function injectFault(workers: RunningWorker[], random: () => number, boots
   if (kind === 'kill') await victim.process.kill();
   else await victim.process.stop();
   await sleep(random() * SESSION_MS * 2);
-  workers[at] = await startWorker(bootstrap);
+  workers[workerIndex] = await startWorker(bootstrap);
 }
 
 async function main(): Promise<number> {

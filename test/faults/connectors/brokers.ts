@@ -22,7 +22,7 @@ async function untilListening(port: number, child: ChildProcess): Promise<void> 
   }
 }
 
-async function ended(child: ChildProcess): Promise<void> {
+async function waitForExit(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return;
   const exited = new Promise((resolve) => child.once('exit', resolve));
   child.kill('SIGTERM');
@@ -50,7 +50,7 @@ export class MosquittoServer {
   }
 
   async stop(): Promise<void> {
-    await ended(this.child);
+    await waitForExit(this.child);
     fs.rmSync(this.folder, { recursive: true });
   }
 }
@@ -93,7 +93,7 @@ export class RabbitServer {
   }
 
   async stop(): Promise<void> {
-    for (const child of this.children) await ended(child);
+    for (const child of this.children) await waitForExit(child);
     fs.rmSync(this.folder, { recursive: true });
   }
 }

@@ -51,11 +51,11 @@ export class Faults {
 
   async inject(fault: Fault): Promise<void> {
     const { random, server, workers, startWorker, restartTask, crashing, store } = this.targets;
-    const at = random.below(workers.length);
+    const workerIndex = random.below(workers.length);
     switch (fault) {
       case 'kill':
-        await workers[at]?.end('SIGKILL');
-        workers[at] = await startWorker();
+        await workers[workerIndex]?.end('SIGKILL');
+        workers[workerIndex] = await startWorker();
         return;
       case 'restart':
         return restartTask();
@@ -70,7 +70,7 @@ export class Faults {
         return store?.freeze(500 + random.below(2_000));
       // Its transactions time out and other workers take over its tasks, while it still believes that it owns them.
       case 'sleep':
-        return workers[at]?.freeze(12_000 + random.below(6_000));
+        return workers[workerIndex]?.freeze(12_000 + random.below(6_000));
       // Transactions time out while no task can write.
       case 'stall':
         return freeze(server.pid, 3_000 + random.below(5_000));

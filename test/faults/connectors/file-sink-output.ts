@@ -20,8 +20,8 @@ export class Archive {
 /** Compares both ends as multisets, and summarizes the differences. */
 export function compare(source: readonly string[], target: readonly string[]): string | undefined {
   const counts = new Map<string, number>();
-  for (const one of source) counts.set(one, (counts.get(one) ?? 0) + 1);
-  for (const one of target) counts.set(one, (counts.get(one) ?? 0) - 1);
+  for (const item of source) counts.set(item, (counts.get(item) ?? 0) + 1);
+  for (const item of target) counts.set(item, (counts.get(item) ?? 0) - 1);
   const missing = [...counts].filter(([, count]) => count > 0);
   const extra = [...counts].filter(([, count]) => count < 0);
   if (missing.length === 0 && extra.length === 0) return undefined;

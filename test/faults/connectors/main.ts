@@ -129,7 +129,7 @@ async function main(): Promise<number> {
     workers,
     startWorker,
     store,
-    crashing: [postgres, mysql, redis].filter((one) => one !== undefined),
+    crashing: [postgres, mysql, redis].filter((item) => item !== undefined),
     restartTask: async () => {
       const name = connectors[random.below(connectors.length)];
       // A task that moves at this moment cannot be restarted.
@@ -168,21 +168,21 @@ async function main(): Promise<number> {
   let nextReportMs = 0;
   do {
     await sleep(1_000);
-    const found = await Promise.all(
+    const results = await Promise.all(
       scenarios.map(async (scenario) => {
         const difference = await scenario.difference();
         return difference === undefined ? [] : [`${scenario.name}: ${difference}`];
       }),
     );
-    found.push(await poisonRecords.missing());
-    if (JSON.stringify(found.flat()) !== JSON.stringify(differences)) {
+    results.push(await poisonRecords.missing());
+    if (JSON.stringify(results.flat()) !== JSON.stringify(differences)) {
       changedMs = Date.now();
       if (Date.now() > nextReportMs) {
-        for (const difference of found.flat()) console.log(`${seconds()} s: ${difference}`);
+        for (const difference of results.flat()) console.log(`${seconds()} s: ${difference}`);
         nextReportMs = Date.now() + REPORT_INTERVAL_MS;
       }
     }
-    differences = found.flat();
+    differences = results.flat();
   } while (differences.length > 0 && Date.now() - changedMs < settleMs * slowdown());
   if (differences.length + stuck.length > 0) {
     for (const difference of differences) console.log(difference);

@@ -122,10 +122,10 @@ export class MysqlScenario implements Scenario {
   }
 
   async difference(): Promise<string | undefined> {
-    const found: string[] = [];
+    const results: string[] = [];
     for (const table of this.#writes >= 50 ? ['orders', LATER] : ['orders']) {
       const [source, copy] = [await this.#digest(table), await this.#digest(`copy.\`my.${table}\``)];
-      if (source !== copy) found.push(`${table} has ${source}, its copy ${copy}`);
+      if (source !== copy) results.push(`${table} has ${source}, its copy ${copy}`);
     }
     const visits = await this.#query('SELECT id AS digest FROM visits').catch(() => []);
     const filed = this.#archive.values('my.visits') as readonly { readonly id: number }[];
@@ -133,8 +133,8 @@ export class MysqlScenario implements Scenario {
       visits.map(({ digest }) => String(digest)),
       filed.map(({ id }) => String(id)),
     );
-    if (difference !== undefined) found.push(`visits: ${difference}`);
-    return found.length === 0 ? undefined : found.join('; ');
+    if (difference !== undefined) results.push(`visits: ${difference}`);
+    return results.length === 0 ? undefined : results.join('; ');
   }
 
   async #digest(table: string): Promise<string> {

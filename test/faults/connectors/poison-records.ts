@@ -43,7 +43,7 @@ export class PoisonRecords {
   /** The sinks whose rejected record has not been dead-lettered. */
   async missing(): Promise<string[]> {
     const admin = this.#client.admin();
-    const found = await Promise.all(
+    const results = await Promise.all(
       this.#all.map(async ({ sink }) => {
         const place = { topic: deadLettersOf(sink), partition: 0, spec: 'latest' as const };
         const [end] = await admin.listOffsets([place]).catch(() => []);
@@ -52,7 +52,7 @@ export class PoisonRecords {
           : [`${sink}: a record that its target rejects is missing from the dead-letter topic`];
       }),
     );
-    return found.flat();
+    return results.flat();
   }
 
   async close(): Promise<void> {

@@ -56,9 +56,9 @@ export class RedisServer {
     const child = this.#process;
     this.#process = undefined;
     if (child === undefined || child.exitCode !== null) return;
-    const ended = once(child, 'exit');
+    const exited = once(child, 'exit');
     child.kill('SIGKILL');
-    await ended;
+    await exited;
   }
 
   async stop(): Promise<void> {
@@ -104,11 +104,11 @@ export class RedisScenario implements Scenario {
     const client = spawn('redis-cli', ['-h', '127.0.0.1', '-p', String(this.server.port)], {
       stdio: ['pipe', 'ignore', 'ignore'],
     });
-    const ended = once(client, 'exit');
+    const exited = once(client, 'exit');
     client.stdin.on('error', () => undefined);
     const commands = Array.from({ length: random.below(50) }, () => `XADD entries * n ${this.#count++}\n`);
     client.stdin.end(commands.join(''));
-    await ended;
+    await exited;
   }
 
   async arrived(): Promise<string | undefined> {

@@ -310,14 +310,14 @@ export class S3Scenario implements Scenario {
     const client = await this.#client(0);
     const { rows } = await client.query<{ id: string }>('SELECT id::text FROM visits');
     const { parquetReadObjects } = await import('hyparquet');
-    const found: string[] = [];
+    const results: string[] = [];
     for (const name of await this.store.list('archive', 'topics/visits/')) {
       const records = await parquetReadObjects({ file: await this.store.get('archive', name) });
-      found.push(...records.map((record) => String(record.id)));
+      results.push(...records.map((record) => String(record.id)));
     }
     return compare(
       rows.map((row) => row.id),
-      found,
+      results,
     );
   }
 

@@ -78,13 +78,13 @@ export class Workload {
 export async function readAll({ bootstrap, topic, partitions }: WorkloadOptions): Promise<Found[]> {
   const client = new BarnabasClient({ bootstrap, clientId: 'checker' });
   const consumer = client.consumer();
-  const found: Found[] = [];
+  const results: Found[] = [];
   try {
     const assignment = Array.from({ length: partitions }, (_, partition) => ({ topic, partition }));
     const ends = await consumer.endOffsets(assignment);
     await consumer.assign(assignment.map((at) => ({ ...at, position: 'earliest' as const })));
     let left = ends.filter(({ offset }) => offset > 0).length;
-    if (left === 0) return found;
+    if (left === 0) return results;
     const endOf = new Map(ends.map(({ partition, offset }) => [partition, offset]));
     for await (const record of consumer) {
       const sequence = Number(
@@ -93,12 +93,12 @@ export async function readAll({ bootstrap, topic, partitions }: WorkloadOptions)
           .split(' ', 1)[0],
       );
       const producer = Buffer.from(record.key ?? []).toString();
-      found.push({ producer, partition: record.partition, sequence, offset: record.offset });
+      results.push({ producer, partition: record.partition, sequence, offset: record.offset });
       if (record.offset === (endOf.get(record.partition) ?? 0) - 1 && --left === 0) break;
     }
   } finally {
     await consumer.close();
     await client.close();
   }
-  return found.sort((a, b) => a.partition - b.partition || a.offset - b.offset);
+  return results.sort((a, b) => a.partition - b.partition || a.offset - b.offset);
 }

@@ -147,7 +147,7 @@ class Run {
     const common = { recorder: this.#outputs, bootstrap, topic: TO, isCommittedOnly: true };
     const reader = new DirectReader({ ...common, name: 'reader' }, new SeededRandom(this.options.seed));
     const writing = source.run();
-    const reading = reader.run();
+    const readLoop = reader.run();
     workers.startAll();
     await this.#waitForProgress();
     this.#startedMs = performance.now();
@@ -158,7 +158,7 @@ class Run {
     await readEverything({ bootstrap, recorder: inputs, topic: FROM }, await this.#ends(FROM));
     await this.#allDone();
     reader.stop();
-    await reading;
+    await readLoop;
     await workers.close();
     await this.#writeLast();
     await readEverything(common, await this.#ends(TO));
@@ -315,5 +315,5 @@ class Run {
 
 /** The outputs from the final read. */
 function valuesOf({ history }: Recorder): readonly number[] {
-  return history.flatMap((one) => (one.kind === 'poll' && one.process === FINAL ? one.values : []));
+  return history.flatMap((item) => (item.kind === 'poll' && item.process === FINAL ? item.values : []));
 }

@@ -119,7 +119,7 @@ export class GroupChecker {
         return;
       case 'revoked':
       case 'lost':
-        this.#gone(event);
+        this.#onPartitionReleased(event);
         return;
       case 'record':
         this.#record(event);
@@ -156,14 +156,14 @@ export class GroupChecker {
     for (const { value, partition, isAcknowledged, offset } of written) {
       partitionOf.set(value, partition);
       if (!isAcknowledged || this.#offsetOf.has(value)) continue;
-      const where = offset === undefined ? `in partition ${partition}` : `at ${at(partition, offset)}`;
+      const where = offset === undefined ? `in partition ${partition}` : `at ${positionLabel(partition, offset)}`;
       this.#report('lost', `${value} was acknowledged ${where} and no member received it`);
     }
     for (const [value, [partition, offset]] of this.#offsetOf) {
       const sentTo = partitionOf.get(value);
       if (sentTo === partition) continue;
       const instead = sentTo === undefined ? 'was never sent' : `was sent to partition ${sentTo}`;
-      this.#report('unsent', `${at(partition, offset)} has ${value}, which ${instead}`);
+      this.#report('unsent', `${positionLabel(partition, offset)} has ${value}, which ${instead}`);
     }
     const handovers = this.#partitions.flatMap((partition) => this.#handovers(partition));
     return { anomalies: this.#anomalies, handovers, deliveredToFenced: this.#deliveredToFenced };
@@ -200,11 +200,14 @@ export class GroupChecker {
     const owned = this.#owned.get(member) ?? new Map<number, Assignment>();
     this.#owned.set(member, owned.set(number, assignment));
     if (offset < committed) {
-      this.#report('begun-behind-commit', `${member} begins at ${at(number, offset)}; committed was ${committed}`);
+      this.#report(
+        'begun-behind-commit',
+        `${member} begins at ${positionLabel(number, offset)}; committed was ${committed}`,
+      );
     }
   }
 
-  #gone({ kind, member, partition, atMs }: GroupEvent & { readonly kind: 'revoked' | 'lost' }): void {
+  #onPartitionReleased({ kind, member, partition, atMs }: GroupEvent & { readonly kind: 'revoked' | 'lost' }): void {
     const assignment = this.#owned.get(member)?.get(partition);
     if (assignment === undefined) return;
     assignment.releasedAtMs = atMs;
@@ -216,8 +219,9 @@ export class GroupChecker {
     if (memberIds.length > 1) {
       this.#report('two-owners', `partition ${number} is owned by ${memberIds.join(' and ')}`);
     }
-    for (const one of this.#partition(number).owning) {
-      if (one.atMs < askedMs && !memberIds.includes(one.memberId)) one.deposedAtMs = Math.min(one.deposedAtMs, atMs);
+    for (const ownership of this.#partition(number).owning) {
+      if (ownership.atMs < askedMs && !memberIds.includes(ownership.memberId))
+        ownership.deposedAtMs = Math.min(ownership.deposedAtMs, atMs);
     }
   }
 
@@ -225,13 +229,17 @@ export class GroupChecker {
     this.#place(number, offset, value, member);
     const assignment = this.#owned.get(member)?.get(number);
     if (assignment === undefined || assignment.releasedAtMs < Infinity) {
-      this.#report('not-owned', `${member} was given ${at(number, offset)}, and does not own the partition`);
+      this.#report('not-owned', `${member} was given ${positionLabel(number, offset)}, and does not own the partition`);
       return;
     }
     const { next } = assignment;
-    if (offset < next) this.#report('out-of-order', `${member} was given ${at(number, offset)} after ${next - 1}`);
+    if (offset < next)
+      this.#report('out-of-order', `${member} was given ${positionLabel(number, offset)} after ${next - 1}`);
     if (offset > next) {
-      this.#report('skipped', `${member} was given ${at(number, offset)}, and before it nothing from ${next}`);
+      this.#report(
+        'skipped',
+        `${member} was given ${positionLabel(number, offset)}, and before it nothing from ${next}`,
+      );
     }
     assignment.next = Math.max(next, offset + 1);
     if (assignment.deposedAtMs < Infinity) this.#deliveredToFormerOwner(assignment, offset, atMs);
@@ -243,7 +251,10 @@ export class GroupChecker {
     if (wasReported || atMs <= this.#faultPeriods.mustKnowBy(member, deposedAtMs)) return;
     assignment.wasReported = true;
     const since = Math.round(atMs - deposedAtMs);
-    this.#report('fenced-goes-on', `${member} was given ${at(partition, offset)}, ${since} ms after another owned it`);
+    this.#report(
+      'fenced-goes-on',
+      `${member} was given ${positionLabel(partition, offset)}, ${since} ms after another owned it`,
+    );
   }
 
   #place(number: number, offset: number, value: number, member: string): void {
@@ -252,28 +263,38 @@ export class GroupChecker {
     const known = valueAt[offset];
     if (known !== undefined) {
       if (known === value) return;
-      this.#report('inconsistent', `${at(number, offset)} was ${known}, and ${member} was given ${value}`);
+      this.#report('inconsistent', `${positionLabel(number, offset)} was ${known}, and ${member} was given ${value}`);
       return;
     }
     valueAt[offset] = value;
     while (valueAt[partition.printedUntil] !== undefined) partition.printedUntil++;
     const elsewhere = this.#offsetOf.get(value);
     if (elsewhere === undefined) this.#offsetOf.set(value, [number, offset]);
-    else this.#report('duplicate-write', `${value} is at ${at(...elsewhere)} and ${at(number, offset)}`);
+    else
+      this.#report(
+        'duplicate-write',
+        `${value} is at ${positionLabel(...elsewhere)} and ${positionLabel(number, offset)}`,
+      );
   }
 
   #committed({ partition: number, offset }: GroupEvent & { readonly kind: 'committed' }): void {
     const partition = this.#partition(number);
     if (offset < partition.committed) {
-      this.#report('committed-backwards', `${at(number, offset)} is committed, and ${partition.committed} was before`);
+      this.#report(
+        'committed-backwards',
+        `${positionLabel(number, offset)} is committed, and ${partition.committed} was before`,
+      );
     }
     if (offset > partition.printedUntil) {
-      this.#report('committed-unseen', `${at(number, offset)} is committed; ${partition.printedUntil} is not printed`);
+      this.#report(
+        'committed-unseen',
+        `${positionLabel(number, offset)} is committed; ${partition.printedUntil} is not printed`,
+      );
     }
     const owned = Math.max(0, ...partition.owning.map(({ next }) => next));
     if (offset > partition.committed && offset > owned && offset <= partition.printedUntil) {
-      const what = `${at(number, offset)} is committed, and owners have printed up to ${owned}`;
-      this.#report('committed-by-fenced', what);
+      const description = `${positionLabel(number, offset)} is committed, and owners have printed up to ${owned}`;
+      this.#report('committed-by-fenced', description);
     }
     partition.committed = Math.max(partition.committed, offset);
     partition.owning = partition.owning.filter(({ deposedAtMs }) => deposedAtMs === Infinity);
@@ -283,13 +304,13 @@ export class GroupChecker {
     const handovers = handoversOf(assignments, this.#faultPeriods, this.#killedAtMs);
     for (const { partition, from, to, start, ending, isDisturbed, repeated } of handovers) {
       if (repeated === 0 || ending !== 'orderly' || isDisturbed) continue;
-      const what = `${to} was given ${repeated} records from ${at(partition, start)} once more`;
-      this.#report('needless-repeat', `${what}: ${from} had revoked the partition gracefully`);
+      const description = `${to} was given ${repeated} records from ${positionLabel(partition, start)} once more`;
+      this.#report('needless-repeat', `${description}: ${from} had revoked the partition gracefully`);
     }
     return handovers;
   }
 }
 
-function at(partition: number, offset: number): string {
+function positionLabel(partition: number, offset: number): string {
   return `${partition}@${offset}`;
 }

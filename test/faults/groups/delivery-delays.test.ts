@@ -7,7 +7,7 @@ const acknowledged = (partition: number, values: number[], atMs: number): GroupE
   values,
   atMs,
 });
-const given = (partition: number, value: number, atMs: number): GroupEvent => ({
+const recordEvent = (partition: number, value: number, atMs: number): GroupEvent => ({
   kind: 'record',
   member: 'a',
   partition,
@@ -19,14 +19,24 @@ const given = (partition: number, value: number, atMs: number): GroupEvent => ({
 describe('delivery delays', () => {
   it('measures the delay from acknowledgement to delivery, including undelivered records', () => {
     const waits = new Waits(3);
-    const events = [acknowledged(0, [1, 2], 100), given(0, 1, 130), given(0, 2, 170), acknowledged(1, [3], 200)];
+    const events = [
+      acknowledged(0, [1, 2], 100),
+      recordEvent(0, 1, 130),
+      recordEvent(0, 2, 170),
+      acknowledged(1, [3], 200),
+    ];
     for (const event of events) waits.observe(event);
     expect(waits.of([0, 1, 2], 290)).toEqual([70, 90, 0]);
   });
 
   it('ignores records delivered before their acknowledgement, and idle periods', () => {
     const waits = new Waits(1);
-    for (const event of [given(0, 1, 100), acknowledged(0, [1], 150), acknowledged(0, [2], 500), given(0, 2, 510)]) {
+    for (const event of [
+      recordEvent(0, 1, 100),
+      acknowledged(0, [1], 150),
+      acknowledged(0, [2], 500),
+      recordEvent(0, 2, 510),
+    ]) {
       waits.observe(event);
     }
     expect(waits.of([0], 900)).toEqual([10]);
@@ -34,10 +44,11 @@ describe('delivery delays', () => {
 
   it('discards earlier delays on reset', () => {
     const waits = new Waits(1);
-    for (const event of [acknowledged(0, [1], 100), given(0, 1, 900), acknowledged(0, [2], 950)]) waits.observe(event);
+    for (const event of [acknowledged(0, [1], 100), recordEvent(0, 1, 900), acknowledged(0, [2], 950)])
+      waits.observe(event);
     waits.begin();
     expect(waits.of([0], 1_000)).toEqual([50]);
-    waits.observe(given(0, 2, 1_010));
+    waits.observe(recordEvent(0, 2, 1_010));
     expect(waits.of([0], 1_100)).toEqual([60]);
   });
 });

@@ -19,7 +19,7 @@ export class Waits {
 
   observe(event: GroupEvent): void {
     if (event.kind === 'acknowledged') this.#acknowledged(event);
-    else if (event.kind === 'record') this.#given(event);
+    else if (event.kind === 'record') this.#onRecordDelivered(event);
   }
 
   /** Resets the longest waits. */
@@ -40,7 +40,7 @@ export class Waits {
     for (const value of values) if (waiting?.delete(value) === false) waiting.set(value, atMs);
   }
 
-  #given({ partition, value, atMs }: GroupEvent & { readonly kind: 'record' }): void {
+  #onRecordDelivered({ partition, value, atMs }: GroupEvent & { readonly kind: 'record' }): void {
     const waiting = this.#waiting[partition];
     const sinceMs = waiting?.get(value);
     if (sinceMs === undefined) waiting?.set(value, NEVER);

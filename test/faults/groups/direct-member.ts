@@ -26,7 +26,7 @@ consumer.subscribe([topic], {
     console.log(`joined ${consumer.groupMetadata().memberId} direct`);
     print(
       'assigned',
-      partitions.map((one) => `${one.partition}@${positionOf(one)}`),
+      partitions.map((partition) => `${partition.partition}@${positionOf(partition)}`),
     );
   },
   onRevoked: (partitions) => print('revoked', partitions.map(numberOf)),

@@ -41,7 +41,11 @@ export class FaultPeriods {
   /** Whether the member was paused or isolated in this period, and not only long before its end. */
   wasBlocked(member: string, fromMs: number, untilMs: number): boolean {
     return this.#memberFaults.some(
-      (one) => one.who === member && one.fromMs <= untilMs && one.untilMs > fromMs && one.untilMs + NOTICE_MS > untilMs,
+      (memberFault) =>
+        memberFault.who === member &&
+        memberFault.fromMs <= untilMs &&
+        memberFault.untilMs > fromMs &&
+        memberFault.untilMs + NOTICE_MS > untilMs,
     );
   }
 
@@ -53,6 +57,6 @@ export class FaultPeriods {
 }
 
 function end(faultPeriods: readonly FaultPeriod[], subject: string, untilMs: number): void {
-  const one = faultPeriods.find(({ who, untilMs: until }) => who === subject && until === Infinity);
-  if (one !== undefined) one.untilMs = untilMs;
+  const period = faultPeriods.find(({ who, untilMs: until }) => who === subject && until === Infinity);
+  if (period !== undefined) period.untilMs = untilMs;
 }

@@ -68,8 +68,9 @@ export function durationOf(kind: GroupFaultKind): Span | undefined {
   return kind.startsWith('pause-') || kind.startsWith('cut-') ? PAUSE_NEAR_SESSION_TIMEOUT : undefined;
 }
 
-export const isMemberFault = (kind: GroupFaultKind): boolean => MEMBER_FAULTS.some((one) => one === kind);
-export const isLinkFault = (kind: GroupFaultKind): boolean => LINK_FAULTS.some((one) => one === kind);
+export const isMemberFault = (kind: GroupFaultKind): boolean =>
+  MEMBER_FAULTS.some((memberFault) => memberFault === kind);
+export const isLinkFault = (kind: GroupFaultKind): boolean => LINK_FAULTS.some((linkFault) => linkFault === kind);
 
 export interface GroupFaultContext extends FaultContext {
   readonly pool: MemberPool;

@@ -196,7 +196,7 @@ export class Fixture {
 
   /** Waits until every slot is a member that knows its assignment, and the group is stable and balanced. */
   async settled(when: string): Promise<void> {
-    const why = () => {
+    const explain = () => {
       const { description } = this.observer;
       if (description === undefined) return 'the group has not been seen';
       const { state, members } = description;
@@ -208,7 +208,7 @@ export class Fixture {
       if (!isShared) return `${state}, ${members.length} members with ${owned.join('+')} partitions`;
       return this.#findMismatchedMember(members);
     };
-    await this.until(why, `the group was not stable ${when}`);
+    await this.until(explain, `the group was not stable ${when}`);
   }
 
   /** Finds a member whose assignment differs from the one that the coordinator reports. */
@@ -225,14 +225,14 @@ export class Fixture {
   /** Waits until every record in the log has been delivered and committed. */
   async drained(): Promise<void> {
     const ends = await endOffsets(this.cluster.bootstrap, TOPIC, this.#options.partitions);
-    const why = () => {
+    const explain = () => {
       const { committed } = this.checker;
       const behind = ends.flatMap((end, partition) =>
         (committed[partition] ?? 0) < end ? [`${partition}: ${committed[partition]} of ${end}`] : [],
       );
       return behind.length === 0 ? undefined : `committed offsets lag in ${behind.join(', ')}`;
     };
-    await this.until(why, 'the group has lag');
+    await this.until(explain, 'the group has lag');
   }
 
   /** Waits until no reason to wait remains, or records a problem on timeout. Returns the elapsed time. */

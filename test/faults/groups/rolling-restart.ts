@@ -126,8 +126,8 @@ class Rolling {
     const { pool } = fixture;
     const others = pool.slots.filter((other) => other !== slot);
     const before = this.#owners();
-    const own = [...slot.owned];
-    const pauses = this.#pausesOf(own);
+    const ownedPartitions = [...slot.owned];
+    const pauses = this.#pausesOf(ownedPartitions);
     const gaps = this.#watch(others);
     const startMs = performance.now();
     await pool.stop(slot);

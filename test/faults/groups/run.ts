@@ -105,18 +105,18 @@ class Run {
       );
     };
     console.log('partitions that changed hands:');
-    const ended = (how: Handover['ending']) => handovers.filter(({ ending }) => ending === how);
+    const handoversEndedBy = (how: Handover['ending']) => handovers.filter(({ ending }) => ending === how);
     report(
       'in good order',
-      ended('orderly').filter(({ isDisturbed }) => !isDisturbed),
+      handoversEndedBy('orderly').filter(({ isDisturbed }) => !isDisturbed),
     );
     report(
       'gracefully, during a node fault',
-      ended('orderly').filter(({ isDisturbed }) => isDisturbed),
+      handoversEndedBy('orderly').filter(({ isDisturbed }) => isDisturbed),
     );
-    report('of members killed', ended('killed'));
-    report('of members paused or cut off', ended('hindered'));
-    report('lost', ended('lost'));
+    report('of members killed', handoversEndedBy('killed'));
+    report('of members paused or cut off', handoversEndedBy('hindered'));
+    report('lost', handoversEndedBy('lost'));
     console.log(
       `duplicates: ${sum(handovers, 'repeated')}, bound: ${sum(handovers, 'inFlight')} in flight as partitions changed hands`,
     );
@@ -134,9 +134,9 @@ class Run {
       slots.set(language, (slots.get(language) ?? 0) + 1);
       incarnations.set(language, (incarnations.get(language) ?? 0) + more);
     }
-    const of = (name: string) =>
+    const summaryOf = (name: string) =>
       `${slots.get(name)} seats, ${incarnations.get(name)} processes, ${fixture.recordsOf(name)} records`;
-    return [...slots.keys()].map((name) => `${name} (${of(name)})`).join(', ');
+    return [...slots.keys()].map((name) => `${name} (${summaryOf(name)})`).join(', ');
   }
 
   async #injectFaults(): Promise<void> {

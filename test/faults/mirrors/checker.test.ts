@@ -9,9 +9,9 @@ import {
 } from './checker';
 import type { LoggedRecord } from './checker';
 
-const at = { topic: 'orders', partition: 0 };
+const topicPartition = { topic: 'orders', partition: 0 };
 const record = (offset: number, value = `${offset}`): LoggedRecord => ({
-  ...at,
+  ...topicPartition,
   offset,
   timestamp: 1,
   key: null,
@@ -27,17 +27,17 @@ test('checks that a mirror has the same records at the same offsets', () => {
 });
 
 test('checks that the reported lag does not understate the real lag', () => {
-  const sent = log(0, 10).map((one) => ({ ...one, at: one.offset * 100 }));
-  const stated = { ...at, askedAt: 2_000, sourceEndOffset: 10, lag: 4 };
+  const sent = log(0, 10).map((item) => ({ ...item, at: item.offset * 100 }));
+  const stated = { ...topicPartition, askedAt: 2_000, sourceEndOffset: 10, lag: 4 };
   expect(hiddenLag(sent, [{ ...stated, lagMs: 1_400 }])).toEqual([]);
   expect(hiddenLag(sent, [{ ...stated, lagMs: 1_350 }])).toEqual([expect.stringContaining('orders-0@6')]);
   expect(hiddenLag(sent, [{ ...stated, lagMs: -1 }])).toEqual([]);
 });
 
 test('checks that a group resumes at its last commit or at the end of the mirror', () => {
-  const commits = [3, 6, 9].map((offset) => ({ ...at, offset, at: offset * 100 }));
+  const commits = [3, 6, 9].map((offset) => ({ ...topicPartition, offset, at: offset * 100 }));
   const check = (offset: number, end: number, asOf: number) =>
-    checkPositions(commits, [{ ...at, offset }], new Map([['orders-0', end]]), asOf);
+    checkPositions(commits, [{ ...topicPartition, offset }], new Map([['orders-0', end]]), asOf);
   expect(check(6, 20, 700)).toEqual([]);
   expect(check(9, 20, 700)).toEqual([]);
   expect(check(5, 5, 700)).toEqual([]);
@@ -46,7 +46,7 @@ test('checks that a group resumes at its last commit or at the end of the mirror
 });
 
 test('checks that a group resumes without duplicating or skipping records', () => {
-  const positions = [{ ...at, offset: 4 }];
+  const positions = [{ ...topicPartition, offset: 4 }];
   expect(checkResumedReads(log(0, 8), positions, log(4, 8))).toEqual([]);
   expect(checkResumedReads(log(0, 8), positions, log(3, 8))).toHaveLength(1);
   expect(checkResumedReads(log(0, 8), positions, log(5, 8))).toHaveLength(1);
@@ -56,23 +56,23 @@ test('checks that a group resumes without duplicating or skipping records', () =
 
 test('checks that jobs run once, in one cluster, on time and with the right delivery count', () => {
   const job = (value: string, dueMs = 0, isHard = false) => ({ value, dueMs, isHard });
-  const given = (value: string, deliveryCount = 1, isDone = true) => ({ value, deliveryCount, isDone, at: 50 });
+  const delivery = (value: string, deliveryCount = 1, isDone = true) => ({ value, deliveryCount, isDone, at: 50 });
   const [jobs, first] = [
     [job('a'), job('b', 0, true), job('c', 40)],
-    [given('a'), given('b', 1, false)],
+    [delivery('a'), delivery('b', 1, false)],
   ];
-  expect(checkJobDeliveries(jobs, first, [given('b', 2), given('c')])).toEqual([]);
-  expect(checkJobDeliveries(jobs, first, [given('a'), given('b', 2), given('c')])).toHaveLength(1);
-  expect(checkJobDeliveries(jobs, first, [given('b'), given('c')])).toHaveLength(1);
-  expect(checkJobDeliveries(jobs, first, [given('b', 2)])).toHaveLength(1);
-  expect(checkJobDeliveries([job('c', 60)], [], [given('c')])).toHaveLength(1);
-  expect(checkJobDeliveries([job('c')], [], [given('c'), given('c')])).toHaveLength(1);
+  expect(checkJobDeliveries(jobs, first, [delivery('b', 2), delivery('c')])).toEqual([]);
+  expect(checkJobDeliveries(jobs, first, [delivery('a'), delivery('b', 2), delivery('c')])).toHaveLength(1);
+  expect(checkJobDeliveries(jobs, first, [delivery('b'), delivery('c')])).toHaveLength(1);
+  expect(checkJobDeliveries(jobs, first, [delivery('b', 2)])).toHaveLength(1);
+  expect(checkJobDeliveries([job('c', 60)], [], [delivery('c')])).toHaveLength(1);
+  expect(checkJobDeliveries([job('c')], [], [delivery('c'), delivery('c')])).toHaveLength(1);
 });
 
 test('checks that only unmirrored records of the old cluster are truncated', () => {
   const current = [...log(0, 6), record(6, 'new'), record(7, 'new')];
   const check = (fromOffset: number, toOffset: number) =>
-    checkTruncations(log(0, 8), current, [{ ...at, fromOffset, toOffset }]);
+    checkTruncations(log(0, 8), current, [{ ...topicPartition, fromOffset, toOffset }]);
   expect(check(6, 8)).toEqual([]);
   expect(check(5, 8)).toHaveLength(1);
   expect(check(7, 8)).toHaveLength(1);

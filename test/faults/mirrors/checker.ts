@@ -49,12 +49,12 @@ const placeOf = (one: Place & { readonly offset: number }) => `${nameOf(one)}@${
 
 /** M1 and M2: every mirrored record is at the same offset in the source, and the mirror has no gaps. */
 export function differences(source: readonly LoggedRecord[], mirror: readonly LoggedRecord[]): string[] {
-  const known = new Map(source.map((record) => [placeOf(record), record]));
+  const recordsByPlace = new Map(source.map((record) => [placeOf(record), record]));
   const mirrored = new Set(mirror.map(placeOf));
   const ends = new Map<string, number>();
   for (const record of mirror) ends.set(nameOf(record), Math.max(ends.get(nameOf(record)) ?? 0, record.offset));
   const others = mirror.filter((record) => {
-    const original = known.get(placeOf(record));
+    const original = recordsByPlace.get(placeOf(record));
     return original === undefined || textOf(original) !== textOf(record);
   });
   const holes = source.filter(
@@ -72,17 +72,17 @@ function textOf({ key, value, timestamp }: LoggedRecord): string {
 
 /** A record that was acknowledged longer ago than the reported lag must be in the mirror. */
 export function hiddenLag(sent: readonly Acknowledged[], stated: readonly StatedLag[]): string[] {
-  return stated.flatMap((one) => {
+  return stated.flatMap((item) => {
     // No lag was reported.
-    if (one.lagMs < 0) return [];
-    const endOffset = one.sourceEndOffset - one.lag;
-    const completeUntil = one.askedAt - one.lagMs;
+    if (item.lagMs < 0) return [];
+    const endOffset = item.sourceEndOffset - item.lag;
+    const completeUntil = item.askedAt - item.lagMs;
     const missing = sent.filter(
-      (record) => nameOf(record) === nameOf(one) && record.offset >= endOffset && record.at < completeUntil,
+      (record) => nameOf(record) === nameOf(item) && record.offset >= endOffset && record.at < completeUntil,
     );
     return some(missing, (record) => {
-      const ageMs = Math.round(one.askedAt - record.at);
-      return `${placeOf(record)} was acknowledged ${ageMs} ms ago and is missing, where a lag of ${one.lagMs} ms is shown`;
+      const ageMs = Math.round(item.askedAt - record.at);
+      return `${placeOf(record)} was acknowledged ${ageMs} ms ago and is missing, where a lag of ${item.lagMs} ms is shown`;
     });
   });
 }
@@ -124,12 +124,13 @@ export function checkResumedReads(
   return [...new Set(log.map(nameOf))].flatMap((name) => {
     const due = log.filter((record) => nameOf(record) === name && record.offset >= (starts.get(name) ?? 0));
     const read = byPlace.get(name) ?? [];
-    const at = due.findIndex((record, index) => {
+    const position = due.findIndex((record, index) => {
       const found = read[index];
       return found === undefined || found.offset !== record.offset || found.value !== record.value;
     });
     const place = (record: LoggedRecord | undefined) => (record === undefined ? 'nothing' : `offset ${record.offset}`);
-    if (at >= 0) return [`${name}: the group reads ${place(read[at])} where ${place(due[at])} is due`];
+    if (position >= 0)
+      return [`${name}: the group reads ${place(read[position])} where ${place(due[position])} is due`];
     return read.length > due.length ? [`${name}: the group reads ${place(read[due.length])} beyond the end`] : [];
   });
 }
@@ -158,8 +159,8 @@ export function checkJobDeliveries(
   second: readonly Delivery[],
 ): string[] {
   return jobs.flatMap(({ value, dueMs, isHard }) => {
-    const wasDone = first.some((one) => one.value === value && one.isDone);
-    const given = second.filter((one) => one.value === value);
+    const wasDone = first.some((candidate) => candidate.value === value && candidate.isDone);
+    const given = second.filter((item) => item.value === value);
     if (wasDone)
       return given.length === 0 ? [] : [`${value} was done in the first cluster and came again in the second`];
     const [only] = given;
@@ -197,6 +198,6 @@ export function checkTruncations(
 }
 
 function some<T>(found: readonly T[], text: (one: T) => string): string[] {
-  const shown = found.slice(0, MAX_SHOWN).map(text);
-  return found.length > MAX_SHOWN ? [...shown, `… and ${found.length - MAX_SHOWN} more`] : shown;
+  const displayed = found.slice(0, MAX_SHOWN).map(text);
+  return found.length > MAX_SHOWN ? [...displayed, `… and ${found.length - MAX_SHOWN} more`] : displayed;
 }

@@ -12,11 +12,11 @@ export type Names = Readonly<Record<string, string>>;
 export function documentedCommand(beginning: string, names: Names = {}): readonly string[] {
   const text = readFileSync(path.join(repository, GUIDE), 'utf8');
   const commands = [...text.matchAll(/(?:^ *|`)barnabas ([^`#\n]+)/gm)].map(([, words = '']) => words.trim());
-  const found = [...new Set(commands)].filter((one) => one.startsWith(beginning));
-  const [only] = found;
-  if (only === undefined || found.length > 1) {
+  const matches = [...new Set(commands)].filter((item) => item.startsWith(beginning));
+  const [only] = matches;
+  if (only === undefined || matches.length > 1) {
     throw new Error(
-      `${GUIDE} has ${found.length} commands that begin with "barnabas ${beginning}": the drill needs one`,
+      `${GUIDE} has ${matches.length} commands that begin with "barnabas ${beginning}": the drill needs one`,
     );
   }
   return [...only.matchAll(/'([^']*)'|(\S+)/g)].map(([, quoted, plain]) => {

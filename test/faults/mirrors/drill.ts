@@ -178,14 +178,14 @@ export class Drill {
     await waitFor('the state of the queue is copied', async () => {
       const { lags, commitsAsOf } = await this.#describeLink(east, 'to-west');
       const isLevel =
-        lags.some(({ topic }) => topic === QUEUE) && lags.every((one) => one.topic !== QUEUE || one.lag === 0);
+        lags.some(({ topic }) => topic === QUEUE) && lags.every((item) => item.topic !== QUEUE || item.lag === 0);
       return isLevel && commitsAsOf > quietSince;
     });
     return { jobs, done: worker.deliveries };
   }
 
   async #checkJobs(worker: Worker, jobs: readonly Job[], done: readonly Delivery[]): Promise<void> {
-    const isDone = new Set(done.filter((one) => one.isDone).map(({ value }) => value));
+    const isDone = new Set(done.filter((item) => item.isDone).map(({ value }) => value));
     const left = jobs.filter(({ value }) => !isDone.has(value)).length;
     await waitFor('the second cluster has done the other jobs', async () => worker.deliveries.length >= left);
     await worker.stop();
@@ -240,14 +240,14 @@ export class Drill {
     await west.run([...documentedCommand('mirrors create from-east', this.#names), ...only]);
     const producers = [west, east].map((site) => this.#producers(site, topics));
     await sleep(2_000);
-    await Promise.all(producers.map((one) => one.stop()));
+    await Promise.all(producers.map((producer) => producer.stop()));
     await Promise.all([this.#untilEqual(east, 'from-west'), this.#untilEqual(west, 'from-east')]);
     for (const [from, to, mirror] of [
       [west, east, 'west.sensors'],
       [east, west, 'east.sensors'],
     ] as const) {
       const source = await from.dump(topics, 'read_uncommitted');
-      const copy = (await to.dump({ [mirror]: 1 }, 'read_uncommitted')).map((one) => ({ ...one, topic: 'sensors' }));
+      const copy = (await to.dump({ [mirror]: 1 }, 'read_uncommitted')).map((item) => ({ ...item, topic: 'sensors' }));
       this.#recordCheck(`${mirror} has the ${copy.length} records of its source`, [
         ...differences(source, copy),
         ...differences(copy, source),
@@ -323,7 +323,10 @@ export class Drill {
       const last = new Set(
         due.filter(
           ({ topic, partition, offset }) =>
-            !due.some((one) => one.topic === topic && one.partition === partition && one.offset > offset),
+            !due.some(
+              (candidate) =>
+                candidate.topic === topic && candidate.partition === partition && candidate.offset > offset,
+            ),
         ),
       );
       await waitFor(`group ${member.groupId} reads to the end`, async () => {
@@ -366,7 +369,7 @@ export class Drill {
     const startedAt = performance.now();
     await waitFor(`link ${link} has no lag`, async () => {
       const { lags, commitsAsOf } = await this.#describeLink(site, link);
-      const isLevel = lags.length > 0 && lags.every((one) => one.lag === 0 && one.askedAt - one.lagMs > startedAt);
+      const isLevel = lags.length > 0 && lags.every((item) => item.lag === 0 && item.askedAt - item.lagMs > startedAt);
       return isLevel && commitsAsOf > startedAt;
     });
   }

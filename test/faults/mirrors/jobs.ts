@@ -53,9 +53,9 @@ export class Worker {
     for await (const record of this.#consumer) {
       const value = String(record.value);
       const isDone = !this.fails(value);
-      const given = { value, deliveryCount: record.deliveryCount, at: Date.now() };
+      const delivery = { value, deliveryCount: record.deliveryCount, at: Date.now() };
       const responded = this.#consumer.acknowledge(record, isDone ? 'ACCEPT' : 'RELEASE').then(() => {
-        this.deliveries.push({ ...given, isDone });
+        this.deliveries.push({ ...delivery, isDone });
       });
       // `stop` rethrows the error.
       responded.catch(() => {});

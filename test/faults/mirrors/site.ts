@@ -94,11 +94,11 @@ export class Site {
     const places = placesOf(topics);
     await consumer.assign(places.map((place) => ({ ...place, position: 'earliest' as const })));
     const ends = await consumer.endOffsets(places);
-    const found: LoggedRecord[] = [];
+    const loggedRecords: LoggedRecord[] = [];
     const isDone = () => ends.every((end) => end.offset === 0 || positionOf(consumer, end) >= end.offset);
     for (const deadline = performance.now() + TIMEOUT_MS; !isDone(); ) {
       for (const { topic, partition, offset, timestamp, key, value } of await consumer.poll(POLL_MS)) {
-        found.push({
+        loggedRecords.push({
           topic,
           partition,
           offset,
@@ -110,21 +110,21 @@ export class Site {
       if (performance.now() > deadline) throw new Error(`${this.name} cannot be read to its end`);
     }
     await this.closeClient(client);
-    return found.sort((one, other) => one.offset - other.offset);
+    return loggedRecords.sort((one, other) => one.offset - other.offset);
   }
 
   async ends(topics: Readonly<Record<string, number>>): Promise<readonly Position[]> {
     const client = this.client('ends');
-    const found = await client.admin().listOffsets(placesOf(topics).map((place) => ({ ...place, spec: 'latest' })));
+    const offsets = await client.admin().listOffsets(placesOf(topics).map((place) => ({ ...place, spec: 'latest' })));
     await this.closeClient(client);
-    return found;
+    return offsets;
   }
 
   async committed(groupId: string): Promise<readonly Position[]> {
     const client = this.client('committed');
-    const found = await client.admin().listGroupOffsets(groupId);
+    const offsets = await client.admin().listGroupOffsets(groupId);
     await this.closeClient(client);
-    return found;
+    return offsets;
   }
 
   async close(): Promise<void> {

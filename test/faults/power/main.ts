@@ -68,7 +68,7 @@ function startNode({ settings, program }: Round, disk: LoopDisk, logFile: string
   const ports = ['--port', '--http-port', '--broker-port', '--controller-port'].flatMap((flag) => [flag, '0']);
   const args = ['start', '--json', '--stop-with-stdin', '--data-dir', path.join(disk.directory, 'data'), ...ports];
   return new NodeProcess({
-    args: [...args, '--log-level', 'warn', ...settings.flatMap((each) => ['--set', each])],
+    args: [...args, '--log-level', 'warn', ...settings.flatMap((setting) => ['--set', setting])],
     logFile,
     program,
   });

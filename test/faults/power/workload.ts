@@ -94,14 +94,14 @@ export class Workload {
     const transact = async (): Promise<void> => {
       const transaction = await transactional.transaction();
       const ids = [this.#nextId++, this.#nextId++];
-      const at = this.#transactions.push({ ids, outcome: 'open' }) - 1;
+      const index = this.#transactions.push({ ids, outcome: 'open' }) - 1;
       await Promise.all(
         ids.map((id, partition) => transaction.send({ topic: TRANSACTIONS, partition, value: valueOf(id, 100) })),
       );
       const commits = random.below(3) > 0;
-      this.#transactions[at] = { ids, outcome: commits ? 'committing' : 'aborted' };
+      this.#transactions[index] = { ids, outcome: commits ? 'committing' : 'aborted' };
       await (commits ? transaction.commit() : transaction.abort());
-      if (commits) this.#transactions[at] = { ids, outcome: 'committed' };
+      if (commits) this.#transactions[index] = { ids, outcome: 'committed' };
     };
     const commit = async (): Promise<void> => {
       await member.commit([{ ...COMMITTED, offset: this.#committedOffset + 1 }]);

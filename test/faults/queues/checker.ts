@@ -75,33 +75,40 @@ const PRINTING_MS = 500;
 export function checkResults(history: QueueHistory): readonly Anomaly[] {
   const { sent, worked, letters, faultPeriods, failuresOf, deliveryCountLimit } = history;
   const anomalies: Anomaly[] = [];
-  const found = (kind: Anomaly['kind'], detail: string): void => void anomalies.push({ kind, detail });
+  const reportAnomaly = (kind: Anomaly['kind'], detail: string): void => void anomalies.push({ kind, detail });
   const byNumber = new Map<number, Worked[]>();
-  for (const one of worked) byNumber.set(one.number, [...(byNumber.get(one.number) ?? []), one]);
-  const given = new Map(letters.map((letter) => [letter.number, letter]));
+  for (const record of worked) byNumber.set(record.number, [...(byNumber.get(record.number) ?? []), record]);
+  const lettersByNumber = new Map(letters.map((letter) => [letter.number, letter]));
   const allowances = history.interruptions.map((interruption) => ({ ...interruption, left: interruption.maxRecords }));
   for (const { number, isBad, offset } of sent) {
     const times = byNumber.get(number) ?? [];
-    const letter = given.get(number);
-    if (offset !== undefined && times.length === 0 && letter === undefined) found('lost', `record ${number}`);
-    if (isBad && offset !== undefined && letter === undefined) found('dead-letters', `record ${number} is none`);
+    const letter = lettersByNumber.get(number);
+    if (offset !== undefined && times.length === 0 && letter === undefined) reportAnomaly('lost', `record ${number}`);
+    if (isBad && offset !== undefined && letter === undefined)
+      reportAnomaly('dead-letters', `record ${number} is none`);
     if (letter !== undefined && letter.deliveries !== deliveryCountLimit) {
-      found('counts', `dead letter ${number} was delivered ${letter.deliveries} times of ${deliveryCountLimit}`);
+      reportAnomaly(
+        'counts',
+        `dead letter ${number} was delivered ${letter.deliveries} times of ${deliveryCountLimit}`,
+      );
     }
-    const again = times.filter((one, index) => index > 0 && !isExcused(faultPeriods, times[index - 1] ?? one, one));
+    const unexcusedRepeats = times.filter(
+      (item, index) => index > 0 && !isExcused(faultPeriods, times[index - 1] ?? item, item),
+    );
     const failures = offset === undefined ? Infinity : failuresOf(offset);
-    let unexplained = again.length - failures;
+    let unexplained = unexcusedRepeats.length - failures;
     for (const allowance of allowances) {
-      if (unexplained <= 0 || allowance.left === 0 || !times.some((one) => isInterrupted(one, allowance))) continue;
+      if (unexplained <= 0 || allowance.left === 0 || !times.some((candidate) => isInterrupted(candidate, allowance)))
+        continue;
       allowance.left -= 1;
       unexplained -= 1;
     }
     if (unexplained > 0) {
       const workers = times.map(({ worker, atMs }) => `${worker} at ${Math.round(atMs)} ms`).join(', ');
-      found('twice', `record ${number} by ${workers}; ${failures} deliveries have failed`);
+      reportAnomaly('twice', `record ${number} by ${workers}; ${failures} deliveries have failed`);
     }
   }
-  checkOrder(sent, byNumber, found);
+  checkOrder(sent, byNumber, reportAnomaly);
   return anomalies;
 }
 
@@ -119,10 +126,10 @@ function checkOrder(
   found: (kind: Anomaly['kind'], detail: string) => void,
 ): void {
   const lines = new Map<string, Sent[]>();
-  for (const one of sent) {
-    if (one.offset === undefined || !worked.has(one.number)) continue;
-    const line = `${one.offset.partition}/${one.key}`;
-    lines.set(line, [...(lines.get(line) ?? []), one]);
+  for (const record of sent) {
+    if (record.offset === undefined || !worked.has(record.number)) continue;
+    const line = `${record.offset.partition}/${record.key}`;
+    lines.set(line, [...(lines.get(line) ?? []), record]);
   }
   for (const line of lines.values()) {
     line.sort((one, other) => (one.offset?.offset ?? 0) - (other.offset?.offset ?? 0));

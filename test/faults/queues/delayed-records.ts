@@ -42,8 +42,8 @@ async function fill(client: BarnabasClient, topic: string, count: number): Promi
   const value = Buffer.alloc(100, 'x');
   const from = Date.now() + HOUR_MS;
   for (let sent = 0; sent < count; sent += BATCH_SIZE) {
-    const batch = Array.from({ length: Math.min(BATCH_SIZE, count - sent) }, (_, at) => {
-      const headers = { 'barnabas.deliver.at.ms': String(from + sent + at) };
+    const batch = Array.from({ length: Math.min(BATCH_SIZE, count - sent) }, (_, index) => {
+      const headers = { 'barnabas.deliver.at.ms': String(from + sent + index) };
       return producer.send({ topic, value, headers });
     });
     await Promise.all(batch);
@@ -62,10 +62,12 @@ async function trial(client: BarnabasClient, due: number, meanwhile: () => Promi
   const arrivals: { readonly time: number; readonly at: number }[] = [];
   const sending = client.queue(QUEUE);
   const from = Date.now() + LEAD_MS;
-  const times = Array.from({ length: due }, (_, at) => from + Math.floor((at * TRIAL_MS) / due));
-  for (let at = 0; at < due; at += BATCH_SIZE) {
+  const times = Array.from({ length: due }, (_, index) => from + Math.floor((index * TRIAL_MS) / due));
+  for (let position = 0; position < due; position += BATCH_SIZE) {
     await Promise.all(
-      times.slice(at, at + BATCH_SIZE).map((time) => sending.send({ value: String(time), deliverAt: time })),
+      times
+        .slice(position, position + BATCH_SIZE)
+        .map((time) => sending.send({ value: String(time), deliverAt: time })),
     );
   }
   await meanwhile();
@@ -95,11 +97,11 @@ async function main(): Promise<number> {
   };
   const client = new BarnabasClient({ bootstrap: node.bootstrap });
   const checkResults = (name: string, { lateness, lateForMs }: Trial, allowedMs = 0): void => {
-    const at = (part: number): number =>
+    const percentileOf = (part: number): number =>
       lateness[Math.min(lateness.length - 1, Math.floor(lateness.length * part))] ?? 0;
-    const shown = `p50 ${at(0.5)} ms, p99 ${at(0.99)} ms, latest ${lateness.at(-1) ?? 0} ms`;
+    const displayed = `p50 ${percentileOf(0.5)} ms, p99 ${percentileOf(0.99)} ms, latest ${lateness.at(-1) ?? 0} ms`;
     console.log(
-      `${name}: ${lateness.length} of ${due} delivered, late by ${shown}; memory ${memoryOf(node).toFixed(0)} MB`,
+      `${name}: ${lateness.length} of ${due} delivered, late by ${displayed}; memory ${memoryOf(node).toFixed(0)} MB`,
     );
     if (lateForMs > 0) console.log(`${name}: records were late for ${lateForMs} ms`);
     if (lateForMs > allowedMs) problems.push(`${name}: records were late for longer than ${allowedMs} ms`);

@@ -12,7 +12,7 @@ export async function* readAll(client: BarnabasClient, topic: string): AsyncGene
   const consumer = client.consumer({ autoOffsetReset: 'earliest' });
   const ends = await consumer.endOffsets(partitions);
   const left = new Map(ends.flatMap(({ partition, offset }) => (offset > 0 ? [[partition, offset] as const] : [])));
-  await consumer.assign(partitions.map((one) => ({ ...one, position: 'earliest' as const })));
+  await consumer.assign(partitions.map((partition) => ({ ...partition, position: 'earliest' as const })));
   if (left.size > 0) {
     for await (const record of consumer) {
       yield record;

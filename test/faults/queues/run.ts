@@ -170,9 +170,9 @@ class Run {
     for (const { kind, detail } of anomalies.slice(0, MAX_SHOWN)) console.log(`  ${kind}: ${detail}`);
     for (const text of problems) console.log(`  problem: ${text}`);
     const hasPassed = anomalies.length === 0 && problems.length === 0;
-    const again = worked.length - new Set(worked.map(({ number }) => number)).size;
+    const duplicateCount = worked.length - new Set(worked.map(({ number }) => number)).size;
     console.log(
-      `${hasPassed ? 'GOOD' : `BAD (data and logs in ${this.options.dataDir})`}: ${sent.length} sent, ${sent.filter(({ offset }) => offset !== undefined).length} acknowledged, ${worked.length} worked on, ${again} of them again, ${letters.length} dead letters, anomalies: ${tally(anomalies.map(({ kind }) => kind))}`,
+      `${hasPassed ? 'GOOD' : `BAD (data and logs in ${this.options.dataDir})`}: ${sent.length} sent, ${sent.filter(({ offset }) => offset !== undefined).length} acknowledged, ${worked.length} worked on, ${duplicateCount} of them again, ${letters.length} dead letters, anomalies: ${tally(anomalies.map(({ kind }) => kind))}`,
     );
     return hasPassed ? 0 : 1;
   }
@@ -186,11 +186,11 @@ class Run {
       const isBad = number % BAD_EVERY === BAD_EVERY - 1;
       // Failing records have unique keys, because other records with the same key would wait for all their retries.
       const key = isBad ? `bad ${number}` : `key ${number % KEYS}`;
-      const one: Sent = { number, key, isBad, offset: undefined };
-      this.#sent.push(one);
+      const sentRecord: Sent = { number, key, isBad, offset: undefined };
+      this.#sent.push(sentRecord);
       if (!isBad) this.#waiting.add(number);
       const sending = queue.send({ key, value: isBad ? `bad ${number}` : String(number) }).then(
-        ({ partition, offset }) => void (one.offset = { partition, offset }),
+        ({ partition, offset }) => void (sentRecord.offset = { partition, offset }),
         () => void this.#waiting.delete(number),
       );
       pending.add(sending);
@@ -308,7 +308,7 @@ class Run {
         .describe([QUEUE])
         .catch(() => []);
       const depth = group?.partitions.reduce((sum, one) => sum + Math.max(0, one.depth), 0) ?? -1;
-      const isKnown = group?.partitions.every((one) => one.depth >= 0) === true;
+      const isKnown = group?.partitions.every((partition) => partition.depth >= 0) === true;
       if (isKnown && depth === 0) return;
       if (performance.now() > deadlineMs) {
         this.onProblem(`${depth} records are left after ${EMPTY_MS / 1_000} s`);

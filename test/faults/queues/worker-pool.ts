@@ -47,10 +47,10 @@ export class WorkerPool {
   constructor(private readonly options: WorkerPoolOptions) {
     const { programs, size, bootstrap } = options;
     const all = [...programs];
-    this.workers = Array.from({ length: size }, (_, at) => {
-      const [language, program] = all[at % all.length] as (typeof all)[number];
-      const address = bootstrap[at % bootstrap.length] ?? '';
-      return new Worker(`${language}-${Math.floor(at / all.length) + 1}`, program, address);
+    this.workers = Array.from({ length: size }, (_, index) => {
+      const [language, program] = all[index % all.length] as (typeof all)[number];
+      const address = bootstrap[index % bootstrap.length] ?? '';
+      return new Worker(`${language}-${Math.floor(index / all.length) + 1}`, program, address);
     });
   }
 

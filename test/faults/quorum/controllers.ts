@@ -22,7 +22,7 @@ const WAIT_MS = 120_000;
 
 export class Controllers {
   readonly connector: Connector = createConnector();
-  readonly ids = Array.from({ length: SIZE }, (_, at) => at + 1);
+  readonly ids = Array.from({ length: SIZE }, (_, index) => index + 1);
 
   private constructor(
     private readonly cluster: ProcessCluster,
@@ -109,7 +109,7 @@ export class Controllers {
   }
 
   #node(id: number): ClusterNode {
-    const node = this.cluster.nodes.find((one) => one.id === id);
+    const node = this.cluster.nodes.find((candidate) => candidate.id === id);
     if (node === undefined) throw new Error(`The quorum has no controller ${id}.`);
     return node;
   }

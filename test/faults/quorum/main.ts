@@ -113,11 +113,11 @@ class Run {
   printDistribution(): void {
     const sorted = [...this.#newLeaderMs].sort((one, other) => one - other);
     if (sorted.length === 0) return;
-    const at = (share: number) =>
+    const percentileOf = (share: number) =>
       (sorted[Math.min(sorted.length - 1, Math.floor(share * sorted.length))] ?? 0).toFixed(0);
     const timeout = this.given.electionTimeoutMs;
     console.log(
-      `until a new leader, ms (election time-out ${timeout}): min ${at(0)}, p50 ${at(0.5)}, p90 ${at(0.9)}, max ${at(1)}`,
+      `until a new leader, ms (election time-out ${timeout}): min ${percentileOf(0)}, p50 ${percentileOf(0.5)}, p90 ${percentileOf(0.9)}, max ${percentileOf(1)}`,
     );
     const late = sorted.filter((ms) => ms > 2 * timeout).length;
     console.log(`  longer than twice the time-out: ${late} of ${sorted.length}`);

@@ -30,7 +30,7 @@ export class Workload {
   readonly faults: string[] = [];
   #recorded: Recorded[] = [];
   #moment = 0;
-  #made = 0;
+  #createdCount = 0;
   #acknowledged = 0;
   #responded = 0;
   #running = true;
@@ -84,7 +84,7 @@ export class Workload {
     this.#workers = Promise.all([
       ...many(workers.writers, () => this.#write()),
       ...many(workers.readers, () => this.#read()),
-      ...many(workers.creators, () => this.#create(`t${this.#made++}`)),
+      ...many(workers.creators, () => this.#create(`t${this.#createdCount++}`)),
     ]);
   }
 
@@ -125,8 +125,8 @@ export class Workload {
   async missingTopics(): Promise<string[]> {
     const { leaderId } = await this.controllers.leader();
     const missing: string[] = [];
-    for (let at = 0; at < this.acknowledgedTopics.length; at += 1000) {
-      const resources = this.acknowledgedTopics.slice(at, at + 1000).map(topic);
+    for (let position = 0; position < this.acknowledgedTopics.length; position += 1000) {
+      const resources = this.acknowledgedTopics.slice(position, position + 1000).map(topic);
       const request = v1.DescribeConfigsRequest.create({ resources, keys: [KEY] });
       const { results } = await this.controllers.admin(leaderId).describeConfigs(request);
       for (const { resource, error } of results) if (error !== undefined) missing.push(resource?.name ?? '');
@@ -147,7 +147,7 @@ export class Workload {
 
   async #write(): Promise<void> {
     const register = REGISTERS[this.pick(REGISTERS.length)] ?? '';
-    const value = String(FIRST_VALUE + this.#made++);
+    const value = String(FIRST_VALUE + this.#createdCount++);
     const recorded = this.#invoke({ type: 'write', register, value });
     const resource = { resource: topic(register), ops: [{ key: KEY, value }] };
     await this.#call(recorded, async () => {
@@ -190,7 +190,7 @@ export class Workload {
       await work();
     } catch (error) {
       const isRefused = error instanceof BarnabasError && DEFINITE_FAILURES.has(error.errorName);
-      if (isRefused) this.#recorded = this.#recorded.filter((one) => one !== recorded);
+      if (isRefused) this.#recorded = this.#recorded.filter((item) => item !== recorded);
       throw error;
     }
   }

@@ -111,8 +111,8 @@ class Drill {
   async #write(): Promise<void> {
     const producer = this.client.producer();
     const sends = this.#topics.flatMap((topic) =>
-      Array.from({ length: 30 }, async (_, at) => {
-        const [partition, value] = [at % PARTITIONS.length, `${this.#committed}-${at}`];
+      Array.from({ length: 30 }, async (_, index) => {
+        const [partition, value] = [index % PARTITIONS.length, `${this.#committed}-${index}`];
         const { offset } = await producer.send({ topic, partition, value });
         const key = `${topic}/${partition}/${offset}`;
         assert.ok(!this.#acknowledged.has(key), `${key} was acknowledged twice`);
@@ -171,7 +171,7 @@ class Drill {
     try {
       const all = this.#topics.flatMap((topic) => PARTITIONS.map((partition) => ({ topic, partition })));
       const total = (await consumer.endOffsets(all)).reduce((sum, { offset }) => sum + offset, 0);
-      await consumer.assign(all.map((one) => ({ ...one, position: 'earliest' as const })));
+      await consumer.assign(all.map((item) => ({ ...item, position: 'earliest' as const })));
       await waitFor('all records to be read', async () => {
         for (const { topic, partition, offset, value } of await consumer.poll(200)) {
           found.set(`${topic}/${partition}/${offset}`, String(value));

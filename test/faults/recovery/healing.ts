@@ -95,8 +95,8 @@ async function run(cluster: ProcessCluster, client: BarnabasClient): Promise<voi
     { name: TOPIC, partitions: PARTITIONS, replicationFactor: 3, configs: { 'min.insync.replicas': '2' } },
   ]);
   const filler = client.producer();
-  for (let at = 0; at < 2 * MEGABYTES; at++)
-    await filler.send({ topic: TOPIC, partition: at % PARTITIONS, value: Buffer.alloc(500_000) });
+  for (let index = 0; index < 2 * MEGABYTES; index++)
+    await filler.send({ topic: TOPIC, partition: index % PARTITIONS, value: Buffer.alloc(500_000) });
   const starts = await admin.listOffsets(
     (await partitions()).map(({ partition }) => ({ topic: TOPIC, partition, spec: 'latest' as const })),
   );

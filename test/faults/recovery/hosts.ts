@@ -18,7 +18,7 @@ export const addressOf = (host: string): string =>
 /** The lines of the shell blocks in a section of docs/recovery.md. */
 export function runbook(heading: string): readonly string[] {
   const page = readFileSync(path.join(repository, 'docs/recovery.md'), 'utf8');
-  const section = page.split('\n## ').find((one) => one.startsWith(`${heading}\n`)) ?? '';
+  const section = page.split('\n## ').find((candidate) => candidate.startsWith(`${heading}\n`)) ?? '';
   const lines = [...section.matchAll(/```sh\n([\s\S]*?)```/g)].flatMap(([, block = '']) => block.trim().split('\n'));
   if (lines.length === 0) throw new Error(`docs/recovery.md has no commands under "${heading}"`);
   return lines;
@@ -72,7 +72,7 @@ export class Hosts {
     const [from = '', to = ''] = args.filter((word) => word !== '-r');
     if (program === 'scp') cpSync(from, to, { recursive: true });
     else if (program === 'mv') renameSync(from, to);
-    else if (program === 'rm') for (const one of args.slice(1)) rmSync(one, { recursive: true });
+    else if (program === 'rm') for (const target of args.slice(1)) rmSync(target, { recursive: true });
     else {
       const { code, out, err } = await command(args, {
         bootstrap: `${addressOf('b1')}:7700`,
@@ -107,7 +107,7 @@ export class Hosts {
           'offsets.topic.num.partitions: 2',
           'barnabas.log.stray.delete.delay.ms: 0',
         ];
-    const servers = ['c1', 'c2', 'c3'].map((one) => `${addressOf(one)}:7800`).join(',');
+    const servers = ['c1', 'c2', 'c3'].map((item) => `${addressOf(item)}:7800`).join(',');
     const lines = [`node.id: ${host.slice(1)}`, `controller.quorum.bootstrap.servers: ${servers}`, ...own];
     writeFileSync(path.join(folder, 'node.yaml'), lines.join('\n'));
     return folder;

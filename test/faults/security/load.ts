@@ -42,8 +42,8 @@ export class Load {
     const [direct, through] = [connect('leaders'), connect('bootstrap')];
     const consumer = direct.consumer({ groupId: GROUP, autoOffsetReset: 'earliest' });
     const clientSet: ClientSet = { isWorking: true, consumer, clients: [direct, through], work: [] };
-    for (const one of clientSet.clients)
-      for (let worker = 0; worker < WORKERS; worker++) clientSet.work.push(this.#write(clientSet, one));
+    for (const currentClient of clientSet.clients)
+      for (let worker = 0; worker < WORKERS; worker++) clientSet.work.push(this.#write(clientSet, currentClient));
     clientSet.work.push(this.#query(clientSet, through), this.#read(consumer));
     this.#clientSet = clientSet;
     if (before !== undefined) await this.#end(before);

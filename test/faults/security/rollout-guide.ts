@@ -32,12 +32,12 @@ export function readGuide(): readonly Step[] {
 
 /** The lines of all blocks of a language. */
 function blocks(section: string, language: string): readonly string[] {
-  const found = section.matchAll(new RegExp(`^\`\`\`${language}\\n([\\s\\S]*?)^\`\`\``, 'gm'));
-  return [...found].flatMap(([, block = '']) => block.trim().split('\n'));
+  const matches = section.matchAll(new RegExp(`^\`\`\`${language}\\n([\\s\\S]*?)^\`\`\``, 'gm'));
+  return [...matches].flatMap(([, block = '']) => block.trim().split('\n'));
 }
 
 function pair(line: string, separator: string): readonly [string, string] {
-  const at = line.indexOf(separator);
-  if (at < 1) throw new Error(`cannot parse this line of the guide: ${line}`);
-  return [line.slice(0, at), line.slice(at + separator.length)];
+  const index = line.indexOf(separator);
+  if (index < 1) throw new Error(`cannot parse this line of the guide: ${line}`);
+  return [line.slice(0, index), line.slice(index + separator.length)];
 }

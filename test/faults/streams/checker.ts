@@ -56,12 +56,12 @@ function comparePairs({ clicks, views, pairs }: Written, windowMs: number): read
         .map((view) => `${click.key}: ${click.value} ${view.value}`),
     ),
   );
-  const found = tally(pairs.map(({ key, value }) => `${key}: ${value}`));
-  return [...new Set([...expected.keys(), ...found.keys()])]
-    .filter((pair) => expected.get(pair) !== found.get(pair))
+  const counts = tally(pairs.map(({ key, value }) => `${key}: ${value}`));
+  return [...new Set([...expected.keys(), ...counts.keys()])]
+    .filter((pair) => expected.get(pair) !== counts.get(pair))
     .map((pair) => ({
       kind: 'wrong-pairs',
-      detail: `${pair} is there ${found.get(pair) ?? 0} times, not ${expected.get(pair) ?? 0}`,
+      detail: `${pair} is there ${counts.get(pair) ?? 0} times, not ${expected.get(pair) ?? 0}`,
     }));
 }
 

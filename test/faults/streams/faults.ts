@@ -41,7 +41,7 @@ export async function injectFault(
       return;
     case 'kill-all-instances':
       await Promise.all(instances.map((one) => one.end('SIGKILL')));
-      for (const one of instances) one.start(isStatic);
+      for (const currentInstance of instances) currentInstance.start(isStatic);
       return;
     case 'kill-broker':
       await cluster.kill(broker);

@@ -43,7 +43,7 @@ async function readTopic(client: BarnabasClient, topic: string): Promise<readonl
   const all = Array.from({ length: PARTITIONS }, (_, partition) => ({ topic, partition }));
   const ends = await consumer.endOffsets(all);
   await consumer.assign(all.map((partition) => ({ ...partition, position: 'earliest' })));
-  const found: WrittenRecord[] = [];
+  const writtenRecords: WrittenRecord[] = [];
   // Transaction markers advance the position without delivering a record.
   const isRead = () => all.every((partition, index) => positionOf(partition) >= (ends[index]?.offset ?? 0));
   const positionOf = (partition: { topic: string; partition: number }) => {
@@ -55,9 +55,9 @@ async function readTopic(client: BarnabasClient, topic: string): Promise<readonl
   };
   while (!isRead()) {
     for (const { key, value, timestamp } of await consumer.poll(100)) {
-      found.push({ key: String(key ?? ''), value: String(value ?? ''), timestamp });
+      writtenRecords.push({ key: String(key ?? ''), value: String(value ?? ''), timestamp });
     }
   }
   await consumer.close();
-  return found;
+  return writtenRecords;
 }

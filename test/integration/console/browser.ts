@@ -10,10 +10,12 @@ export async function startBrowser(): Promise<Browser> {
 }
 
 function findChromium(): string | undefined {
-  const given = process.env['CHROMIUM'];
-  if (given !== undefined) return given;
-  const found = NAMES.map((name) => spawnSync('sh', ['-c', `command -v ${name}`], { encoding: 'utf8' }).stdout.trim());
-  return found.find((path) => path !== '');
+  const chromiumPath = process.env['CHROMIUM'];
+  if (chromiumPath !== undefined) return chromiumPath;
+  const executables = NAMES.map((name) =>
+    spawnSync('sh', ['-c', `command -v ${name}`], { encoding: 'utf8' }).stdout.trim(),
+  );
+  return executables.find((path) => path !== '');
 }
 
 function installed(): string {

@@ -80,13 +80,13 @@ async function fill(client: BarnabasClient, bigRecords: number, isHostile: boole
   ]);
   const producer = client.producer();
   const cities = ['Praha', 'Brno', 'Wien', 'Kraków'];
-  for (let at = 0; at < 240; at += 1) {
+  for (let position = 0; position < 240; position += 1) {
     const value = JSON.stringify({
-      order: 1000 + at,
-      city: cities[at % 4],
-      items: [{ sku: `B-${at % 17}`, count: 1 + (at % 3) }],
+      order: 1000 + position,
+      city: cities[position % 4],
+      items: [{ sku: `B-${position % 17}`, count: 1 + (position % 3) }],
     });
-    void producer.send({ topic: 'orders', key: `customer-${at % 40}`, value, headers: { source: 'shop' } });
+    void producer.send({ topic: 'orders', key: `customer-${position % 40}`, value, headers: { source: 'shop' } });
   }
   if (isHostile) {
     await producer.send({ topic: 'orders', key: HTML, value: HTML, headers: { [HTML]: HTML } });
@@ -94,8 +94,8 @@ async function fill(client: BarnabasClient, bigRecords: number, isHostile: boole
   }
   await producer.flush();
   const sent: Promise<unknown>[] = [];
-  for (let at = 0; at < bigRecords; at += 1) {
-    sent.push(producer.send({ topic: BIG, value: `click ${at}` }));
+  for (let position = 0; position < bigRecords; position += 1) {
+    sent.push(producer.send({ topic: BIG, value: `click ${position}` }));
     if (sent.length === 10_000) await Promise.all(sent.splice(0));
   }
   await Promise.all(sent);
@@ -133,13 +133,13 @@ function startTraffic(client: BarnabasClient): NodeJS.Timeout {
   return setInterval(() => {
     second += 1;
     const count = Math.round(120 + 60 * Math.sin(second / 9) + 25 * Math.sin(second / 2));
-    for (let at = 0; at < count; at += 1) {
+    for (let position = 0; position < count; position += 1) {
       const value = JSON.stringify({
-        amount: (at * 37) % 500,
+        amount: (position * 37) % 500,
         currency: 'CZK',
-        method: at % 3 === 0 ? 'card' : 'transfer',
+        method: position % 3 === 0 ? 'card' : 'transfer',
       });
-      producer.send({ topic: 'payments', key: `customer-${at}`, value }).catch(() => undefined);
+      producer.send({ topic: 'payments', key: `customer-${position}`, value }).catch(() => undefined);
     }
   }, 1_000);
 }

@@ -126,10 +126,10 @@ export const STEPS: Readonly<Record<string, Step>> = {
     assert.match(csv, /,"'=1\+1","'@SUM\(1\)",/);
     assert.equal(csv.split('\r\n').length, 244);
     const lines = (await visitor.save('JSON lines')).trimEnd().split('\n');
-    const found = lines.map((line) => JSON.parse(line) as { key: string }).filter(({ key }) => key === HTML);
+    const matches = lines.map((line) => JSON.parse(line) as { key: string }).filter(({ key }) => key === HTML);
     assert.deepEqual(
-      found.map(({ key: _, ...rest }) => rest),
-      [{ ...found[0], key: undefined, value: HTML, headers: [{ key: HTML, value: HTML }] }].map(
+      matches.map(({ key: _, ...rest }) => rest),
+      [{ ...matches[0], key: undefined, value: HTML, headers: [{ key: HTML, value: HTML }] }].map(
         ({ key: _, ...rest }) => rest,
       ),
     );
@@ -148,7 +148,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
     // Many records share a timestamp, so the newest ones come from all partitions.
     const orders = new Set((await page.locator('td.part:nth-child(5)').allTextContents()).map(Number));
     const isWanted = (at: number) => at % 4 === 0 && `B-${at % 17}`.startsWith('B-1');
-    const newest = Array.from({ length: 240 }, (_, at) => 239 - at).filter(isWanted);
+    const newest = Array.from({ length: 240 }, (_, index) => 239 - index).filter(isWanted);
     for (const at of newest.slice(0, 10)) assert.ok(orders.has(1000 + at), `${1000 + at} of ${[...orders].join()}`);
     await page.getByText('Columns').click();
     await page.getByLabel('items', { exact: true }).check();
@@ -200,7 +200,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
   async 'names the hottest keys of a skewed topic'({ visitor, cluster }) {
     await cluster.client.admin().createTopics([{ name: 'skewed', partitions: 3 }]);
     const producer = cluster.client.producer();
-    const keys = Array.from({ length: 1_200 }, (_, at) => (at % 10 === 0 ? `user-${at}` : 'crawler'));
+    const keys = Array.from({ length: 1_200 }, (_, index) => (index % 10 === 0 ? `user-${index}` : 'crawler'));
     await Promise.all(keys.map((key) => producer.send({ topic: 'skewed', key, value: 'x' })));
     await visitor.go('topic/skewed');
     await visitor.page.getByRole('row', { name: /^crawler 1,080 / }).waitFor();
@@ -388,8 +388,9 @@ export const STEPS: Readonly<Record<string, Step>> = {
 
   async 'is quick with many topics'({ visitor, cluster, settings }) {
     const { page } = visitor;
-    const names = Array.from({ length: settings.topics }, (_, at) => ({ name: `many-${at}`, partitions: 1 }));
-    for (let at = 0; at < names.length; at += 250) await cluster.client.admin().createTopics(names.slice(at, at + 250));
+    const names = Array.from({ length: settings.topics }, (_, index) => ({ name: `many-${index}`, partitions: 1 }));
+    for (let position = 0; position < names.length; position += 250)
+      await cluster.client.admin().createTopics(names.slice(position, position + 250));
     const times: number[] = [];
     for (const place of ['', 'topics', '', 'topics', '', 'topics']) {
       await page.goto('about:blank');

@@ -22,8 +22,8 @@ const PARTITIONS = [0, 1, 2];
 
 /** Each value is written to every partition, so that every leader is reached. */
 function expectEverywhere(read: ReadonlySet<string>, { expected }: Visit): void {
-  const wanted = PARTITIONS.flatMap((partition) => expected.map((value) => `${partition} ${value}`));
-  assert.deepEqual([...read].sort(), wanted.sort());
+  const expectedLines = PARTITIONS.flatMap((partition) => expected.map((value) => `${partition} ${value}`));
+  assert.deepEqual([...read].sort(), expectedLines.sort());
 }
 
 async function useKafka(brokers: string, visit: Visit): Promise<void> {

@@ -34,7 +34,12 @@ const CONTAINER_ID = '3f9c0a1b7d2e';
 
 const read = (file: string): string => readFileSync(path.join(repository, file), 'utf8');
 const variablesOf = (assignments: readonly string[]): Record<string, string> =>
-  Object.fromEntries(assignments.map((one) => [one.slice(0, one.indexOf('=')), one.slice(one.indexOf('=') + 1)]));
+  Object.fromEntries(
+    assignments.map((assignment) => [
+      assignment.slice(0, assignment.indexOf('=')),
+      assignment.slice(assignment.indexOf('=') + 1),
+    ]),
+  );
 
 function image(): Pick<ContainerDefinition, 'command' | 'environment'> {
   const lastStage =

@@ -95,9 +95,9 @@ export class Engine {
 
   #spawn(name: string, hostname: string, volume: string, command: readonly string[], variables: object): Container {
     const peers = name === 'host' ? [] : [...this.#addresses].map(([peer, address]) => `${address} ${peer}`);
-    const own = `${this.#addresses.get(name) ?? '127.0.0.1'} ${hostname}`;
+    const hostsLine = `${this.#addresses.get(name) ?? '127.0.0.1'} ${hostname}`;
     const hosts = path.join(this.directory, `hosts-${name}-${hostname}`);
-    fs.writeFileSync(hosts, ['127.0.0.1 localhost', own, ...peers, ''].join('\n'));
+    fs.writeFileSync(hosts, ['127.0.0.1 localhost', hostsLine, ...peers, ''].join('\n'));
     const data = path.join(this.directory, 'volumes', volume);
     fs.mkdirSync(data, { recursive: true });
     const namespaces = [`--net=/run/netns/${name}`, 'unshare', '--uts', '--mount'];

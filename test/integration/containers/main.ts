@@ -23,7 +23,7 @@ type Addresses = Pick<Visit, 'grpc' | 'kafka' | 'console'>;
 const TIMEOUT_MS = 300_000;
 const BOOTSTRAP_ROUTE_MESSAGE = 'routing through the bootstrap address';
 
-const at = (...hosts: readonly string[]): Required<Addresses> => ({
+const addressesOf = (...hosts: readonly string[]): Required<Addresses> => ({
   grpc: hosts.map((host) => `${host}:7600`).join(),
   kafka: hosts.map((host) => `${host}:9092`).join(),
   console: `http://${hosts[0]}:7680/`,
@@ -88,21 +88,21 @@ async function inside(directory: string): Promise<void> {
   try {
     const single = new Deployment(engine);
     await single.start(forHost);
-    await single.visit('single node, from the host', 'host', at('127.0.0.1'));
+    await single.visit('single node, from the host', 'host', addressesOf('127.0.0.1'));
     await single.stop(forHost.name);
     engine.published.clear();
     await single.start(forContainers);
-    await single.visit('new container on the same volume, from a container', 'client', at('barnabas'));
-    const { kafka: _, ...withoutKafka } = at('127.0.0.1');
+    await single.visit('new container on the same volume, from a container', 'client', addressesOf('barnabas'));
+    const { kafka: _, ...withoutKafka } = addressesOf('127.0.0.1');
     await single.visit('the same container, from the host', 'host', withoutKafka, { isDirect: false });
     await single.stop(forContainers.name);
 
     const cluster = new Deployment(engine);
     await cluster.start(...services);
-    await cluster.visit('cluster, from the host', 'host', at('127.0.0.1'));
-    await cluster.visit('cluster, from a container', 'client', at('node-1', 'node-2', 'node-3'));
+    await cluster.visit('cluster, from the host', 'host', addressesOf('127.0.0.1'));
+    await cluster.visit('cluster, from a container', 'client', addressesOf('node-1', 'node-2', 'node-3'));
     await cluster.stop('node-2');
-    await cluster.visit('cluster without node-2, from the host', 'host', at('127.0.0.1'));
+    await cluster.visit('cluster without node-2, from the host', 'host', addressesOf('127.0.0.1'));
   } finally {
     await engine.killAll();
   }

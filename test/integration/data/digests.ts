@@ -68,12 +68,12 @@ export class KeyedDigest implements Digest {
   }
 
   #line(line: Buffer): void {
-    const at = line.indexOf(KEY_SEPARATOR);
-    if (at === -1) throw new Error(`a line without a key: ${line.toString('latin1').slice(0, 80)}`);
-    const key = line.toString('latin1', 0, at);
+    const index = line.indexOf(KEY_SEPARATOR);
+    if (index === -1) throw new Error(`a line without a key: ${line.toString('latin1').slice(0, 80)}`);
+    const key = line.toString('latin1', 0, index);
     let hash = this.#hashes.get(key);
     if (hash === undefined) this.#hashes.set(key, (hash = createHash('sha256')));
-    hash.update(line.subarray(at));
+    hash.update(line.subarray(index));
   }
 }
 
@@ -81,10 +81,10 @@ export class KeyedDigest implements Digest {
 export function differences(sent: Digests, received: Digests): string[] {
   const wanted = new Map(sent);
   const got = new Map(received);
-  const found: string[] = [];
+  const results: string[] = [];
   for (const [name, digest] of wanted) {
-    if (got.get(name) !== digest) found.push(`${name}: sent ${digest}, received ${got.get(name) ?? 'nothing'}`);
+    if (got.get(name) !== digest) results.push(`${name}: sent ${digest}, received ${got.get(name) ?? 'nothing'}`);
   }
-  for (const name of got.keys()) if (!wanted.has(name)) found.push(`${name}: received and never sent`);
-  return found;
+  for (const name of got.keys()) if (!wanted.has(name)) results.push(`${name}: received and never sent`);
+  return results;
 }

@@ -91,19 +91,19 @@ async function main(): Promise<number> {
 /** The number of differences. */
 async function run(trial: Trial, corpus: Corpus, bytes: number, bootstrap: string): Promise<number> {
   const { topic, partitions } = trial;
-  const at = ['--bootstrap', bootstrap];
-  await barnabas(['topics', 'create', topic, '--partitions', `${partitions}`, ...at], [], () => {});
+  const bootstrapArgs = ['--bootstrap', bootstrap];
+  await barnabas(['topics', 'create', topic, '--partitions', `${partitions}`, ...bootstrapArgs], [], () => {});
 
   const sent = trial.digest();
   const produceMs = await timed(() =>
     barnabas(
-      ['produce', topic, '--encoding', 'binary', ...trial.produceFlags, ...at],
+      ['produce', topic, '--encoding', 'binary', ...trial.produceFlags, ...bootstrapArgs],
       noted(trial.input(corpus, bytes), sent),
       () => {},
     ),
   );
   const received = trial.digest();
-  const consume = ['consume', topic, '--from-beginning', '--exit-at-end', ...trial.consumeFlags, ...at];
+  const consume = ['consume', topic, '--from-beginning', '--exit-at-end', ...trial.consumeFlags, ...bootstrapArgs];
   const consumeMs = await timed(() => barnabas(consume, [], (chunk) => received.add(chunk)));
 
   const rate = (digest: Digest, ms: number) => `${(digest.bytes / MB / (ms / 1000)).toFixed(1)} MB/s`;
@@ -111,11 +111,11 @@ async function run(trial: Trial, corpus: Corpus, bytes: number, bootstrap: strin
   console.log(`  produced ${sent.bytes} bytes, ${rate(sent, produceMs)}, process start included`);
   console.log(`  consumed ${received.bytes} bytes, ${rate(received, consumeMs)}, process start included`);
   const digests = received.finish();
-  const found = differences(sent.finish(), digests);
-  if (sent.bytes !== received.bytes) found.unshift(`${sent.bytes} bytes sent, ${received.bytes} received`);
-  for (const line of found.slice(0, 10)) console.log(`  DIFFERENT ${line}`);
-  if (found.length === 0) console.log(`  same: ${summary(digests)}`);
-  return found.length;
+  const mismatches = differences(sent.finish(), digests);
+  if (sent.bytes !== received.bytes) mismatches.unshift(`${sent.bytes} bytes sent, ${received.bytes} received`);
+  for (const line of mismatches.slice(0, 10)) console.log(`  DIFFERENT ${line}`);
+  if (mismatches.length === 0) console.log(`  same: ${summary(digests)}`);
+  return mismatches.length;
 }
 
 function* noted(chunks: Iterable<Buffer>, digest: Digest): Generator<Buffer, void, undefined> {

@@ -173,6 +173,6 @@ export class ApiServer {
   }
 
   async stop(): Promise<void> {
-    for (const one of [this.server, this.etcd]) await one.stop();
+    for (const server of [this.server, this.etcd]) await server.stop();
   }
 }

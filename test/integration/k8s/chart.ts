@@ -22,7 +22,7 @@ export interface Manifest {
 }
 
 export const helm = [process.env['HELM'], 'helm', path.join(repository, '.cache/k8s/helm')].find(
-  (one) => one !== undefined && spawnSync(one, ['version']).status === 0,
+  (candidate) => candidate !== undefined && spawnSync(candidate, ['version']).status === 0,
 );
 
 interface RenderOptions {
@@ -48,7 +48,7 @@ export function render(
   const all = parseAllDocuments(stdout).map((document) => document.toJS() as Manifest | null);
   // Kubernetes itself does not know the resource kinds of cert-manager and Prometheus.
   return all
-    .filter((one) => one !== null)
+    .filter((item) => item !== null)
     .filter(({ apiVersion }) => /^(v1|\w+\/v\d|[a-z.]+\.k8s\.io\/\w+)$/.test(apiVersion));
 }
 
@@ -68,7 +68,7 @@ export class Cluster {
 
   /** Returns the errors for the manifests that the server rejects. */
   async apply(namespace: string, manifests: readonly Manifest[]): Promise<string[]> {
-    const refused: string[] = [];
+    const rejected: string[] = [];
     for (const manifest of manifests) {
       const { kind, metadata, apiVersion } = manifest;
       const object = `${await this.#urlOf(apiVersion, kind, namespace)}/${metadata.name}`;
@@ -83,23 +83,23 @@ export class Cluster {
         JSON.stringify(manifest),
         'application/apply-patch+yaml',
       );
-      if (status > 201) refused.push(`${kind} ${metadata.name}: ${body.message}`);
-      refused.push(...(await this.#admit(namespace, manifest)));
+      if (status > 201) rejected.push(`${kind} ${metadata.name}: ${body.message}`);
+      rejected.push(...(await this.#admit(namespace, manifest)));
     }
-    return refused;
+    return rejected;
   }
 
   /** Deletes the release like `helm uninstall`, and returns the server's errors. */
   async remove(namespace: string, manifests: readonly Manifest[]): Promise<string[]> {
-    const refused: string[] = [];
+    const rejected: string[] = [];
     for (const manifest of manifests) {
       if (annotationsOf(manifest)['helm.sh/resource-policy'] === 'keep') continue;
       const { kind, metadata, apiVersion } = manifest;
       const url = `${await this.#urlOf(apiVersion, kind, namespace)}/${metadata.name}`;
       const { status, body } = await this.server.request('DELETE', url);
-      if (status > 202) refused.push(`${kind} ${metadata.name}: ${body.message}`);
+      if (status > 202) rejected.push(`${kind} ${metadata.name}: ${body.message}`);
     }
-    return refused;
+    return rejected;
   }
 
   /** The pod that the workload's controller would create from its template. */
@@ -122,8 +122,8 @@ export class Cluster {
     const root = apiVersion === 'v1' ? '/api/v1' : `/apis/${apiVersion}`;
     if (!this.#resources.has(`${root} ${kind}`)) {
       const { body } = await this.server.request('GET', root);
-      for (const one of body.resources ?? []) {
-        if (!one.name.includes('/')) this.#resources.set(`${root} ${one.kind}`, one.name);
+      for (const resource of body.resources ?? []) {
+        if (!resource.name.includes('/')) this.#resources.set(`${root} ${resource.kind}`, resource.name);
       }
     }
     const isClusterScoped = kind.startsWith('Cluster') || kind === 'CustomResourceDefinition';

@@ -36,8 +36,8 @@ test('the heap limit of a node is half of its container memory, unless overridde
   expect(run(['start'])).toBe('bin.js start||');
   write('memory.max', `${16 * 2 ** 30}\n`);
   expect(run(['start'])).toBe('bin.js start|--max-old-space-size=8192|');
-  const own = '--max-old-space-size=100';
-  expect(run(['start'], { NODE_OPTIONS: own })).toBe(`bin.js start|${own}|`);
+  const nodeOption = '--max-old-space-size=100';
+  expect(run(['start'], { NODE_OPTIONS: nodeOption })).toBe(`bin.js start|${nodeOption}|`);
   expect(run(['start'], { BARNABAS_BARNABAS_BROKERS_PER_MACHINE: '2' })).toBe('bin.js start||');
 });
 

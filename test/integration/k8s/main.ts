@@ -85,14 +85,14 @@ async function lookUp(server: ApiServer, cluster: Cluster, directory: string): P
   await cluster.apply(namespace, [{ ...secret, stringData: { users: 'admin:a' } } as Manifest]);
   const before = rendered(5);
   await cluster.apply(namespace, before);
-  const names = versionsOf(before).map((one) => one.split(' ')[0]);
+  const names = versionsOf(before).map((item) => item.split(' ')[0]);
   expect('pods that read users have the version of their Secret', names.length === 2, names);
   expect('nothing restarts without a change', versionsOf(rendered(5)).join() === versionsOf(before).join(), before);
   await cluster.apply(namespace, [{ ...secret, stringData: { users: 'admin:b' } } as Manifest]);
   const after = versionsOf(rendered(5));
   expect(
     'a changed password restarts them',
-    after.length === 2 && after.every((one) => !versionsOf(before).includes(one)),
+    after.length === 2 && after.every((item) => !versionsOf(before).includes(item)),
     after,
   );
 
@@ -126,11 +126,11 @@ async function main(): Promise<number> {
       await cluster.namespace(namespace);
       for (const values of steps) {
         const manifests = render(namespace, values);
-        const refused = await cluster.apply(namespace, manifests);
+        const rejected = await cluster.apply(namespace, manifests);
         console.log(
-          `${namespace}, ${values.join(' ') || 'defaults'}: ${manifests.length} objects, ${refused.length} refused`,
+          `${namespace}, ${values.join(' ') || 'defaults'}: ${manifests.length} objects, ${rejected.length} refused`,
         );
-        problems.push(...refused.map((one) => `${namespace}: ${one}`));
+        problems.push(...rejected.map((item) => `${namespace}: ${item}`));
       }
     }
     if (earlier !== '') {
@@ -138,11 +138,11 @@ async function main(): Promise<number> {
       await cluster.namespace('earlier');
       for (const chart of [chartOf(earlier, directory), undefined]) {
         const manifests = render('earlier', more, chart === undefined ? {} : { chart });
-        const refused = await cluster.apply('earlier', manifests);
+        const rejected = await cluster.apply('earlier', manifests);
         console.log(
-          `${chart === undefined ? 'today' : earlier}: ${manifests.length} objects, ${refused.length} refused`,
+          `${chart === undefined ? 'today' : earlier}: ${manifests.length} objects, ${rejected.length} refused`,
         );
-        problems.push(...refused.map((one) => `from ${earlier}: ${one}`));
+        problems.push(...rejected.map((item) => `from ${earlier}: ${item}`));
       }
       const left = await cluster.remove('earlier', render('earlier', more));
       console.log(`uninstalled: ${left.length} refused`);
@@ -153,9 +153,9 @@ async function main(): Promise<number> {
       const namespace = `refused-${index}`;
       await cluster.namespace(namespace);
       await cluster.apply(namespace, render(namespace, from));
-      const refused = await cluster.apply(namespace, render(namespace, to));
-      console.log(`${to.join(' ')} for a release that runs: ${refused.length} refused`);
-      if (refused.length === 0) problems.push(`${to.join(' ')} is taken, against what k8s/README.md says`);
+      const rejected = await cluster.apply(namespace, render(namespace, to));
+      console.log(`${to.join(' ')} for a release that runs: ${rejected.length} refused`);
+      if (rejected.length === 0) problems.push(`${to.join(' ')} is taken, against what k8s/README.md says`);
     }
   } finally {
     await server.stop();

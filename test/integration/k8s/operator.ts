@@ -106,7 +106,7 @@ class OperatorSuite {
   }
 
   async close(): Promise<void> {
-    await Promise.all(this.#operators.map((one) => one.stop()));
+    await Promise.all(this.#operators.map((item) => item.stop()));
   }
 
   /** Polls until the condition holds. */
@@ -157,8 +157,8 @@ async function install(server: ApiServer, directory: string): Promise<void> {
   await cluster.namespace(NAMESPACE);
   const manifests = render(NAMESPACE, ['operator.enabled=true']);
   const definitions = manifests.filter(({ kind }) => kind === 'CustomResourceDefinition');
-  const refused = await cluster.apply(NAMESPACE, [...definitions, ...manifests]);
-  if (refused.length > 0) throw new Error(refused.join('\n'));
+  const rejected = await cluster.apply(NAMESPACE, [...definitions, ...manifests]);
+  if (rejected.length > 0) throw new Error(rejected.join('\n'));
   const url = `/api/v1/namespaces/${NAMESPACE}/serviceaccounts/barnabas-operator/token`;
   const request = { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest', spec: { expirationSeconds: 3_600 } };
   const { body } = await server.request<{ readonly message?: string; readonly status?: { readonly token?: string } }>(
@@ -188,7 +188,8 @@ async function quickStart(suite: OperatorSuite, server: ApiServer): Promise<void
   suite.is('a connector without a class is rejected', wrong.status === 422, wrong.body.message);
   const right = await suite.apply('connectors', 'Connector', 'my-source', { class: 'FileStreamSource', ...connector });
   suite.is('and taken with one', right.status === 201, right.body.message);
-  for (const one of ['connectors/my-source', 'users/my-user']) await server.request('DELETE', `${API}/${one}`);
+  for (const resourcePath of ['connectors/my-source', 'users/my-user'])
+    await server.request('DELETE', `${API}/${resourcePath}`);
   await suite.becomes('a deleted user leaves', async () => (await suite.get(`${API}/users/my-user`)) === undefined);
   await server.request('PATCH', `${API}/connectors/my-source`, RELEASE, 'application/merge-patch+json');
 }
@@ -268,8 +269,8 @@ async function prove(suite: OperatorSuite, server: ApiServer): Promise<void> {
   });
   await suite.apply('groups', 'Group', 'parcels', { config: { 'share.delivery.count.limit': 3 } });
   await suite.apply('mirrors', 'Mirror', 'west', { config: { 'bootstrap.servers': '127.0.0.1:1' } });
-  for (const one of ['clientquotas/all', 'groups/parcels']) {
-    await suite.becomes(`${one} is as declared`, () => suite.isReady(`${API}/${one}`));
+  for (const resourcePath of ['clientquotas/all', 'groups/parcels']) {
+    await suite.becomes(`${resourcePath} is as declared`, () => suite.isReady(`${API}/${resourcePath}`));
   }
   await suite.becomes('a mirror that reaches no other cluster is not ready', async () =>
     /^(Starting|SourceFailed)$/.test((await suite.condition(`${API}/mirrors/west`))?.reason ?? ''),

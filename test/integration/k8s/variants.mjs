@@ -210,7 +210,8 @@ export const variants = {
       'gateway.grpcRoute.hostnames={log.example.com}',
     ],
     holds({ all }) {
-      const find = (kind) => all.find((one) => one.kind === kind && one.metadata.name === 'variant-gateway');
+      const find = (kind) =>
+        all.find((candidate) => candidate.kind === kind && candidate.metadata.name === 'variant-gateway');
       assert.equal(find('Service').metadata.annotations['traefik.ingress.kubernetes.io/service.serversscheme'], 'h2c');
       assert.equal(find('Ingress').spec.ingressClassName, 'traefik');
       assert.deepEqual(find('GRPCRoute').spec, {
@@ -224,12 +225,13 @@ export const variants = {
     values: ['broker.kafka.enabled=true', 'broker.perPod=2', 'networkPolicy.enabled=true'],
     holds({ all, podOf }) {
       const [{ env, ports }] = podOf('broker').spec.containers;
-      const valueOf = (name) => env.find((one) => one.name === name)?.value;
-      const own = '$(POD_NAME).variant-broker.barnabas.svc.cluster.local:9092';
-      assert.equal(valueOf('BARNABAS_KAFKA_ADVERTISED_LISTENER'), own);
+      const valueOf = (name) => env.find((candidate) => candidate.name === name)?.value;
+      const podAddress = '$(POD_NAME).variant-broker.barnabas.svc.cluster.local:9092';
+      assert.equal(valueOf('BARNABAS_KAFKA_ADVERTISED_LISTENER'), podAddress);
       const kafka = ports.filter(({ name }) => name.startsWith('kafka')).map(({ containerPort }) => containerPort);
       assert.deepEqual(kafka, [9092, 9093]);
-      const find = (kind) => all.find((one) => one.kind === kind && one.metadata.name === 'variant-broker').spec;
+      const find = (kind) =>
+        all.find((candidate) => candidate.kind === kind && candidate.metadata.name === 'variant-broker').spec;
       assert.deepEqual(find('Service').ports.filter(({ port }) => port > 9000).length, 2);
       assert(JSON.stringify(find('NetworkPolicy')).includes('9093'));
     },
@@ -301,7 +303,7 @@ export const refused = [
 export function readObjects(text, parseAllDocuments) {
   const all = parseAllDocuments(text)
     .map((document) => document.toJS())
-    .filter((one) => one !== null);
+    .filter((item) => item !== null);
   const templateOf = ({ kind, spec }) => (kind === 'CronJob' ? spec.jobTemplate.spec.template : spec?.template);
   const pods = all.map(templateOf).filter((template) => template?.spec?.containers !== undefined);
   const podOf = (role) => pods.find(({ metadata }) => metadata.labels['app.kubernetes.io/component'] === role);

@@ -23,7 +23,7 @@ const EXAMPLE = ['--values', 'k8s/examples/production.yaml', '--set', 'gateway.r
 const PORTS = 60;
 
 const helm = [process.env['HELM'], 'helm', path.join(repository, '.cache/k8s/helm')].find(
-  (one) => one !== undefined && spawnSync(one, ['version']).status === 0,
+  (candidate) => candidate !== undefined && spawnSync(candidate, ['version']).status === 0,
 );
 
 /** Renders the example with additional values. */
@@ -102,11 +102,11 @@ class Release {
 
   #find(name: string): Manifest {
     const kinds = ['StatefulSet', 'Deployment', 'Job', 'Pod'];
-    const found = this.#manifests.find(
+    const manifest = this.#manifests.find(
       ({ kind, metadata }) => kinds.includes(kind) && metadata.name === `castle-${name}`,
     );
-    if (found === undefined) throw new Error(`the chart has no ${name}`);
-    return found;
+    if (manifest === undefined) throw new Error(`the chart has no ${name}`);
+    return manifest;
   }
 }
 
@@ -143,9 +143,10 @@ async function play(release: Release, pods: Pods, authority: string): Promise<vo
   await release.shell(CONNECTOR);
   step('a connector runs');
 
-  const found = await brokersByKafka(pods.addressOf('castle-broker-0', 9092), authority);
+  const brokers = await brokersByKafka(pods.addressOf('castle-broker-0', 9092), authority);
   const expected = release.replicas('broker').map((ordinal) => pods.addressOf(`castle-broker-${ordinal}`, 9092));
-  if (found.join() !== expected.join()) throw new Error(`a client of Apache Kafka finds brokers at ${found.join()}`);
+  if (brokers.join() !== expected.join())
+    throw new Error(`a client of Apache Kafka finds brokers at ${brokers.join()}`);
   step('a client of Apache Kafka finds each broker under its own name');
 
   const start = (ordinal: number) => release.start('gateway', [ordinal]);

@@ -112,7 +112,7 @@ export class Pods {
     for (const [file, text] of Object.entries(this.options.secrets['tls'] ?? {}))
       fs.writeFileSync(path.join(home, 'etc/barnabas-tls', file), text);
     fs.writeFileSync(path.join(home, 'run/kubernetes/token'), 'token of the pod');
-    for (const container of pod.initContainers ?? []) await ended(name, this.#spawn(name, container));
+    for (const container of pod.initContainers ?? []) await waitForExit(name, this.#spawn(name, container));
     const [main] = pod.containers;
     if (main === undefined) throw new Error(`${name} has no container`);
     if (main.readinessProbe?.httpGet?.scheme === 'HTTPS') this.#isSecure.add(name);
@@ -128,9 +128,10 @@ export class Pods {
     for (let restarts = 0; ; ) {
       const child = this.#running.get(name);
       if (child === undefined || child.exitCode !== null) {
-        const again = this.#restarters.get(name);
-        if (again === undefined || restarts++ === MAX_RESTARTS) throw new Error(`${name} has ended: ${this.log(name)}`);
-        await again();
+        const restarter = this.#restarters.get(name);
+        if (restarter === undefined || restarts++ === MAX_RESTARTS)
+          throw new Error(`${name} has ended: ${this.log(name)}`);
+        await restarter();
       }
       if (await isReady(port, this.#isSecure.has(name))) return;
       await new Promise((resolve) => setTimeout(resolve, POLL_MS));
@@ -156,7 +157,7 @@ export class Pods {
     await this.start(name, pod, new Map());
     const child = this.#running.get(name);
     this.#running.delete(name);
-    if (child !== undefined) await ended(name, child, () => this.log(name));
+    if (child !== undefined) await waitForExit(name, child, () => this.log(name));
     return this.log(name);
   }
 
@@ -282,14 +283,14 @@ function isReady(port: number, isSecure: boolean): Promise<boolean> {
       response.resume();
       resolve(response.statusCode === 200);
     };
-    const asked = isSecure
+    const request = isSecure
       ? https.get({ ...options, rejectUnauthorized: false }, onResponse)
       : http.get(options, onResponse);
-    asked.on('error', () => resolve(false));
+    request.on('error', () => resolve(false));
   });
 }
 
-async function ended(name: string, child: ChildProcess, log: () => string = () => ''): Promise<void> {
+async function waitForExit(name: string, child: ChildProcess, log: () => string = () => ''): Promise<void> {
   const [code] = (await once(child, 'exit')) as [number | null];
   if (code !== 0) throw new Error(`${name} ended with ${code ?? 'a signal'}\n${log()}`);
 }

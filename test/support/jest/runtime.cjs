@@ -17,11 +17,11 @@ module.exports = class extends Runtime {
     cache.transform = (file, options) => {
       if (!file.startsWith(ROOT)) return transform(file, options);
       const isInternal = options?.isInternalModule === true;
-      const known = modules.get(file);
-      if (known?.isInternal === isInternal) {
-        if (known.result !== undefined) cache.transforms.set(file, known.result);
-        if (known.result?.sourceMapPath) cache.sourceMaps.set(file, known.result.sourceMapPath);
-        return known.code;
+      const existing = modules.get(file);
+      if (existing?.isInternal === isInternal) {
+        if (existing.result !== undefined) cache.transforms.set(file, existing.result);
+        if (existing.result?.sourceMapPath) cache.sourceMaps.set(file, existing.result.sourceMapPath);
+        return existing.code;
       }
       const code = transform(file, options);
       modules.set(file, { isInternal, code, result: cache.transforms.get(file), usesJest: code.includes('jest') });

@@ -81,8 +81,8 @@ const cache = new Map<string, Matcher>();
  */
 export function linearRegExp(source: string, flags = ''): Matcher {
   const id = `/${source}/${flags}`;
-  const known = cache.get(id);
-  if (known !== undefined) return known;
+  const existing = cache.get(id);
+  if (existing !== undefined) return existing;
   let matcher: Matcher = new RegExp(source, flags);
   try {
     // RE2 reads `[]` and `[^]` as the start of a class that contains a bracket.

@@ -14,11 +14,11 @@ describe('VirtualTime', () => {
   it('runs timers set by other timers within the same advance(), each at its own time', () => {
     const time = new VirtualTime();
     const seen: number[] = [];
-    const again = () => {
+    const repeat = () => {
       seen.push(time.monotonic());
-      if (seen.length < 4) time.after(10, again);
+      if (seen.length < 4) time.after(10, repeat);
     };
-    time.after(5, again);
+    time.after(5, repeat);
     time.advance(100);
     expect(seen).toEqual([5, 15, 25, 35]);
     expect(time.monotonic()).toBe(100);

@@ -46,9 +46,9 @@ export class VirtualTime implements Clock, Timers {
 
   after(delayMs: number, callback: () => void): Timer {
     const entry = { deadline: this.#elapsed + Math.max(0, delayMs), sequence: this.#sequence++, callback };
-    const at = this.#pending.findIndex((other) => other.deadline > entry.deadline);
-    if (at === -1) this.#pending.push(entry);
-    else this.#pending.splice(at, 0, entry);
+    const position = this.#pending.findIndex((other) => other.deadline > entry.deadline);
+    if (position === -1) this.#pending.push(entry);
+    else this.#pending.splice(position, 0, entry);
     return {
       cancel: () => {
         const index = this.#pending.indexOf(entry);

@@ -99,7 +99,7 @@ const KINDS = [...VALUES, ...TEXTS];
 const table = fc.array(fc.nat(KINDS.length - 1), { minLength: 1, maxLength: 4 }).chain((kinds) =>
   fc.record({
     hasValues: fc.constant(kinds.some((kind) => kind < VALUES.length)),
-    names: fc.tuple(...kinds.map((_, at) => fc.constantFrom(`Name${'xyzw'[at]}`, `Field ${'xyzw'[at]}`, ''))),
+    names: fc.tuple(...kinds.map((_, index) => fc.constantFrom(`Name${'xyzw'[index]}`, `Field ${'xyzw'[index]}`, ''))),
     rows: fc.array(fc.tuple(...kinds.map((kind) => KINDS[kind] ?? word)), { minLength: 1, maxLength: 6 }),
   }),
 );

@@ -35,9 +35,10 @@ export function isValue(cell: string): boolean {
 
 /** The non-empty cells of each column below the header, without the rows that repeat the header. */
 function columnsBelow(header: Row, data: readonly Row[]): readonly (readonly string[])[] {
-  const isRepeat = ({ cells }: Row) => header.cells.length > 1 && header.cells.every((name, at) => name === cells[at]);
+  const isRepeat = ({ cells }: Row) =>
+    header.cells.length > 1 && header.cells.every((name, index) => name === cells[index]);
   const rows = data.filter((row) => !isRepeat(row));
-  return header.cells.map((_, at) => rows.map(({ cells }) => cells[at] ?? '').filter(Boolean));
+  return header.cells.map((_, index) => rows.map(({ cells }) => cells[index] ?? '').filter(Boolean));
 }
 
 const isMostly = (cells: readonly string[], test: (cell: string) => boolean): boolean =>
@@ -45,8 +46,8 @@ const isMostly = (cells: readonly string[], test: (cell: string) => boolean): bo
 
 /** Whether the row has a name above a column of numbers, dates or similar values, which a data row would not have. */
 export function isProvenHeader(header: Row, data: readonly Row[]): boolean {
-  return columnsBelow(header, data).some((below, at) => {
-    const name = header.cells[at] ?? '';
+  return columnsBelow(header, data).some((below, index) => {
+    const name = header.cells[index] ?? '';
     const isName = name !== '' && !isValue(name) && !YEAR.test(name) && !MISSING_VALUE.test(name);
     return isName && !below.includes(name) && isMostly(below, (cell) => isValue(cell) || YEAR.test(cell));
   });
@@ -54,14 +55,16 @@ export function isProvenHeader(header: Row, data: readonly Row[]): boolean {
 
 /** Whether the row has neighbouring columns such as 2024 and 2025. */
 const isSeriesOfYears = (cells: readonly string[]): boolean =>
-  cells.some((cell, at) => YEAR.test(cell) && [1, 5, 10].includes(Math.abs(Number(cell) - Number(cells[at + 1]))));
+  cells.some(
+    (cell, index) => YEAR.test(cell) && [1, 5, 10].includes(Math.abs(Number(cell) - Number(cells[index + 1]))),
+  );
 
 /** A cell of the row that belongs with the values below it. */
 function dataCellOf(header: Row, data: readonly Row[], isProven: boolean): string | undefined {
   const columns = columnsBelow(header, data);
   const shapeOf = (cell: string) => cell.replace(/\d+/g, '0');
-  return header.cells.find((cell, at) => {
-    const below = columns[at] ?? [];
+  return header.cells.find((cell, index) => {
+    const below = columns[index] ?? [];
     if (isValue(cell)) return !isProven || below.some(isValue);
     if (isProven || cell === '') return false;
     // The delimiter is a guess too, and another one would cut a value out of this cell.
@@ -128,7 +131,7 @@ export function quoteAmbiguity(
   const areRows =
     delimiter === '\t'
       ? rows.filter(({ length }) => length >= (hasShortRows === true ? 2 : columns.length)).length > 1
-      : rows.every(({ length }) => length === columns.length) && columns.some((_, at) => hasNumbers(at));
+      : rows.every(({ length }) => length === columns.length) && columns.some((_, index) => hasNumbers(index));
   if (!areRows) return undefined;
   return `line ${line} has a quote that is closed on line ${line + lines.length - 1}, but these lines also look like separate rows: set ${optionNames.quoting ?? 'quoting'} to none if quotes are ordinary characters, or to double if they enclose fields`;
 }

@@ -51,7 +51,7 @@ export function detectLayout(sample: readonly string[], options: DataOptions): D
   if (JSON_START.test(firstLine)) throw new DataFileError('the input is JSON, not CSV: use the format json');
   const fixed = options.delimiter ?? declared ?? options.defaultDelimiter;
   const isFirstRowKnown = headerLine !== undefined || givenNames !== undefined;
-  const candidates = (fixed === undefined ? DELIMITERS : [fixed]).map((one) => candidateOf(lines, one, options));
+  const candidates = (fixed === undefined ? DELIMITERS : [fixed]).map((item) => candidateOf(lines, item, options));
   const { delimiter, rows, header: index, width } = bestOf(candidates, lines);
   if (width === 1 && fixed !== undefined && (options.delimiter ?? declared) === undefined) {
     checkSingleColumn(lines, fixed, options);
@@ -99,7 +99,7 @@ export function detectLayout(sample: readonly string[], options: DataOptions): D
 
 /** Rejects a file that has one column with its format's delimiter, if another delimiter plainly separates its fields. */
 function checkSingleColumn(lines: readonly string[], expected: string, options: DataOptions): void {
-  for (const other of DELIMITERS.filter((one) => one !== expected)) {
+  for (const other of DELIMITERS.filter((item) => item !== expected)) {
     const { rows, header: index, matches, width } = candidateOf(lines, other, options);
     const header = rows[index];
     if (header === undefined || header.cells.length < 2 || width === 1 || matches * 2 <= rows.length - index) continue;
@@ -203,8 +203,8 @@ function stylesOf(
       ? columns.keys()
       : textColumns.map((name) => columnIndex(columns, name, optionNames.textColumns)),
   );
-  const values = columns.map((_, at) =>
-    asText.has(at) ? [] : data.map(({ cells }) => cells[at] ?? '').filter(Boolean),
+  const values = columns.map((_, index) =>
+    asText.has(index) ? [] : data.map(({ cells }) => cells[index] ?? '').filter(Boolean),
   );
   const choices = chooseStyles(values, delimiter, decimalSeparator);
   for (const [at, { ambiguous }] of choices.entries()) {
@@ -213,13 +213,13 @@ function stylesOf(
       `column ${quoted(columns[at] ?? '')} is kept as text because it contains ${quoted(ambiguous)}; set ${optionNames.decimalSeparator} to "." or "," to read it as numbers`,
     );
   }
-  const withComma = columns.filter((_, at) => choices[at]?.style === 'comma');
+  const withComma = columns.filter((_, index) => choices[index]?.style === 'comma');
   if (decimalSeparator === undefined && withComma.length > 0) {
     notes.push(
       `the comma in ${listed(withComma)} is read as a decimal separator; set ${optionNames.decimalSeparator} or ${optionNames.textColumns} to change this`,
     );
   }
-  return choices.map(({ style }, at) => (asText.has(at) ? 'text' : style));
+  return choices.map(({ style }, index) => (asText.has(index) ? 'text' : style));
 }
 
 /** The index of the column that an option names. Letter case matters only if it tells two columns apart. */
@@ -231,6 +231,6 @@ export function columnIndex(columns: readonly string[], name: string, option: st
 }
 
 function listed(names: readonly string[]): string {
-  const shown = names.slice(0, MAX_LISTED).map(quoted).join(', ');
-  return names.length > MAX_LISTED ? `${shown} and ${names.length - MAX_LISTED} more` : shown;
+  const displayed = names.slice(0, MAX_LISTED).map(quoted).join(', ');
+  return names.length > MAX_LISTED ? `${displayed} and ${names.length - MAX_LISTED} more` : displayed;
 }

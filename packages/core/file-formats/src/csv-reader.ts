@@ -108,8 +108,8 @@ export class CsvReader implements DataReader {
     const problem = sample.find((line) => line.problem !== undefined)?.problem;
     if (problem !== undefined) throw new DataFileError(problem);
     const texts = sample.map(({ text }) => text);
-    const found = detectLayout(texts, this.options);
-    if (found === undefined) {
+    const detected = detectLayout(texts, this.options);
+    if (detected === undefined) {
       const { headerLine, optionNames } = this.options;
       if (last !== -1) throw new DataFileError(`there is no header in the first ${sample.length} lines`);
       if (state === 'ended' && headerLine !== undefined && sample.length > 0) {
@@ -118,19 +118,19 @@ export class CsvReader implements DataReader {
       return undefined;
     }
     // During a pause, a line without rows below it may be a title.
-    if (state === 'paused' && last === -1 && texts.slice(found.dataStart).every((text) => text.trim() === '')) {
+    if (state === 'paused' && last === -1 && texts.slice(detected.dataStart).every((text) => text.trim() === '')) {
       return undefined;
     }
-    if (found.ambiguity !== undefined) throw new DataFileError(found.ambiguity);
-    found.notes.forEach(this.#note);
-    this.#pending = this.#pending.slice(found.dataStart);
-    return new Table(found.layout, found.header, this.options, this.#note);
+    if (detected.ambiguity !== undefined) throw new DataFileError(detected.ambiguity);
+    detected.notes.forEach(this.#note);
+    this.#pending = this.#pending.slice(detected.dataStart);
+    return new Table(detected.layout, detected.header, this.options, this.#note);
   }
 
   #add(row: Row, lines: readonly Line[], table: Table): void {
     const [{ number: line }, { number: lastLine, end }] = [lines[row.first] as Line, lines[row.last] as Line];
     let message: string | undefined;
-    for (let at = row.first; at <= row.last; at++) message ??= lines[at]?.problem;
+    for (let index = row.first; index <= row.last; index++) message ??= lines[index]?.problem;
     if (row.last > row.first) {
       const texts = lines.slice(row.first, row.last + 1).map(({ text }) => text);
       message ??= quoteAmbiguity(texts, line, table.layout, this.options);
@@ -161,7 +161,7 @@ class Table {
     private readonly note: (message: string) => void,
   ) {
     const { keyField, optionNames } = options;
-    this.#prefixes = layout.columns.map((name, at) => `${at === 0 ? '{' : ','}${JSON.stringify(name)}:`);
+    this.#prefixes = layout.columns.map((name, index) => `${index === 0 ? '{' : ','}${JSON.stringify(name)}:`);
     this.#keyColumn = keyField === undefined ? undefined : columnIndex(layout.columns, keyField, optionNames.keyField);
   }
 
@@ -181,7 +181,7 @@ class Table {
   isData(cells: readonly string[], line: number): boolean {
     if (filledLength(cells) === 0) return false;
     const { header } = this;
-    if (header !== undefined && header.length > 1 && header.every((name, at) => name === (cells[at] ?? ''))) {
+    if (header !== undefined && header.length > 1 && header.every((name, index) => name === (cells[index] ?? ''))) {
       this.#noteOnce('header', `line ${line} repeats the header; such lines are skipped`);
       return false;
     }
@@ -198,11 +198,11 @@ class Table {
   jsonOf(cells: readonly string[], line: number): string {
     const { styles } = this.layout;
     let json = '';
-    for (let at = 0; at < styles.length; at++) {
-      const [cell, style] = [cells[at] ?? '', styles[at] ?? 'text'];
+    for (let index = 0; index < styles.length; index++) {
+      const [cell, style] = [cells[index] ?? '', styles[index] ?? 'text'];
       const scalar = scalarJson(cell, style);
-      if (scalar === undefined && style !== 'text') this.#noteMixed(at, cell, line);
-      json += (this.#prefixes[at] ?? '') + (scalar ?? JSON.stringify(cell));
+      if (scalar === undefined && style !== 'text') this.#noteMixed(index, cell, line);
+      json += (this.#prefixes[index] ?? '') + (scalar ?? JSON.stringify(cell));
     }
     return `${json}}`;
   }

@@ -82,7 +82,8 @@ function malformed(line: string, index: number, options: Options, isUnclosed: bo
 
 function lineBreaksIn(cells: readonly string[]): number {
   let count = 0;
-  for (const cell of cells) for (let at = cell.indexOf('\n'); at !== -1; at = cell.indexOf('\n', at + 1)) count += 1;
+  for (const cell of cells)
+    for (let index = cell.indexOf('\n'); index !== -1; index = cell.indexOf('\n', index + 1)) count += 1;
   return count;
 }
 

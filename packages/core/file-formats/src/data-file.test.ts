@@ -21,7 +21,8 @@ type Reader = new (options: DataOptions, resume?: Resume) => DataReader;
 
 function itemsOf(reader: DataReader, bytes: Buffer, chunkBytes = 65_536): DataItem[] {
   const items: DataItem[] = [];
-  for (let at = 0; at < bytes.length; at += chunkBytes) items.push(...reader.push(bytes.subarray(at, at + chunkBytes)));
+  for (let position = 0; position < bytes.length; position += chunkBytes)
+    items.push(...reader.push(bytes.subarray(position, position + chunkBytes)));
   return [...items, ...reader.end()];
 }
 

@@ -117,23 +117,23 @@ export class JsonReader implements DataReader {
   #scan(): void {
     const input = this.#input;
     const { width } = input;
-    let at = this.#scanned;
-    for (let unit = input.unitAt(at); unit !== -1; unit = input.unitAt((at += width))) {
+    let position = this.#scanned;
+    for (let unit = input.unitAt(position); unit !== -1; unit = input.unitAt((position += width))) {
       if (unit === LF) this.#line += 1;
       if (this.#isInString) {
-        if (unit === BACKSLASH) at += width;
+        if (unit === BACKSLASH) position += width;
         else if (unit === QUOTE) this.#isInString = false;
       } else if (unit <= (SPACE as number)) continue;
       else if (this.#mode === 'after-array') {
         // Another array may follow, as in concatenated exports.
         if (unit !== OPEN_ARRAY) throw new DataFileError(`line ${this.#line} has text after the end of the JSON array`);
         this.#mode = 'array';
-        input.drop(at + width);
-        at = -width;
+        input.drop(position + width);
+        position = -width;
       } else if (this.#depth === 0 && (unit === COMMA || unit === CLOSE_ARRAY)) {
-        this.#addElement(at);
-        input.drop(at + width);
-        at = -width;
+        this.#addElement(position);
+        input.drop(position + width);
+        position = -width;
         if (unit === CLOSE_ARRAY) this.#mode = 'after-array';
       } else {
         this.#elementLine ??= this.#line;
@@ -145,8 +145,8 @@ export class JsonReader implements DataReader {
         }
       }
     }
-    this.#scanned = at;
-    if (at > this.options.maxRecordBytes) throw new DataFileError(input.tooLong(this.#elementLine ?? this.#line));
+    this.#scanned = position;
+    if (position > this.options.maxRecordBytes) throw new DataFileError(input.tooLong(this.#elementLine ?? this.#line));
   }
 
   #addElement(length: number): void {

@@ -85,7 +85,7 @@ const TEXT = /"[^"\\]*(?:\\.[^"\\]*)*"/y;
 
 /** Parses text that JSON.parse has already accepted, so it does no validation. */
 class ExactReader {
-  #at = 0;
+  #position = 0;
 
   constructor(
     private readonly text: string,
@@ -94,7 +94,7 @@ class ExactReader {
 
   read(): unknown {
     this.#skip(/\s*/y);
-    const first = this.text[this.#at];
+    const first = this.text[this.#position];
     if (first === '{') return this.#members('}', () => this.#member(), Object.fromEntries);
     if (first === '[')
       return this.#members(
@@ -116,20 +116,20 @@ class ExactReader {
 
   #members<Item>(end: string, item: () => Item, build: (items: Item[]) => unknown): unknown {
     const items: Item[] = [];
-    this.#at += 1;
+    this.#position += 1;
     this.#skip(/\s*/y);
-    while (this.text[this.#at] !== end) {
+    while (this.text[this.#position] !== end) {
       items.push(item());
       this.#skip(/\s*,?\s*/y);
     }
-    this.#at += 1;
+    this.#position += 1;
     return build(items);
   }
 
   #skip(pattern: RegExp): string {
-    pattern.lastIndex = this.#at;
+    pattern.lastIndex = this.#position;
     const [found = ''] = pattern.exec(this.text) ?? [];
-    this.#at += found.length;
+    this.#position += found.length;
     return found;
   }
 }

@@ -25,7 +25,7 @@ export class KafkaWriter {
   /** The current chunk. The range from `#start` to `#at` has been written but not yet added to `#pieces`. */
   #chunk = EMPTY;
   #start = 0;
-  #at = 0;
+  #position = 0;
 
   flexible(): this {
     this.#isFlexible = true;
@@ -33,17 +33,17 @@ export class KafkaWriter {
   }
 
   int8(value: number): this {
-    this.#at = this.#reserve(1).writeInt8(value, this.#at);
+    this.#position = this.#reserve(1).writeInt8(value, this.#position);
     return this;
   }
 
   int16(value: number): this {
-    this.#at = this.#reserve(2).writeInt16BE(value, this.#at);
+    this.#position = this.#reserve(2).writeInt16BE(value, this.#position);
     return this;
   }
 
   int32(value: number): this {
-    this.#at = this.#reserve(4).writeInt32BE(value, this.#at);
+    this.#position = this.#reserve(4).writeInt32BE(value, this.#position);
     return this;
   }
 
@@ -51,20 +51,20 @@ export class KafkaWriter {
     const chunk = this.#reserve(8);
     if (Number.isSafeInteger(value)) {
       const high = Math.floor(value / TWO_TO_32);
-      chunk.writeInt32BE(high, this.#at);
-      chunk.writeUInt32BE(value - high * TWO_TO_32, this.#at + 4);
-    } else chunk.writeBigInt64BE(BigInt(value), this.#at);
-    this.#at += 8;
+      chunk.writeInt32BE(high, this.#position);
+      chunk.writeUInt32BE(value - high * TWO_TO_32, this.#position + 4);
+    } else chunk.writeBigInt64BE(BigInt(value), this.#position);
+    this.#position += 8;
     return this;
   }
 
   uint16(value: number): this {
-    this.#at = this.#reserve(2).writeUInt16BE(value, this.#at);
+    this.#position = this.#reserve(2).writeUInt16BE(value, this.#position);
     return this;
   }
 
   float64(value: number): this {
-    this.#at = this.#reserve(8).writeDoubleBE(value, this.#at);
+    this.#position = this.#reserve(8).writeDoubleBE(value, this.#position);
     return this;
   }
 
@@ -75,8 +75,8 @@ export class KafkaWriter {
   unsigned(value: number): this {
     const chunk = this.#reserve(MAX_VARINT_BYTES);
     let left = value;
-    for (; left > 0x7f; left = Math.floor(left / 128)) chunk[this.#at++] = (left % 128) + 128;
-    chunk[this.#at++] = left;
+    for (; left > 0x7f; left = Math.floor(left / 128)) chunk[this.#position++] = (left % 128) + 128;
+    chunk[this.#position++] = left;
     return this;
   }
 
@@ -144,8 +144,8 @@ export class KafkaWriter {
 
   raw(bytes: Uint8Array): this {
     if (bytes.length <= COPIED_BYTES) {
-      this.#reserve(bytes.length).set(bytes, this.#at);
-      this.#at += bytes.length;
+      this.#reserve(bytes.length).set(bytes, this.#position);
+      this.#position += bytes.length;
       return this;
     }
     this.#close();
@@ -170,30 +170,30 @@ export class KafkaWriter {
 
   #text(value: string, length: number): this {
     const chunk = this.#reserve(length);
-    this.#at += chunk.write(value, this.#at, length);
+    this.#position += chunk.write(value, this.#position, length);
     return this;
   }
 
   /** Adds the written part of the current chunk to `#pieces`. */
   #close(): void {
-    if (this.#at > this.#start) this.#pieces.push(this.#chunk.subarray(this.#start, this.#at));
-    this.#start = this.#at;
+    if (this.#position > this.#start) this.#pieces.push(this.#chunk.subarray(this.#start, this.#position));
+    this.#start = this.#position;
   }
 
   /** Returns a chunk with at least `size` free bytes after `#at`. */
   #reserve(size: number): Buffer {
-    if (this.#chunk.length - this.#at >= size) return this.#chunk;
+    if (this.#chunk.length - this.#position >= size) return this.#chunk;
     this.#close();
     const next = Math.min(MAX_CHUNK_BYTES, Math.max(FIRST_CHUNK_BYTES, this.#chunk.length * 2));
     this.#chunk = Buffer.allocUnsafe(Math.max(next, size));
-    this.#start = this.#at = 0;
+    this.#start = this.#position = 0;
     return this.#chunk;
   }
 }
 
 /** Reads Kafka protocol primitives. Throws CORRUPT_MESSAGE if a message is truncated or inconsistent. */
 export class KafkaReader {
-  #at = 0;
+  #position = 0;
   #isFlexible = false;
 
   constructor(private readonly buffer: Buffer) {}
@@ -216,8 +216,8 @@ export class KafkaReader {
   }
 
   int64(): number {
-    const at = this.#take(8);
-    return this.buffer.readInt32BE(at) * TWO_TO_32 + this.buffer.readUInt32BE(at + 4);
+    const position = this.#take(8);
+    return this.buffer.readInt32BE(position) * TWO_TO_32 + this.buffer.readUInt32BE(position + 4);
   }
 
   private uint16(): number {
@@ -268,8 +268,8 @@ export class KafkaReader {
   }
 
   raw(length: number): Buffer {
-    const at = this.#take(length);
-    return this.buffer.subarray(at, at + length);
+    const position = this.#take(length);
+    return this.buffer.subarray(position, position + length);
   }
 
   array<T>(read: () => T): T[] {
@@ -304,21 +304,21 @@ export class KafkaReader {
 
   #items<T>(length: number, read: () => T): T[] {
     // Each item takes at least one byte. This check keeps a corrupt length from causing a large allocation.
-    if (length > this.buffer.length - this.#at) throw corrupt('an array is longer than its message');
+    if (length > this.buffer.length - this.#position) throw corrupt('an array is longer than its message');
     return Array.from({ length: Math.max(0, length) }, read);
   }
 
   /** Reads a string of `length` bytes. */
   private text(length: number): string {
-    const at = this.#take(length);
-    return this.buffer.toString('utf8', at, at + length);
+    const position = this.#take(length);
+    return this.buffer.toString('utf8', position, position + length);
   }
 
   #take(length: number): number {
-    const at = this.#at;
-    if (length < 0 || at + length > this.buffer.length) throw corrupt('it is truncated');
-    this.#at += length;
-    return at;
+    const position = this.#position;
+    if (length < 0 || position + length > this.buffer.length) throw corrupt('it is truncated');
+    this.#position += length;
+    return position;
   }
 }
 

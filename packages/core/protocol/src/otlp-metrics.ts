@@ -19,19 +19,19 @@ type Fields = Readonly<Record<number, (reader: Reader, end: number) => void>>;
 
 /** Decodes a MetricsData message. Throws INVALID_REQUEST if it is malformed. */
 export function readOtlpMetrics(bytes: Uint8Array): OtlpMetric[] {
-  const found: OtlpMetric[] = [];
+  const otlpMetrics: OtlpMetric[] = [];
   const reader = protobuf.Reader.create(bytes);
   try {
     // MetricsData, ResourceMetrics and ScopeMetrics are only containers for the metrics.
     read(reader, reader.len, {
-      1: inside({ 2: inside({ 2: (_, end) => void found.push(...readMetric(reader, end)) }) }),
+      1: inside({ 2: inside({ 2: (_, end) => void otlpMetrics.push(...readMetric(reader, end)) }) }),
     });
   } catch (error) {
     throw new BarnabasError('INVALID_REQUEST', 'The metrics are not in the OpenTelemetry format', undefined, {
       cause: error,
     });
   }
-  return found;
+  return otlpMetrics;
 }
 
 function readMetric(reader: Reader, end: number): OtlpMetric[] {

@@ -205,8 +205,8 @@ class Connection {
 
   callersOf(principal: string, isByToken = false, groups?: readonly string[]): ConnectionCallers {
     const key = isByToken || groups !== undefined ? JSON.stringify([principal, isByToken, groups]) : principal;
-    const known = this.#callers.get(key);
-    if (known !== undefined) return known;
+    const existing = this.#callers.get(key);
+    if (existing !== undefined) return existing;
     const { name } = this.listener;
     const callers = new ConnectionCallers(
       principal,

@@ -100,18 +100,18 @@ export class ConnectionCallers {
       client === undefined
         ? `${clientId}${isNode ? '\n' : ''}`
         : `${clientId}\n${client}\n${address}\n${groups}${isByToken ? '\n' : ''}`;
-    const known = this.#callers.get(key);
-    if (known !== undefined) return known;
+    const existing = this.#callers.get(key);
+    if (existing !== undefined) return existing;
     const caller =
       client === undefined
-        ? this.#own(clientId, isNode)
+        ? this.#ownCaller(clientId, isNode)
         : this.#forwarded(clientId, client, address, isByToken, groups);
     if (this.#callers.size >= MAX_CACHED) this.#callers.clear();
     this.#callers.set(key, caller);
     return caller;
   }
 
-  #own(clientId: string, isNode = false): Caller {
+  #ownCaller(clientId: string, isNode = false): Caller {
     const { principal, listener, address, isByToken, groups } = this;
     const facts = { ...(isNode && { isNode }), ...(isByToken && { isByToken }), ...(groups && { groups }) };
     return { principal, clientId, listener, address, gateway: undefined, ...facts };
@@ -119,12 +119,12 @@ export class ConnectionCallers {
 
   #forwarded(clientId: string, client: string, address: string, isByToken: boolean, groups: string): Caller {
     const isGateway = this.forwarding !== 'clients';
-    const own = { ...this.#own(clientId), gateway: isGateway ? this.principal : undefined };
+    const ownCaller = { ...this.#ownCaller(clientId), gateway: isGateway ? this.principal : undefined };
     switch (this.forwarding) {
       case 'everything':
       case 'clients': {
         // The groups of the forwarding node must not pass to its client.
-        const { groups: _ofNode, ...node } = own;
+        const { groups: _ofNode, ...node } = ownCaller;
         const facts = {
           ...(isByToken && { isByToken }),
           ...(groups !== '' && { groups: groups.split(',').map(decoded) }),
@@ -133,7 +133,7 @@ export class ConnectionCallers {
       }
       case 'client-id':
       case 'own-calls':
-        return own;
+        return ownCaller;
       case 'nothing':
         throw new BarnabasError(
           'CLUSTER_AUTHORIZATION_FAILED',

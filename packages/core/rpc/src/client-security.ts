@@ -98,10 +98,10 @@ function namesOf<Name extends string>(
   key: keyof SecuritySettings,
   known: readonly Name[],
 ): readonly Name[] | undefined {
-  const requested = settings[key]?.split(',').map((one) => one.trim());
+  const requested = settings[key]?.split(',').map((item) => item.trim());
   if (requested === undefined) return undefined;
-  const found = known.filter((name) => requested.includes(name));
-  if (found.length === requested.length) return found;
+  const matches = known.filter((name) => requested.includes(name));
+  if (matches.length === requested.length) return matches;
   throw illegal(`${key} may list only ${known.slice(0, -1).join(', ')} or ${known.at(-1) ?? ''}`);
 }
 

@@ -531,9 +531,9 @@ describe.each<[string, Connect]>([
           interceptors: [
             {
               admit: async (context) => {
-                const gone = new Promise((resolve) => context.signal.addEventListener('abort', resolve));
+                const aborted = new Promise((resolve) => context.signal.addEventListener('abort', resolve));
                 admitting.resolve();
-                await gone;
+                await aborted;
                 admitted.resolve();
                 return context;
               },
@@ -630,7 +630,7 @@ describe.each<[string, Connect]>([
       for (let i = 1; i <= 10; i += 1) {
         await serverRecorder.until(() => serverRecorder.messages.length === i);
         await settled();
-        expect(serverRecorder.messages.map(text)).toEqual(Array.from({ length: i }, (_, at) => `${at}`));
+        expect(serverRecorder.messages.map(text)).toEqual(Array.from({ length: i }, (_, index) => `${index}`));
         expect(serverRecorder.ended).toBe(false);
         serverRecorder.stream.resume();
       }

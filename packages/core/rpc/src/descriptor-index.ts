@@ -26,8 +26,8 @@ export class DescriptorIndex {
     if (name === undefined || !this.files.has(name)) return undefined;
     const reached = new Set([name]);
     // Iterating over a Set also visits the elements added during the iteration.
-    for (const each of reached) for (const next of this.files.get(each)?.dependencies ?? []) reached.add(next);
-    return [...reached].flatMap((each) => this.files.get(each)?.bytes ?? []);
+    for (const file of reached) for (const next of this.files.get(file)?.dependencies ?? []) reached.add(next);
+    return [...reached].flatMap((item) => this.files.get(item)?.bytes ?? []);
   }
 }
 

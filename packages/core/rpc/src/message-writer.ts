@@ -19,7 +19,7 @@ const TWO_TO_32 = 2 ** 32;
 
 export class MessageWriter {
   #scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
-  #at = 0;
+  #position = 0;
   /** The number of insertions. The arrays are reused, so they may be longer. */
   #insertions = 0;
   /** Each insertion's position in the scratch buffer, in ascending order. */
@@ -36,13 +36,13 @@ export class MessageWriter {
     for (let index = 0; index < this.#insertions; index++) this.#contents[index] = 0;
     if (this.#scratch.length > SCRATCH_BYTES) this.#scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
     if (this.#open.length > 0) this.#open.length = 0;
-    this.#at = 0;
+    this.#position = 0;
     this.#insertions = 0;
     this.#insertedBytes = 0;
   }
 
   uint32(value: number): this {
-    this.#at = writeUint32(this.#reserve(MAX_VARINT_BYTES), this.#at, value >>> 0);
+    this.#position = writeUint32(this.#reserve(MAX_VARINT_BYTES), this.#position, value >>> 0);
     return this;
   }
 
@@ -61,14 +61,14 @@ export class MessageWriter {
       low = -low >>> 0;
     }
     const scratch = this.#reserve(MAX_VARINT_BYTES);
-    let at = this.#at;
+    let position = this.#position;
     for (; high !== 0; high >>>= 7) {
-      scratch[at++] = (low & 0x7f) | 0x80;
+      scratch[position++] = (low & 0x7f) | 0x80;
       low = ((low >>> 7) | (high << 25)) >>> 0;
     }
-    for (; low >= 0x80; low >>>= 7) scratch[at++] = (low & 0x7f) | 0x80;
-    scratch[at] = low;
-    this.#at = at + 1;
+    for (; low >= 0x80; low >>>= 7) scratch[position++] = (low & 0x7f) | 0x80;
+    scratch[position] = low;
+    this.#position = position + 1;
     return this;
   }
 
@@ -81,7 +81,7 @@ export class MessageWriter {
   }
 
   double(value: number): this {
-    this.#at = this.#reserve(8).writeDoubleLE(value, this.#at);
+    this.#position = this.#reserve(8).writeDoubleLE(value, this.#position);
     return this;
   }
 
@@ -91,8 +91,8 @@ export class MessageWriter {
     const length = Buffer.byteLength(value);
     if (length > SCRATCH_BYTES / 4) return this.bytes(Buffer.from(value));
     this.uint32(length);
-    this.#reserve(length).write(value, this.#at, length);
-    this.#at += length;
+    this.#reserve(length).write(value, this.#position, length);
+    this.#position += length;
     return this;
   }
 
@@ -106,10 +106,10 @@ export class MessageWriter {
       return this;
     }
     const scratch = this.#reserve(length);
-    const at = this.#at;
-    if (length >= COPY_BY_LOOP_BELOW) scratch.set(value, at);
-    else for (let index = 0; index < length; index++) scratch[at + index] = value[index] as number;
-    this.#at = at + length;
+    const position = this.#position;
+    if (length >= COPY_BY_LOOP_BELOW) scratch.set(value, position);
+    else for (let index = 0; index < length; index++) scratch[position + index] = value[index] as number;
+    this.#position = position + length;
     return this;
   }
 
@@ -117,15 +117,15 @@ export class MessageWriter {
   fork(): this {
     this.#reserve(1);
     this.#open.push(this.#insertions);
-    this.#insert(this.#at + 1 + this.#insertedBytes);
-    this.#at += 1;
+    this.#insert(this.#position + 1 + this.#insertedBytes);
+    this.#position += 1;
     return this;
   }
 
   /** Ends a nested message. */
   ldelim(): this {
     const insertion = this.#open.pop() as number;
-    const length = this.#at + this.#insertedBytes - (this.#contents[insertion] as number);
+    const length = this.#position + this.#insertedBytes - (this.#contents[insertion] as number);
     if (length < SMALL_BYTES) {
       // A small message contains no insertion, so its own is the last.
       this.#scratch[this.#positions[insertion] as number] = length;
@@ -138,42 +138,42 @@ export class MessageWriter {
   }
 
   finish(): Buffer {
-    const message = Buffer.allocUnsafe(this.#at + this.#insertedBytes);
+    const message = Buffer.allocUnsafe(this.#position + this.#insertedBytes);
     let from = 0;
-    let at = 0;
+    let cursor = 0;
     for (let index = 0; index < this.#insertions; index++) {
       const position = this.#positions[index] as number;
       const content = this.#contents[index] as Uint8Array | number;
-      at = this.#copy(message, at, from, position);
+      cursor = this.#copy(message, cursor, from, position);
       if (typeof content === 'number') {
-        at = writeUint32(message, at, content);
+        cursor = writeUint32(message, cursor, content);
         from = position + 1;
       } else {
-        message.set(content, at);
-        at += content.length;
+        message.set(content, cursor);
+        cursor += content.length;
         from = position;
       }
     }
-    this.#copy(message, at, from, this.#at);
+    this.#copy(message, cursor, from, this.#position);
     return message;
   }
 
   #tryAscii(value: string): boolean {
     const { length } = value;
     const scratch = this.#reserve(1 + length);
-    const at = this.#at + 1;
+    const position = this.#position + 1;
     for (let index = 0; index < length; index++) {
       const code = value.charCodeAt(index);
       if (code >= 0x80) return false;
-      scratch[at + index] = code;
+      scratch[position + index] = code;
     }
-    scratch[at - 1] = length;
-    this.#at = at + length;
+    scratch[position - 1] = length;
+    this.#position = position + length;
     return true;
   }
 
   #insert(content: Uint8Array | number): void {
-    this.#positions[this.#insertions] = this.#at;
+    this.#positions[this.#insertions] = this.#position;
     this.#contents[this.#insertions++] = content;
   }
 
@@ -187,18 +187,18 @@ export class MessageWriter {
 
   /** Returns the scratch buffer, with at least this many bytes free. */
   #reserve(bytes: number): Buffer {
-    if (this.#at + bytes <= this.#scratch.length) return this.#scratch;
-    const larger = Buffer.allocUnsafeSlow(2 * (this.#at + bytes));
-    this.#scratch.copy(larger, 0, 0, this.#at);
+    if (this.#position + bytes <= this.#scratch.length) return this.#scratch;
+    const larger = Buffer.allocUnsafeSlow(2 * (this.#position + bytes));
+    this.#scratch.copy(larger, 0, 0, this.#position);
     this.#scratch = larger;
     return larger;
   }
 }
 
 function writeUint32(bytes: Buffer, start: number, value: number): number {
-  let at = start;
+  let position = start;
   let rest = value;
-  for (; rest >= 0x80; rest >>>= 7) bytes[at++] = (rest & 0x7f) | 0x80;
-  bytes[at] = rest;
-  return at + 1;
+  for (; rest >= 0x80; rest >>>= 7) bytes[position++] = (rest & 0x7f) | 0x80;
+  bytes[position] = rest;
+  return position + 1;
 }

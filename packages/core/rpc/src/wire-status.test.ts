@@ -12,9 +12,9 @@ describe('conversion between errors and gRPC statuses', () => {
     expect(Status[status.code]).toBe(ERRORS[name].status);
     expect(status.metadata.get(ERROR_CODE_TRAILER)).toEqual([name]);
     expect(status.metadata.get('barnabas-retriable')).toEqual([String(ERRORS[name].retriable)]);
-    const back = fromWireStatus(status);
-    expect(back.errorName).toBe(name);
-    expect(back.message).toBe('why');
+    const decodedError = fromWireStatus(status);
+    expect(decodedError.errorName).toBe(name);
+    expect(decodedError.message).toBe('why');
   });
 
   test('converts any error message to valid headers of bounded length', () => {

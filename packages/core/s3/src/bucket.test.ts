@@ -120,7 +120,7 @@ describe('multipart uploads', () => {
     await open({ partBytes: MIN_PART_BYTES, encryption: { algorithm: 'AES256' } }).put('a', large);
     expect(mock.requests.map(({ method }) => method)).toEqual(['POST', 'PUT', 'PUT', 'POST']);
     expect(mock.requests[0]?.headers['x-amz-server-side-encryption']).toBe('AES256');
-    const parts = ['1', '2'].flatMap((part) => mock.requests.find((one) => partOf(one) === part)?.body ?? []);
+    const parts = ['1', '2'].flatMap((part) => mock.requests.find((request) => partOf(request) === part)?.body ?? []);
     expect(Buffer.concat(parts).equals(large)).toBe(true);
   });
 

@@ -106,12 +106,12 @@ export class Operations {
   }
 
   async list(prefix: string): Promise<S3Object[]> {
-    const found: S3Object[] = [];
+    const s3Objects: S3Object[] = [];
     for (let token: string | undefined; ; ) {
       const input = { Bucket: this.options.bucket, Prefix: prefix, ContinuationToken: token };
       const page = await this.#client.send(new ListObjectsV2Command(input));
-      for (const { Key = '', Size = 0 } of page.Contents ?? []) found.push({ name: Key, sizeInBytes: Size });
-      if (page.IsTruncated !== true) return found;
+      for (const { Key = '', Size = 0 } of page.Contents ?? []) s3Objects.push({ name: Key, sizeInBytes: Size });
+      if (page.IsTruncated !== true) return s3Objects;
       if (!page.NextContinuationToken || page.NextContinuationToken === token) {
         throw new S3Error(
           'the listing is truncated, but has no new continuation token. The store must support ListObjectsV2',

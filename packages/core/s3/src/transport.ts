@@ -48,14 +48,14 @@ export function fetchTransport(timeoutMs: number, check?: ResponseCheck): Transp
     async handle(request, { abortSignal } = {}) {
       abortSignal?.throwIfAborted();
       const { method, headers, body } = request;
-      const ended = new AbortController();
-      const abort = () => ended.abort(abortSignal?.reason);
+      const endController = new AbortController();
+      const abort = () => endController.abort(abortSignal?.reason);
       const expire = () =>
-        ended.abort(new Error(`no complete response from ${request.hostname} within ${timeoutMs} ms`));
+        endController.abort(new Error(`no complete response from ${request.hostname} within ${timeoutMs} ms`));
       const timer = setTimeout(expire, timeoutMs);
       abortSignal?.addEventListener('abort', abort);
       try {
-        const init = { method, headers, redirect: 'manual', signal: ended.signal } as const;
+        const init = { method, headers, redirect: 'manual', signal: endController.signal } as const;
         const response = await fetch(urlOf(request), body === undefined ? init : { ...init, body });
         const bytes = Buffer.from(await response.arrayBuffer());
         const received = Object.fromEntries(response.headers);

@@ -146,8 +146,8 @@ export function timeChart(title, format) {
   const follow = (event) => {
     if (data === undefined) return;
     const { left, width } = canvas.getBoundingClientRect();
-    const at = data.sinceMs + ((event.clientX - left) / width) * (data.now - data.sinceMs);
-    point(Math.round((at - data.startMs) / data.intervalMs) - 1);
+    const timeMs = data.sinceMs + ((event.clientX - left) / width) * (data.now - data.sinceMs);
+    point(Math.round((timeMs - data.startMs) / data.intervalMs) - 1);
   };
   canvas.addEventListener('pointermove', follow);
   canvas.addEventListener('pointerdown', follow);
@@ -183,8 +183,8 @@ function localTimeLabel(at) {
 /** A small chart without axes, shown next to a name. */
 export function sparkline(values, kind = 'in') {
   const [width, height] = [96, 24];
-  const known = values.filter((value) => value !== null);
-  const max = Math.max(...known, 0) || 1;
+  const nonNullValues = values.filter((value) => value !== null);
+  const max = Math.max(...nonNullValues, 0) || 1;
   const step = width / Math.max(1, values.length - 1);
   const points = values.flatMap((value, index) =>
     value === null ? [] : [`${(index * step).toFixed(1)},${(height - 2 - (value / max) * (height - 4)).toFixed(1)}`],
@@ -210,9 +210,9 @@ function timeTicks(from, to, width) {
   const maxTicks = Math.max(2, Math.floor(width / 80));
   const step = STEPS.find((step) => (to - from) / step <= maxTicks) ?? STEPS.at(-1);
   const ticks = [];
-  for (let at = Math.ceil(from / step) * step; at <= to; at += step) {
-    const x = ((at - from) / (to - from)) * width;
-    if (x > 16 && x < width - 16) ticks.push(at);
+  for (let position = Math.ceil(from / step) * step; position <= to; position += step) {
+    const x = ((position - from) / (to - from)) * width;
+    if (x > 16 && x < width - 16) ticks.push(position);
   }
   return ticks;
 }

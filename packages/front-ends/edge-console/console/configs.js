@@ -32,12 +32,12 @@ export function configTable(entries, save) {
   const all = element('input', { type: 'checkbox' });
   const show = (rows) => {
     // A search also matches keys that have their default value.
-    const shown = all.checked || rows.length < sorted.length ? rows : rows.filter(isSet);
+    const displayed = all.checked || rows.length < sorted.length ? rows : rows.filter(isSet);
     const empty =
       sorted.some(isSet) || rows.length < sorted.length
         ? 'No configuration key matches the filter.'
         : 'All keys have their default values.';
-    return table(columns, shown, empty);
+    return table(columns, displayed, empty);
   };
   return filtered(sorted, ({ key }) => key, show, element('label', { class: 'check' }, all, 'Show defaults'));
 }

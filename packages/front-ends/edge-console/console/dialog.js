@@ -100,9 +100,9 @@ export function pairsOf(text) {
     .filter((line) => line !== '' && !line.startsWith('#'));
   return Object.fromEntries(
     lines.map((line) => {
-      const at = line.indexOf('=');
-      if (at < 1) throw new Error(`Expected KEY=VALUE, got: ${line}`);
-      return [line.slice(0, at).trim(), line.slice(at + 1).trim()];
+      const index = line.indexOf('=');
+      if (index < 1) throw new Error(`Expected KEY=VALUE, got: ${line}`);
+      return [line.slice(0, index).trim(), line.slice(index + 1).trim()];
     }),
   );
 }

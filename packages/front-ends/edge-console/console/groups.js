@@ -38,9 +38,9 @@ export async function groupsPage(_, { signal }) {
   fill();
   const fillLags = async () => {
     const names = groups.slice(0, MAX_GROUPS_PER_LAG_REQUEST).map(({ groupId }) => groupId);
-    const found = names.length === 0 ? {} : await fetchJson('lags', { groups: JSON.stringify(names) }, signal);
-    for (const group of groups.filter(({ groupId }) => Object.hasOwn(found, groupId))) {
-      const lag = found[group.groupId];
+    const lags = names.length === 0 ? {} : await fetchJson('lags', { groups: JSON.stringify(names) }, signal);
+    for (const group of groups.filter(({ groupId }) => Object.hasOwn(lags, groupId))) {
+      const lag = lags[group.groupId];
       // The verdict comes from an older sample, and must not contradict the current lag.
       if ((lag === 0) !== (group.lag === 0))
         group.verdict = lag === 0 ? { kind: 'good', text: 'up to date' } : undefined;

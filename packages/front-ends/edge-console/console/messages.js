@@ -34,8 +34,8 @@ export async function messagesPage([topic], { signal, query }) {
     },
     onField(name) {
       const { where } = form.elements;
-      const known = /^[\p{L}_][\p{L}\p{N}_.]*$/u.test(name) ? name : JSON.stringify(name);
-      where.value = `${where.value === '' ? '' : `${where.value} and `}${known} = `;
+      const quotedName = /^[\p{L}_][\p{L}\p{N}_.]*$/u.test(name) ? name : JSON.stringify(name);
+      where.value = `${where.value === '' ? '' : `${where.value} and `}${quotedName} = `;
       where.focus();
     },
   });

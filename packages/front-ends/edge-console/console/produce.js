@@ -49,8 +49,8 @@ function bytesOf(form, text) {
 function headersOf(text) {
   const lines = text.split(/\r?\n/).filter((line) => line.trim() !== '');
   return lines.map((line) => {
-    const at = line.indexOf('=');
-    if (at < 1) throw new Error(`Expected a header as NAME=VALUE, got: ${line}`);
-    return { name: line.slice(0, at), value: { text: line.slice(at + 1) } };
+    const index = line.indexOf('=');
+    if (index < 1) throw new Error(`Expected a header as NAME=VALUE, got: ${line}`);
+    return { name: line.slice(0, index), value: { text: line.slice(index + 1) } };
   });
 }

@@ -38,8 +38,8 @@ export function recordTable({ topic, partitions, order, chosen, onColumns, onFie
 
   function currentColumns() {
     if (picked !== undefined) return picked;
-    const found = [...fieldsFound()].filter(([, times]) => times * 2 > rows.length);
-    return found.length === 0 ? [VALUE] : found.slice(0, DEFAULT_COLUMN_COUNT).map(([name]) => name);
+    const matches = [...fieldsFound()].filter(([, times]) => times * 2 > rows.length);
+    return matches.length === 0 ? [VALUE] : matches.slice(0, DEFAULT_COLUMN_COUNT).map(([name]) => name);
   }
 
   /** Decided by the first record that has the field. */

@@ -38,7 +38,7 @@ export async function sqlPage(_, { query }) {
     run.disabled = true;
     container.replaceChildren(element('progress'));
     try {
-      container.replaceChildren(...shown(await change('sql', { sql })));
+      container.replaceChildren(...renderResults(await change('sql', { sql })));
     } catch (error) {
       container.replaceChildren(notice('bad', error.message));
     } finally {
@@ -50,7 +50,7 @@ export async function sqlPage(_, { query }) {
 
 const numberOf = (text) => (/^-?\d+$/.test(text) ? BigInt(text) : Number(text));
 
-function shown({ results, messages, isCut }) {
+function renderResults({ results, messages, isCut }) {
   return [
     ...results.flatMap(({ columns, rows }) => {
       const shape = columns.map(({ name, type }, index) => {

@@ -3,9 +3,9 @@ import { badge, count, element, heading, link, notice, table } from './elements.
 import { fetchJson } from './gateway.js';
 
 export async function streamsPage(_, { signal }) {
-  const found = await fetchJson('streams', {}, signal);
-  if ('error' in found) return [heading('Streams applications'), notice('bad', found.message)];
-  const parts = found.value.map(({ applicationId, state, lag, topics, instances }) => [
+  const result = await fetchJson('streams', {}, signal);
+  if ('error' in result) return [heading('Streams applications'), notice('bad', result.message)];
+  const parts = result.value.map(({ applicationId, state, lag, topics, instances }) => [
     element(
       'h2',
       {},

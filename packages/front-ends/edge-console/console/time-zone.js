@@ -28,8 +28,8 @@ export function time(ms) {
 
 /** ISO 8601, with the offset of the chosen zone. */
 export function isoTime(ms) {
-  const shown = time(ms);
-  return shown.includes(' ') ? `${shown.replace(' ', 'T')}${isLocalTime() ? offsetText(ms) : 'Z'}` : shown;
+  const displayed = time(ms);
+  return displayed.includes(' ') ? `${displayed.replace(' ', 'T')}${isLocalTime() ? offsetText(ms) : 'Z'}` : displayed;
 }
 
 const HAS_ZONE = /(?:\d(?:z|\s*(?:utc|gmt))|:\d\d(?:[.,]\d+)?\s*[+-]\d\d?(?::?\d\d)?)$/i;
@@ -41,9 +41,9 @@ const withClock = (text) => (text.includes(':') ? text : `${text} 00:00`);
 export function typedTime(typed) {
   const text = typed.trim();
   if (!isLocalTime() || !lacksZone(text)) return text;
-  const at = new Date(withClock(text)).getTime();
-  if (Number.isNaN(at)) throw new Error(`Cannot parse the time "${text}". Use the format 2026-07-01 12:00.`);
-  return `${withClock(text)}${offsetText(at)}`;
+  const timeMs = new Date(withClock(text)).getTime();
+  if (Number.isNaN(timeMs)) throw new Error(`Cannot parse the time "${text}". Use the format 2026-07-01 12:00.`);
+  return `${withClock(text)}${offsetText(timeMs)}`;
 }
 
 /** A time in a link is UTC unless it has a zone, whichever zone the reader has chosen. */

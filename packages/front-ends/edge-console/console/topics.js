@@ -56,13 +56,13 @@ export async function topicsPage(_, { signal }) {
     ['', ({ name }) => link('Messages', 'messages', name), 'wide'],
   ];
   const show = (found) => {
-    const shown = found.filter((item) => internal.checked || !item.internal);
+    const displayed = found.filter((item) => internal.checked || !item.internal);
     const empty = topics.some((topic) => !topic.internal) ? 'No topic matches the filter.' : 'There are no topics yet.';
     return element(
       'div',
       {},
-      element('p', { class: 'soft' }, pluralize(shown.length, 'topic')),
-      table(columns, shown, empty),
+      element('p', { class: 'soft' }, pluralize(displayed.length, 'topic')),
+      table(columns, displayed, empty),
     );
   };
   void countRecords(topics, cells, signal).catch(() => {});
@@ -77,8 +77,12 @@ async function countRecords(topics, cells, signal) {
   const unknown = topics.filter(({ internal, records }) => !internal && records === undefined).slice(0, MAX_COUNTED);
   for (let index = 0; index < unknown.length; index += COUNT_BATCH_SIZE) {
     const batch = unknown.slice(index, index + COUNT_BATCH_SIZE);
-    const found = await fetchJson('topic-records', { topics: JSON.stringify(batch.map(({ name }) => name)) }, signal);
-    for (const topic of batch) Object.assign(topic, found[topic.name]);
+    const recordCounts = await fetchJson(
+      'topic-records',
+      { topics: JSON.stringify(batch.map(({ name }) => name)) },
+      signal,
+    );
+    for (const topic of batch) Object.assign(topic, recordCounts[topic.name]);
     for (const { name } of batch) for (const key of ['records', 'sizeBytes']) cells.get(`${key} ${name}`)?.();
   }
 }

@@ -10,9 +10,9 @@ export function valuesAt(value: unknown, path: string): readonly unknown[] {
   if (!isObject(value)) return [];
   const requested = path.toLowerCase();
   return Object.entries(value).flatMap(([name, member]: [string, unknown]) => {
-    const known = name.toLowerCase();
-    if (known === requested) return [member];
-    return requested.startsWith(`${known}.`) ? valuesAt(member, path.slice(name.length + 1)) : [];
+    const lowerName = name.toLowerCase();
+    if (lowerName === requested) return [member];
+    return requested.startsWith(`${lowerName}.`) ? valuesAt(member, path.slice(name.length + 1)) : [];
   });
 }
 

@@ -74,9 +74,9 @@ export function ratesOf(values: Values, intervalMs: number, elapsedMs: number, e
     const bucket = values.slice(index, index + every);
     const ms = Math.min(bucket.length * intervalMs, elapsedMs - index * intervalMs);
     if (ms < Math.min(MIN_INTERVAL_MS, intervalMs)) break;
-    const known = bucket.filter((value) => value !== null);
-    const seconds = (ms * known.length) / bucket.length / 1_000;
-    rates.push(known.length === 0 ? null : known.reduce((sum, value) => sum + value, 0) / seconds);
+    const nonNullValues = bucket.filter((value) => value !== null);
+    const seconds = (ms * nonNullValues.length) / bucket.length / 1_000;
+    rates.push(nonNullValues.length === 0 ? null : nonNullValues.reduce((sum, value) => sum + value, 0) / seconds);
   }
   return rates;
 }

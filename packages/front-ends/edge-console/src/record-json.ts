@@ -44,15 +44,17 @@ export const NO_TRUNCATION: TruncationLimits = { characters: Infinity, bytes: In
 
 export function showRecord(record: v1.ConsumedRecord, limits: TruncationLimits, decode?: Decode): ShownRecord {
   const { partition, offset, timestampMs, key, value, headers } = record;
-  const shown = headers.slice(0, limits.headers);
+  const displayed = headers.slice(0, limits.headers);
   return {
     partition,
     offset,
     timestamp: timestampMs,
     key: withDecoded(showBytes(key, limits), decode?.(key), limits),
     value: withDecoded(showBytes(value, limits), decode?.(value), limits),
-    headers: shown.map((header) => [truncateText(header.key, limits).text, showBytes(header.value, limits)] as const),
-    ...(shown.length < headers.length && { moreHeaders: headers.length - shown.length }),
+    headers: displayed.map(
+      (header) => [truncateText(header.key, limits).text, showBytes(header.value, limits)] as const,
+    ),
+    ...(displayed.length < headers.length && { moreHeaders: headers.length - displayed.length }),
   };
 }
 

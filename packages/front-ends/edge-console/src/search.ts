@@ -180,7 +180,7 @@ async function readWindow(
     from: isNewest ? Math.max(cursor.from, cursor.to - reading.size) : cursor.from,
     to: isNewest ? cursor.to : Math.min(cursor.to, cursor.from + reading.size),
   };
-  const found: ShownRecord[] = [];
+  const shownRecords: ShownRecord[] = [];
   let [at, isFull] = [window.from, false];
   let [firstMs, lastMs]: (number | undefined)[] = [];
   const isRead = (record: v1.ConsumedRecord): boolean => {
@@ -190,13 +190,13 @@ async function readWindow(
     firstMs ??= record.timestampMs;
     lastMs = record.timestampMs;
     if (!reading.matches(record)) return false;
-    if (!isNewest && found.length === reading.wanted) {
+    if (!isNewest && shownRecords.length === reading.wanted) {
       isFull = true;
       return true;
     }
-    found.push(withFields(showRecord(record, PREVIEW, reading.decode), record, reading.decode));
-    if (found.length > reading.wanted) {
-      found.shift();
+    shownRecords.push(withFields(showRecord(record, PREVIEW, reading.decode), record, reading.decode));
+    if (shownRecords.length > reading.wanted) {
+      shownRecords.shift();
       isFull = true;
     }
     return false;
@@ -208,10 +208,10 @@ async function readWindow(
     if (!(error instanceof BarnabasError && error.errorName === 'OFFSET_OUT_OF_RANGE')) throw error;
   }
   if (isNewest || !isFull) reading.passed(window.to - at);
-  if (isNewest) found.reverse();
+  if (isNewest) shownRecords.reverse();
   // A full window ends at the last record that was kept.
-  const last = isFull ? found.at(-1) : undefined;
-  cursor.found = found;
+  const last = isFull ? shownRecords.at(-1) : undefined;
+  cursor.found = shownRecords;
   cursor.edgeMs = last?.timestamp ?? (isNewest ? firstMs : lastMs) ?? cursor.edgeMs;
   if (isNewest) cursor.to = last?.offset ?? window.from;
   else cursor.from = last === undefined ? window.to : last.offset + 1;
@@ -282,13 +282,13 @@ export async function readOne(
   extent: TruncationLimits,
 ) {
   const { topic, partition, offset } = location;
-  const found: v1.ConsumedRecord[] = [];
+  const results: v1.ConsumedRecord[] = [];
   const accept = (record: v1.ConsumedRecord): boolean => {
-    if (record.offset === offset) found.push(record);
+    if (record.offset === offset) results.push(record);
     return true;
   };
   await readRecords(view, { topic, partition, from: offset, to: offset + 1 }, accept, new AbortController().signal);
-  const [record] = found;
+  const [record] = results;
   if (record === undefined) {
     throw new BarnabasError('OFFSET_OUT_OF_RANGE', `No record exists at offset ${offset} of ${topic}-${partition}`);
   }

@@ -173,9 +173,9 @@ export class ConsoleSite implements HttpSite {
     try {
       await search(view, criteria, emit, stop.signal);
     } catch (error) {
-      const known = toBarnabasError(error);
-      if (!response.headersSent) throw known;
-      emit({ error: known.errorName, message: known.message });
+      const knownError = toBarnabasError(error);
+      if (!response.headersSent) throw knownError;
+      emit({ error: knownError.errorName, message: knownError.message });
     } finally {
       this.#searches.delete(stop);
     }
@@ -184,8 +184,8 @@ export class ConsoleSite implements HttpSite {
 }
 
 function splitOnce(text: string, separator: string): readonly string[] {
-  const at = text.indexOf(separator);
-  return at < 0 ? [text] : [text.slice(0, at), text.slice(at + 1)];
+  const index = text.indexOf(separator);
+  return index < 0 ? [text] : [text.slice(0, index), text.slice(index + 1)];
 }
 
 function sendNotFound(name: string, response: ServerResponse): void {

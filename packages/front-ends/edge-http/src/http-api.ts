@@ -270,9 +270,9 @@ async function produce(log: Log, topic: string, input: Parameters, request: Inco
       throw new BarnabasError('UNKNOWN_SERVER_ERROR', 'The gateway returned no result for a record');
     const { error, partition: route, baseOffset: offset } = result;
     if (error === undefined) return { partition: route, offset };
-    const known = errorFromProto(error);
-    if (!isLines) throw known;
-    return { error: known.errorName, message: known.message };
+    const knownError = errorFromProto(error);
+    if (!isLines) throw knownError;
+    return { error: knownError.errorName, message: knownError.message };
   });
   return isLines ? { records: positions } : { topic, ...positions[0] };
 }

@@ -122,9 +122,9 @@ async function produce(
   const failed = new Map<number, BarnabasError>();
   for (const { entry, error, recordIndexes } of results) {
     if (error === undefined) continue;
-    const known = errorFromProto(error);
+    const knownError = errorFromProto(error);
     const all = Array.from({ length: Math.min(size, records.length - entry * size) }, (_, index) => index);
-    for (const index of recordIndexes.length > 0 ? recordIndexes : all) failed.set(entry * size + index, known);
+    for (const index of recordIndexes.length > 0 ? recordIndexes : all) failed.set(entry * size + index, knownError);
   }
   return failed;
 }

@@ -22,9 +22,9 @@ export function partsOf(signal: otlp.Signal, resources: readonly Uint8Array[], h
   const traces = new Map<string, otlp.TelemetryItem[]>();
   for (const item of otlp.itemsOf(resources)) {
     const id = otlp.traceIdOf(item.bytes);
-    const known = traces.get(id);
-    if (known === undefined) traces.set(id, [item]);
-    else known.push(item);
+    const existing = traces.get(id);
+    if (existing === undefined) traces.set(id, [item]);
+    else existing.push(item);
   }
   return Array.from(traces, ([id, items]) => ({ key: Buffer.from(id), resources: otlp.resourcesOf(items) }));
 }

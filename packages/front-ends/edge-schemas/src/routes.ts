@@ -168,14 +168,14 @@ async function latestWithMetadata(request: RouteRequest): Promise<unknown> {
   const { schemas, given, query } = request;
   const [keys, values] = [query.getAll('key'), query.getAll('value')];
   for (const { subject, version } of (await versionsOf(request, flag(given, 'deleted'))).toReversed()) {
-    const found = await schemas.getSchemaVersion(
+    const schemaVersion = await schemas.getSchemaVersion(
       { subject, version, includeDeleted: true, ...formatOf(given) },
       options,
     );
-    const properties = objectOf(found.schema?.metadata)['properties'] as Fields | null | undefined;
+    const properties = objectOf(schemaVersion.schema?.metadata)['properties'] as Fields | null | undefined;
     if (properties === undefined || properties === null) continue;
     if (keys.slice(0, values.length).every((key, index) => String(properties[key]) === values[index]))
-      return entity(found);
+      return entity(schemaVersion);
   }
   throw notFound(`No version of subject ${subjectOf(request)} has these metadata properties.`, 40403);
 }
@@ -272,10 +272,10 @@ function ownConfig(subject: string, found: v1.GetSchemaConfigResponse): Fields |
 
 async function getConfig(request: RouteRequest): Promise<unknown> {
   const subject = subjectOf(request);
-  const found = await request.schemas.getSchemaConfig({ subject }, options);
+  const schemaConfig = await request.schemas.getSchemaConfig({ subject }, options);
   if (flag(request.given, 'defaultToGlobal'))
-    return { ...objectOf(found.options), compatibilityLevel: found.compatibility };
-  const explicitValue = ownConfig(subject, found);
+    return { ...objectOf(schemaConfig.options), compatibilityLevel: schemaConfig.compatibility };
+  const explicitValue = ownConfig(subject, schemaConfig);
   if (explicitValue === undefined) throw notFound(`Subject ${subject} has no subject-level configuration.`, 40408);
   return explicitValue;
 }
@@ -303,10 +303,10 @@ async function putConfig(routeRequest: RouteRequest): Promise<unknown> {
 /** Responds with the previous configuration. */
 async function deleteConfig(request: RouteRequest): Promise<unknown> {
   const subject = subjectOf(request);
-  const found = await request.schemas.getSchemaConfig({ subject }, options);
-  const explicitValue = ownConfig(subject, found);
+  const schemaConfig = await request.schemas.getSchemaConfig({ subject }, options);
+  const explicitValue = ownConfig(subject, schemaConfig);
   if (explicitValue === undefined) throw notFound(`Subject ${subject} has no subject-level configuration.`, 40401);
-  const removed = Object.fromEntries(Object.keys(objectOf(found.ownOptions)).map((name) => [name, null]));
+  const removed = Object.fromEntries(Object.keys(objectOf(schemaConfig.ownOptions)).map((name) => [name, null]));
   await request.schemas.alterSchemaConfig(
     { subject, force: false, compatibility: '', options: stringifyJson(removed) },
     options,

@@ -53,13 +53,13 @@ const text = (...fields: readonly string[]): string =>
 const schema = text();
 
 test('registers, looks up and deletes schemas through the REST API', async () => {
-  const at = '/subjects/orders-value';
-  expect(await callApi(`POST ${at}/versions`, { schema })).toEqual([200, { id: 1, version: 1 }]);
-  expect(await callApi(`POST ${at}/versions?normalize=true`, { schema })).toMatchObject([200, { id: 1 }]);
+  const subjectPath = '/subjects/orders-value';
+  expect(await callApi(`POST ${subjectPath}/versions`, { schema })).toEqual([200, { id: 1, version: 1 }]);
+  expect(await callApi(`POST ${subjectPath}/versions?normalize=true`, { schema })).toMatchObject([200, { id: 1 }]);
   const entity = { subject: 'orders-value', version: 1, id: 1, schema };
-  expect(await callApi(`POST ${at}`, { schema })).toEqual([200, entity]);
-  expect(await callApi(`GET ${at}/versions/latest`)).toEqual([200, entity]);
-  expect(await callApi(`GET ${at}/versions/1/schema`)).toEqual([200, JSON.parse(schema)]);
+  expect(await callApi(`POST ${subjectPath}`, { schema })).toEqual([200, entity]);
+  expect(await callApi(`GET ${subjectPath}/versions/latest`)).toEqual([200, entity]);
+  expect(await callApi(`GET ${subjectPath}/versions/1/schema`)).toEqual([200, JSON.parse(schema)]);
   expect(await callApi('GET /schemas/ids/1?fetchMaxId=false&subject=orders-value')).toEqual([200, { schema }]);
   expect(await callApi('GET /schemas/ids/1/versions')).toEqual([200, [{ subject: 'orders-value', version: 1 }]]);
   expect(await callApi('GET /schemas/ids/1/subjects')).toEqual([200, ['orders-value']]);
@@ -69,13 +69,13 @@ test('registers, looks up and deletes schemas through the REST API', async () =>
   const references = [{ name: 'Order', subject: 'orders-value', version: 1 }];
   const user = { schema: '["null","Order"]', references };
   expect(await callApi('POST /subjects/more%2Fnames/versions', user)).toMatchObject([200, { id: 2 }]);
-  expect(await callApi(`GET ${at}/versions/1/referencedby`)).toEqual([200, [2]]);
-  expect(await callApi(`DELETE ${at}/versions/1`)).toMatchObject([422, { error_code: 42206 }]);
+  expect(await callApi(`GET ${subjectPath}/versions/1/referencedby`)).toEqual([200, [2]]);
+  expect(await callApi(`DELETE ${subjectPath}/versions/1`)).toMatchObject([422, { error_code: 42206 }]);
   expect(await callApi('GET /subjects')).toEqual([200, ['more/names', 'orders-value']]);
   expect(await callApi('DELETE /subjects/more%2Fnames')).toEqual([200, [1]]);
   expect(await callApi('GET /subjects?deletedOnly=true')).toEqual([200, ['more/names']]);
   expect(await callApi('DELETE /subjects/more%2Fnames?permanent=true')).toEqual([200, [1]]);
-  expect(await callApi(`GET ${at}/versions`)).toEqual([200, [1]]);
+  expect(await callApi(`GET ${subjectPath}/versions`)).toEqual([200, [1]]);
 });
 
 test('gets and sets compatibility levels and modes', async () => {
@@ -104,23 +104,26 @@ test('gets and sets compatibility levels and modes', async () => {
 });
 
 test('data contracts, formats and the default context work as in Confluent’s API', async () => {
-  const at = '/subjects/d-value';
+  const subjectPath = '/subjects/d-value';
   const defaultMetadata = { properties: { major: '1' } };
   const config = { compatibilityGroup: 'major', defaultMetadata };
   expect(await callApi('PUT /config/d-value', { ...config, alias: null })).toEqual([200, config]);
   expect(await callApi('GET /config/d-value')).toEqual([200, config]);
   const first = { schema: text('d'), version: 1, metadata: defaultMetadata };
-  expect(await callApi(`POST ${at}/versions`, { schema: text('d') })).toMatchObject([200, first]);
+  expect(await callApi(`POST ${subjectPath}/versions`, { schema: text('d') })).toMatchObject([200, first]);
   const references = [{ name: 'Order', subject: 'd-value', version: 1 }];
   const second = { schema: '["null","Order"]', references, metadata: { properties: { major: '2' } } };
-  expect(await callApi(`POST ${at}/versions`, second)).toMatchObject([200, { version: 2 }]);
-  expect(await callApi(`GET ${at}/metadata?key=major&value=1`)).toMatchObject([200, first]);
-  expect(await callApi(`GET ${at}/metadata?key=major&value=3`)).toMatchObject([404, { error_code: 40403 }]);
-  expect(await callApi(`GET ${at}/versions/2/schema?format=resolved`)).toEqual([200, ['null', JSON.parse(text('d'))]]);
+  expect(await callApi(`POST ${subjectPath}/versions`, second)).toMatchObject([200, { version: 2 }]);
+  expect(await callApi(`GET ${subjectPath}/metadata?key=major&value=1`)).toMatchObject([200, first]);
+  expect(await callApi(`GET ${subjectPath}/metadata?key=major&value=3`)).toMatchObject([404, { error_code: 40403 }]);
+  expect(await callApi(`GET ${subjectPath}/versions/2/schema?format=resolved`)).toEqual([
+    200,
+    ['null', JSON.parse(text('d'))],
+  ]);
   expect(await callApi('DELETE /contexts/:.:/subjects/:.:d-value/versions/2')).toEqual([200, 2]);
-  expect(await callApi(`GET ${at}/versions?deleted=true&deletedAsNegative=true`)).toEqual([200, [1, -2]]);
+  expect(await callApi(`GET ${subjectPath}/versions?deleted=true&deletedAsNegative=true`)).toEqual([200, [1, -2]]);
   expect(await callApi('GET /subjects?subjectPrefix=:*:d-')).toEqual([200, ['d-value']]);
-  const invalid = await callApi(`POST /compatibility${at}/versions?verbose=true`, { schema: '{' });
+  const invalid = await callApi(`POST /compatibility${subjectPath}/versions?verbose=true`, { schema: '{' });
   expect(invalid).toMatchObject([200, { is_compatible: false }]);
   expect(await callApi('DELETE /config/d-value')).toEqual([200, config]);
   expect(await callApi('DELETE /config/d-value')).toMatchObject([404, { error_code: 40401 }]);

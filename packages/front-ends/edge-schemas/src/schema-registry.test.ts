@@ -51,11 +51,11 @@ test.each([
 
 test('a version names its schema type unless it is Avro, and /schema returns the bare text', async () => {
   const version = { subject: 's', version: 3, id: 4 };
-  const found = (type: v1.SchemaType) => ({ version, schema: v1.Schema.create({ type, text: '{"a":1}' }) });
-  service.getSchemaVersion.mockResolvedValue(found(v1.SchemaType.AVRO));
+  const schemaVersion = (type: v1.SchemaType) => ({ version, schema: v1.Schema.create({ type, text: '{"a":1}' }) });
+  service.getSchemaVersion.mockResolvedValue(schemaVersion(v1.SchemaType.AVRO));
   expect(await call('GET', '/subjects/s/versions/latest')).toEqual([200, { ...version, schema: '{"a":1}' }]);
   expect(service.getSchemaVersion).toHaveBeenCalledWith(expect.objectContaining({ version: -1 }), expect.anything());
-  service.getSchemaVersion.mockResolvedValue(found(v1.SchemaType.JSON));
+  service.getSchemaVersion.mockResolvedValue(schemaVersion(v1.SchemaType.JSON));
   expect(await call('GET', '/subjects/s/versions/3')).toMatchObject([200, { schemaType: 'JSON' }]);
   expect(await call('GET', '/subjects/s/versions/3/schema')).toEqual([200, { a: 1 }]);
 });

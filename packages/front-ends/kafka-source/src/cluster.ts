@@ -54,8 +54,8 @@ export class KafkaCluster {
   async any<Req, Res>(api: KafkaApi<Req, Res>, request: Req): Promise<Res> {
     let failure = new BarnabasError('BROKER_NOT_AVAILABLE', 'No Kafka bootstrap server is configured for the mirror');
     const isSilent = (address: Address): boolean => this.#silent.has(formatAddress(address));
-    const known = [...this.#addresses.values(), ...this.#options.bootstrap];
-    for (const address of [...known.filter((one) => !isSilent(one)), ...known.filter(isSilent)]) {
+    const addresses = [...this.#addresses.values(), ...this.#options.bootstrap];
+    for (const address of [...addresses.filter((item) => !isSilent(item)), ...addresses.filter(isSilent)]) {
       try {
         const response = await this.#connection(address, 'queries').call(api, request);
         this.#silent.delete(formatAddress(address));
@@ -151,7 +151,7 @@ export class KafkaCluster {
 
   #resultFor<Res extends KafkaPartitionResult>(query: KafkaPartition, results: readonly Res[]): Res | BarnabasError {
     const { topic, partition } = query;
-    const result = results.find((one) => one.topic === topic && one.partition === partition);
+    const result = results.find((candidate) => candidate.topic === topic && candidate.partition === partition);
     if (result === undefined) return missingResult(query);
     if (result.errorCode === 0) return result;
     this.forget(query);
@@ -161,8 +161,8 @@ export class KafkaCluster {
   #connection(address: Address, purpose: Purpose): KafkaConnection {
     if (this.#isClosed) throw new BarnabasError('NETWORK_EXCEPTION', 'The connection to the Kafka cluster is closed');
     const key = `${purpose} ${formatAddress(address)}`;
-    const known = this.#connections.get(key);
-    if (known?.isOver === false) return known;
+    const existingConnection = this.#connections.get(key);
+    if (existingConnection?.isOver === false) return existingConnection;
     const { clientId, security, timers } = this.#options;
     const connection = new KafkaConnection({ ...address, clientId, security, timers, timeoutMs: TIMEOUT_MS });
     this.#connections.set(key, connection);

@@ -12,7 +12,7 @@ const RESPONSES = JSON.parse(readFileSync(path.join(__dirname, 'test-kit/respons
   string
 >;
 const APIS = (Object.values(requests) as unknown[])
-  .filter((one): one is KafkaApi<never, unknown> => typeof one === 'object' && one !== null && 'decode' in one)
+  .filter((item): item is KafkaApi<never, unknown> => typeof item === 'object' && item !== null && 'decode' in item)
   .filter(({ name }) => name in RESPONSES);
 
 test.each(APIS.map((api) => [api.name, api] as const))(

@@ -153,14 +153,14 @@ test('ends a subscription with CORRUPT_MESSAGE if a batch has an invalid length'
   const batchAt = damaged.indexOf(Buffer.from('0000000000002ee0', 'hex'));
   damaged.writeInt32BE(-12, batchAt + 8);
   responses = { ...RESPONSES, Fetch: damaged.toString('hex') };
-  const ended = new Promise<v1.FetchResponse>((resolve) => {
+  const endResponse = new Promise<v1.FetchResponse>((resolve) => {
     const stream = link.reached.connector.channel(link.reached.bootstrap).client(v1.LogServiceDefinition).fetch();
     stream.handle({ onMessage: (message) => (message.ended ? resolve(message) : undefined), onClose: () => {} });
     const subscribe = v1.FetchSubscribe.create({ subscriptionId: 1, topic: 'codecs', offset: 12_000 });
     stream.write({ request: { $case: 'subscribe', subscribe } });
     stream.write({ request: { $case: 'credit', credit: { bytes: 100_000 } } });
   });
-  expect((await ended).error?.code).toBe(ERRORS.CORRUPT_MESSAGE.code);
+  expect((await endResponse).error?.code).toBe(ERRORS.CORRUPT_MESSAGE.code);
 });
 
 test('reports a server that does not use the Kafka protocol', async () => {

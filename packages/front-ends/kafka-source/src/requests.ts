@@ -58,7 +58,7 @@ export const LIST_OFFSETS: KafkaApi<readonly KafkaOffsetQuery[], readonly KafkaO
   },
   ({ topics }) =>
     topics.flatMap(({ name, partitions }) =>
-      partitions.map((one) => ({ ...one, topic: name, partition: one.partitionIndex })),
+      partitions.map((partition) => ({ ...partition, topic: name, partition: partition.partitionIndex })),
     ),
 );
 
@@ -77,7 +77,7 @@ export const EPOCH_ENDS: KafkaApi<
     replicaId: NO_REPLICA,
     topics: byTopic(queries, ({ partition, leaderEpoch }) => ({ partition, leaderEpoch })),
   }),
-  ({ topics }) => topics.flatMap(({ topic, partitions }) => partitions.map((one) => ({ ...one, topic }))),
+  ({ topics }) => topics.flatMap(({ topic, partitions }) => partitions.map((partition) => ({ ...partition, topic }))),
 );
 
 export interface KafkaFetch {
@@ -112,7 +112,7 @@ export const FETCH: KafkaApi<KafkaFetch, { readonly errorCode: number; readonly 
     ({ errorCode, responses }) => ({
       errorCode,
       partitions: responses.flatMap(({ topic, partitions }) =>
-        partitions.map((one) => ({ ...one, topic, partition: one.partitionIndex })),
+        partitions.map((partition) => ({ ...partition, topic, partition: partition.partitionIndex })),
       ),
     }),
   );

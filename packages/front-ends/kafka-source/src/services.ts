@@ -82,13 +82,13 @@ function topicOf(topic: MetadataResponse['topics'][number]): v1.Topic {
     const reason = errorCode === UNKNOWN_TOPIC ? `Topic ${name} does not exist in the Kafka cluster` : `topic ${name}`;
     return v1.Topic.create({ name, error: errorToProto(kafkaError(errorCode, reason)) });
   }
-  const partitions = topic.partitions.map((one) =>
+  const partitions = topic.partitions.map((partition) =>
     v1.Partition.create({
-      partition: one.partitionIndex,
-      leader: one.leaderId,
-      leaderEpoch: one.leaderEpoch,
-      replicas: [...one.replicaNodes],
-      isr: [...one.isrNodes],
+      partition: partition.partitionIndex,
+      leader: partition.leaderId,
+      leaderEpoch: partition.leaderEpoch,
+      replicas: [...partition.replicaNodes],
+      isr: [...partition.isrNodes],
     }),
   );
   partitions.sort((one, other) => one.partition - other.partition);
@@ -151,7 +151,7 @@ function groupService(cluster: KafkaCluster): ServiceRegistration {
       const response = await cluster.coordinator(groupId, OFFSET_FETCH, { groupId, topics: null });
       if (response.errorCode !== 0) throw kafkaError(response.errorCode, `committed offsets of group ${groupId}`);
       const committed = response.topics
-        .flatMap(({ name, partitions }) => partitions.map((one) => ({ ...one, topic: name })))
+        .flatMap(({ name, partitions }) => partitions.map((partition) => ({ ...partition, topic: name })))
         .filter(({ errorCode, committedOffset }) => errorCode === 0 && committedOffset >= 0);
       const { topics } = await cluster.metadata([...new Set(committed.map(({ topic }) => topic))]);
       const ids = new Map(topics.map(({ name, topicId }) => [name, topicId]));
@@ -169,7 +169,7 @@ async function describeTopics(
   cluster: KafkaCluster,
   resources: readonly v1.ConfigResource[],
 ): Promise<v1.DescribeConfigsResult[]> {
-  const known = new Set<string>(topicConfig.names);
+  const knownKeys = new Set<string>(topicConfig.names);
   const { results } = await cluster.any(DESCRIBE_CONFIGS, {
     resources: resources.map(({ name }) => ({
       resourceType: TOPIC_RESOURCE,
@@ -178,17 +178,17 @@ async function describeTopics(
     })),
   });
   return resources.map((resource): v1.DescribeConfigsResult => {
-    const found = results.find(({ resourceName }) => resourceName === resource.name);
-    const error = found?.errorCode ?? UNKNOWN_TOPIC;
-    if (found === undefined || error !== 0) {
+    const result = results.find(({ resourceName }) => resourceName === resource.name);
+    const error = result?.errorCode ?? UNKNOWN_TOPIC;
+    if (result === undefined || error !== 0) {
       return {
         resource,
         entries: [],
         error: errorToProto(kafkaError(error, `configuration of topic ${resource.name}`)),
       };
     }
-    const copied = found.configs.filter(
-      ({ name, configSource }) => configSource === SET_ON_THE_TOPIC && known.has(name) && !NOT_COPIED.test(name),
+    const copied = result.configs.filter(
+      ({ name, configSource }) => configSource === SET_ON_THE_TOPIC && knownKeys.has(name) && !NOT_COPIED.test(name),
     );
     const entries = copied.map(({ name, value }) =>
       v1.ConfigEntry.create({ key: name, value: value ?? '', source: v1.ConfigSource.DYNAMIC_TOPIC_CONFIG }),

@@ -28,7 +28,7 @@ export const SHARE_STARTS: KafkaApi<
   ({ groups: [group] }) => {
     if (group === undefined) return { errorCode: ERRORS.GROUP_ID_NOT_FOUND.code, starts: [] };
     const starts = group.topics.flatMap(({ topicName: topic, topicId, partitions }) =>
-      partitions.map((one) => ({ ...one, topic, topicId, partition: one.partitionIndex })),
+      partitions.map((partition) => ({ ...partition, topic, topicId, partition: partition.partitionIndex })),
     );
     return { errorCode: group.errorCode, starts };
   },

@@ -41,7 +41,7 @@ export function shareService(cluster: KafkaCluster): ServiceRegistration {
 async function stateOf(cluster: KafkaCluster, groupId: string): Promise<v1.ShareGroupState> {
   const { errorCode, starts } = await cluster.coordinator(groupId, SHARE_STARTS, groupId);
   if (errorCode !== 0) throw kafkaError(errorCode, `share group ${groupId}`);
-  const started = starts.filter((one) => one.errorCode === 0 && one.startOffset >= 0);
+  const started = starts.filter((item) => item.errorCode === 0 && item.startOffset >= 0);
   return v1.ShareGroupState.create({
     groupId,
     partitions: await Promise.all(started.map((start) => partitionOf(cluster, groupId, start))),

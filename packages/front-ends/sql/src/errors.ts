@@ -25,11 +25,11 @@ const SHOWN_CHARACTERS = 40;
 /** Converts an SqlError to INVALID_REQUEST with the line, column and nearby text. Returns other errors unchanged. */
 export function toCallerError(error: unknown, text: string): unknown {
   if (!(error instanceof SqlError)) return error;
-  const at = Math.min(error.at, text.length);
-  const before = text.slice(0, at).split('\n');
+  const position = Math.min(error.at, text.length);
+  const before = text.slice(0, position).split('\n');
   const line = before.length;
   const column = (before.at(-1) ?? '').length + 1;
-  const rest = text.slice(at).split('\n', 1)[0] ?? '';
+  const rest = text.slice(position).split('\n', 1)[0] ?? '';
   const near = rest === '' ? 'the end' : JSON.stringify(rest.slice(0, SHOWN_CHARACTERS));
   return new BarnabasError('INVALID_REQUEST', `line ${line}, column ${column}, at ${near}: ${error.message}`, {
     line,

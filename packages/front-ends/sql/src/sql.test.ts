@@ -212,9 +212,9 @@ test('accepts keywords and quoted names as property names', async () => {
 test('looks up a table row by key if WHERE specifies the full key', async () => {
   const keyOf = (sql: string, table: string): string | undefined => {
     const [{ statement }] = parseStatements(sql) as [ReturnType<typeof parseStatements>[0]];
-    const found = RELATIONS.find(({ name }) => name === table) as Relation;
+    const foundRelation = RELATIONS.find(({ name }) => name === table) as Relation;
     return statement.kind === 'select' && !isUnion(statement.select)
-      ? fixedKey(statement.select, found)?.toString()
+      ? fixedKey(statement.select, foundRelation)?.toString()
       : undefined;
   };
   expect(keyOf("SELECT * FROM users u WHERE name <> 'x' AND 'ann' = u.ID AND city = 'Rome'", 'users')).toBe('ann');
@@ -262,11 +262,11 @@ test('casts and time units match PostgreSQL', async () => {
 });
 
 test('a timestamp keeps its value through casts and arithmetic, even shortly after 1970', async () => {
-  const at = Date.UTC(1971, 0);
-  const early = records('clicks', { user: 'ann', at: new Date(at).toISOString() });
+  const timeMs = Date.UTC(1971, 0);
+  const early = records('clicks', { user: 'ann', at: new Date(timeMs).toISOString() });
   const inList = 'CAST(CAST(PARSE_JSON(\'["1971-01-01"]\') AS ARRAY<TIMESTAMP>) AS ARRAY<TIMESTAMP>)[1]';
   expect(await run(`SELECT at::TIMESTAMP, at + 1, at - 1, ${inList} FROM clicks`, early)).toEqual([
-    [at, at + 1, at - 1, at],
+    [timeMs, timeMs + 1, timeMs - 1, timeMs],
   ]);
 });
 
@@ -296,17 +296,17 @@ test('treats a year or a month as its first day when comparing it with a timesta
 
 test('parses a string that is compared with a timestamp as PostgreSQL does', async () => {
   const later = (time: string) => run(`SELECT user FROM clicks WHERE rowtime > ${time}`, CLICKS);
-  const wanted = await later("'1970-01-01T00:00:01Z'");
-  expect(wanted.length).toBeGreaterThan(0);
-  expect(wanted.length).toBeLessThan(CLICKS.length);
+  const expectedRows = await later("'1970-01-01T00:00:01Z'");
+  expect(expectedRows.length).toBeGreaterThan(0);
+  expect(expectedRows.length).toBeLessThan(CLICKS.length);
   for (const time of [
     '1970-1-1 0:00:01',
     '1970/01/01 00:00:01.000000',
     '01/01/1970 01:00:01+01',
     '1 Jan 1970 00:00:01',
   ]) {
-    expect(await later(`'${time}'`)).toEqual(wanted);
-    expect(await later(`'${time}'::timestamp`)).toEqual(wanted);
+    expect(await later(`'${time}'`)).toEqual(expectedRows);
+    expect(await later(`'${time}'::timestamp`)).toEqual(expectedRows);
   }
 });
 

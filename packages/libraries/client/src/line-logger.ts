@@ -11,9 +11,9 @@ const REPEAT_INTERVAL_MS = 30_000;
 export function lineLogger(write: (line: string) => void, now: () => number): Logger {
   const lastLoggedAt = new Map<string, number>();
   const emit: Logger['warn'] = (message, { action, error }) => {
-    const at = now();
-    if (at - (lastLoggedAt.get(message) ?? Number.NEGATIVE_INFINITY) < REPEAT_INTERVAL_MS) return;
-    lastLoggedAt.set(message, at);
+    const timeMs = now();
+    if (timeMs - (lastLoggedAt.get(message) ?? Number.NEGATIVE_INFINITY) < REPEAT_INTERVAL_MS) return;
+    lastLoggedAt.set(message, timeMs);
     const reason = error instanceof Error ? error.message : error;
     write(`${message}${typeof reason === 'string' ? ` (${reason})` : ''}: ${action}`);
   };

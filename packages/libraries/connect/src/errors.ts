@@ -31,8 +31,8 @@ const MAX_TRACE_LENGTH = 20_000;
 
 /** Formats the `trace` field of a status: the stack traces of the error and its causes. */
 export function traceOf(error: Error): string {
-  const own = error.stack ?? `${error.name}: ${error.message}`;
-  const whole = error.cause instanceof Error ? `${own}\nCaused by: ${traceOf(error.cause)}` : own;
+  const stackText = error.stack ?? `${error.name}: ${error.message}`;
+  const whole = error.cause instanceof Error ? `${stackText}\nCaused by: ${traceOf(error.cause)}` : stackText;
   return whole.slice(0, MAX_TRACE_LENGTH);
 }
 

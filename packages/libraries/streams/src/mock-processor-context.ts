@@ -142,7 +142,7 @@ export class MockProcessorContext<KOut, VOut> implements ProcessorContext<KOut, 
 
   /** Returns the stream time. Throws if the test has not set it. */
   currentStreamTimeMs(): number {
-    return given(this.#streamTimeMs, 'setCurrentStreamTimeMs');
+    return requireTime(this.#streamTimeMs, 'setCurrentStreamTimeMs');
   }
 
   /** Sets the result of `currentSystemTimeMs`. */
@@ -152,11 +152,11 @@ export class MockProcessorContext<KOut, VOut> implements ProcessorContext<KOut, 
 
   /** Returns the wall-clock time. Throws if the test has not set it. */
   currentSystemTimeMs(): number {
-    return given(this.#systemTimeMs, 'setCurrentSystemTimeMs');
+    return requireTime(this.#systemTimeMs, 'setCurrentSystemTimeMs');
   }
 }
 
-function given(timeMs: number | undefined, setter: string): number {
+function requireTime(timeMs: number | undefined, setter: string): number {
   if (timeMs === undefined)
     throw new StreamsError('ILLEGAL_STATE', `The mock context’s time has not been set. Call ${setter} first.`);
   return timeMs;

@@ -106,11 +106,11 @@ function json<T = unknown>(): Serde<T> {
         );
       }
       if (value instanceof Map || value instanceof Set) {
-        const what =
+        const description =
           value instanceof Map
             ? 'a Map. Convert it to an object with Object.fromEntries.'
             : 'a Set. Convert it to an array.';
-        throw new StreamsError('SERIALIZATION', `JSON serialization would lose the contents of ${what}`);
+        throw new StreamsError('SERIALIZATION', `JSON serialization would lose the contents of ${description}`);
       }
       return Buffer.from(stringifyCalculableJson(value) as string, 'utf8');
     },
@@ -168,14 +168,14 @@ function windowed<K>(
   make: (inner: Serde<K>) => Serde<Windowed<K>>,
   windowedSerde: Serde<Windowed<K>>,
 ): Serde<Windowed<K>> {
-  const known = defaults.get(inner);
-  if (known === undefined) return windowedSerde;
+  const existing = defaults.get(inner);
+  if (existing === undefined) return windowedSerde;
   const former = (bytes: Buffer) => {
     const at = split(bytes, tail);
-    const key = known.former(bytes.subarray(0, at));
+    const key = existing.former(bytes.subarray(0, at));
     return key && Buffer.concat([key, bytes.subarray(at)]);
   };
-  defaults.set(windowedSerde, { outside: make(known.outside as Serde<K>), former });
+  defaults.set(windowedSerde, { outside: make(existing.outside as Serde<K>), former });
   return windowedSerde;
 }
 
@@ -248,8 +248,8 @@ export const internalSerde: Serde<unknown> = {
     typeof value === 'string' && isPlain(value) ? string.serialize(value) : formerSerde.serialize(value),
   deserialize(value) {
     const text = string.deserialize(value);
-    const found = fromJson(text);
-    return found === undefined ? text : found.value;
+    const parsed = fromJson(text);
+    return parsed === undefined ? text : parsed.value;
   },
 };
 defaults.set(internalSerde, {

@@ -116,7 +116,7 @@ test('emits the final results of time windows and sessions', () => {
     .to('sliding', long);
   const driver = new TopologyTestDriver(builder.build());
   const input = driver.createInputTopic('in');
-  for (const at of [1, 3, 9, 12, 30]) input.pipeInput('k', 'v', at);
+  for (const timestamp of [1, 3, 9, 12, 30]) input.pipeInput('k', 'v', timestamp);
   expect(driver.createOutputTopic('windows', long).readKeyValuesToList()).toEqual([
     ['[k@0/10]', 3],
     ['[k@10/20]', 1],
@@ -350,7 +350,7 @@ test('an unlimited window includes all records from its start time', () => {
     .to('out', long);
   const driver = new TopologyTestDriver(builder.build());
   const input = driver.createInputTopic('in');
-  for (const at of [9, 10, 4e12, 11]) input.pipeInput('k', 'v', at);
+  for (const timestamp of [9, 10, 4e12, 11]) input.pipeInput('k', 'v', timestamp);
   const name = '[k@10/8640000000000000]';
   expect(driver.createOutputTopic('out', long).readKeyValuesToList()).toEqual([
     [name, 1],
@@ -377,7 +377,7 @@ test('session and sliding windows emit one result when they close', () => {
     .to('sliding', long);
   const driver = new TopologyTestDriver(builder.build());
   const input = driver.createInputTopic('in');
-  for (const at of [10, 13, 20, 17, 28, 1_000]) input.pipeInput('k', 'v', at);
+  for (const timestamp of [10, 13, 20, 17, 28, 1_000]) input.pipeInput('k', 'v', timestamp);
   expect(driver.createOutputTopic('sessions', long).readKeyValuesToList()).toEqual([
     ['[k@10/20]', 4],
     ['[k@28/28]', 1],

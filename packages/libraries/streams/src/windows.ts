@@ -54,10 +54,10 @@ export class TimeWindows implements FixedWindows {
   /** Returns the windows that contain the timestamp, earliest first. */
   windowsFor(timestamp: number): Window[] {
     const { sizeMs, advanceMs } = this;
-    const found: Window[] = [];
+    const windows: Window[] = [];
     const first = Math.floor(Math.max(0, timestamp - sizeMs + advanceMs) / advanceMs) * advanceMs;
-    for (let start = first; start <= timestamp; start += advanceMs) found.push({ start, end: start + sizeMs });
-    return found;
+    for (let start = first; start <= timestamp; start += advanceMs) windows.push({ start, end: start + sizeMs });
+    return windows;
   }
 }
 

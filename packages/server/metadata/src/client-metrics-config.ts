@@ -74,8 +74,8 @@ export function mergeSubscriptions(
   for (const [, entries] of subscriptions) {
     const { match: selectors = '', ...others } = Object.fromEntries(entries);
     const { metrics: names = [], 'interval.ms': interval = 300_000 } = clientMetricsConfig.parsePartial(others);
-    const match = selectors.split(',').filter((one) => one.includes('='));
-    if (names.length === 0 || !match.every((one) => matches(one, client))) continue;
+    const match = selectors.split(',').filter((item) => item.includes('='));
+    if (names.length === 0 || !match.every((item) => matches(item, client))) continue;
     for (const name of names) metrics.add(name.replace(KAFKA_PREFIX, ''));
     intervalMs = Math.min(intervalMs, interval);
   }

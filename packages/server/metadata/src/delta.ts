@@ -308,8 +308,8 @@ export class MetadataDelta implements ImageChanges {
   }
 
   #draft(topicId: string): TopicDraft {
-    const known = this.#drafts.get(topicId);
-    if (known !== undefined) return known;
+    const existing = this.#drafts.get(topicId);
+    if (existing !== undefined) return existing;
     const topic = present(this.#topics.byId.get(topicId), 'the topic of a record', { topicId });
     const { name, partitions, mirror } = topic;
     const draft = { id: topicId, name, previous: topic, partitions: [...partitions], mirror };
@@ -403,12 +403,12 @@ export function configResourceOf(record: internal.ConfigRecord): ConfigResource 
 }
 
 function lostReplicasOf(replicas: readonly internal.LostReplica[]): Pick<PartitionImage, 'lostReplicas'> {
-  const known = (offset: number) => (offset < 0 ? undefined : offset);
+  const offsetIfKnown = (offset: number) => (offset < 0 ? undefined : offset);
   return withLost(
     replicas.map(({ brokerId, fromOffset, toOffset }) => ({
       brokerId,
-      fromOffset: known(fromOffset),
-      toOffset: known(toOffset),
+      fromOffset: offsetIfKnown(fromOffset),
+      toOffset: offsetIfKnown(toOffset),
     })),
   );
 }

@@ -9,7 +9,7 @@ const recovery = { epoch: 9, bases: [{ epoch: 0, offset: 5, term: 1 }], discarde
 const delta = new MetadataDelta(emptyImage);
 delta.replay({ record: { $case: 'clusterId', clusterId: { clusterId: 'cluster', recovery } } });
 // Enough data for several chunks.
-for (let at = 0; at < 30; at++) delta.replay(stateRecord(`key-${at}`, 'x'.repeat(10_000)));
+for (let index = 0; index < 30; index++) delta.replay(stateRecord(`key-${index}`, 'x'.repeat(10_000)));
 const image = delta.apply({ offset: 31, term: 9 });
 const file = Buffer.concat([...encodeImageFile(image)]);
 

@@ -29,16 +29,16 @@ export function* encodeImageFile(image: MetadataImage): Generator<Uint8Array, vo
 export function decodeImageFile(bytes: Buffer): MetadataImage {
   if (!bytes.subarray(0, MAGIC.length).equals(MAGIC)) throw new Error('it is not a metadata copy');
   const loader = new SnapshotLoader();
-  for (let at = MAGIC.length; at + HEADER_BYTES <= bytes.length; ) {
-    const end = at + HEADER_BYTES + bytes.readUInt32BE(at);
+  for (let position = MAGIC.length; position + HEADER_BYTES <= bytes.length; ) {
+    const end = position + HEADER_BYTES + bytes.readUInt32BE(position);
     if (end > bytes.length) break;
-    const body = bytes.subarray(at + HEADER_BYTES, end);
-    if (body.length === 0 || crc32c(body) !== bytes.readUInt32BE(at + 4)) {
-      throw new Error(`the chunk at byte ${at} fails its checksum`);
+    const body = bytes.subarray(position + HEADER_BYTES, end);
+    if (body.length === 0 || crc32c(body) !== bytes.readUInt32BE(position + 4)) {
+      throw new Error(`the chunk at byte ${position} fails its checksum`);
     }
     const image = loader.add(internal.MetadataSnapshotChunk.decode(body));
     if (image !== undefined) return image;
-    at = end;
+    position = end;
   }
   throw new Error('it is truncated');
 }

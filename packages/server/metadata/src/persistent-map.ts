@@ -93,7 +93,7 @@ export class PersistentMap<K extends Key, V> implements Iterable<readonly [K, V]
 function hashOf(key: Key): number {
   if (typeof key === 'number') return mix(key | 0);
   let hash = 0x811c9dc5;
-  for (let at = 0; at < key.length; at++) hash = Math.imul(hash ^ key.charCodeAt(at), 0x01000193);
+  for (let index = 0; index < key.length; index++) hash = Math.imul(hash ^ key.charCodeAt(index), 0x01000193);
   return mix(hash);
 }
 

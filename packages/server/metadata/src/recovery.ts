@@ -18,7 +18,7 @@ export function fateInRecovery(known: Position, next: Position): 'kept' | 'disca
   const { recovery } = next;
   const epoch = recoveryEpochOf(known);
   if (recovery === undefined || recovery.epoch <= epoch) return 'kept';
-  const base = recovery.bases.find((one) => one.epoch === epoch);
+  const base = recovery.bases.find((candidate) => candidate.epoch === epoch);
   if (base !== undefined && known.offset <= base.offset && known.term <= base.term) return 'kept';
   return recovery.acceptsLoss || recovery.discardedEpochs.includes(epoch) ? 'discarded' : 'missing';
 }

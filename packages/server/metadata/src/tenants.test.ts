@@ -13,9 +13,9 @@ const configs = Object.entries({
 const tenants = Tenants.of(configs);
 
 test('finds the tenant of a user by name, and of a topic by prefix', () => {
-  expect(['User:ann', 'User:CN=bob,O=Shop', 'User:carl', 'User:dora'].map((one) => tenants.ofUser(one)?.name)).toEqual([
-    ...['shop', 'shop', 'bank', undefined],
-  ]);
+  expect(
+    ['User:ann', 'User:CN=bob,O=Shop', 'User:carl', 'User:dora'].map((item) => tenants.ofUser(item)?.name),
+  ).toEqual([...['shop', 'shop', 'bank', undefined]]);
   expect(['shop.orders', 'shop', 'shopping', 'money-in'].map((topic) => tenants.ofTopic(topic)?.name)).toEqual([
     ...['shop', undefined, undefined, 'bank'],
   ]);

@@ -75,14 +75,14 @@ export const userOf = (principal: string): string => principal.replace(/^[^:]*:/
 
 /** A cluster's tenants, indexed by user and by prefix. */
 export class Tenants {
-  static readonly #known = new WeakMap<ConfigsImage['tenants'], Tenants>();
+  static readonly #cache = new WeakMap<ConfigsImage['tenants'], Tenants>();
 
   /** Cached for each version of the tenant metadata. */
   static of({ tenants }: Pick<ConfigsImage, 'tenants'>): Tenants {
-    const known = Tenants.#known.get(tenants);
-    if (known !== undefined) return known;
+    const existing = Tenants.#cache.get(tenants);
+    if (existing !== undefined) return existing;
     const created = new Tenants([...tenants].map(([name, entries]) => tenantOf(name, entries)));
-    Tenants.#known.set(tenants, created);
+    Tenants.#cache.set(tenants, created);
     return created;
   }
 
@@ -106,8 +106,8 @@ export class Tenants {
   /** The tenant that owns the topic. */
   ofTopic(name: string): Tenant | undefined {
     for (const length of this.#lengths) {
-      const found = this.#byPrefix.get(name.slice(0, length));
-      if (found !== undefined) return found;
+      const entry = this.#byPrefix.get(name.slice(0, length));
+      if (entry !== undefined) return entry;
     }
     return undefined;
   }

@@ -6,7 +6,7 @@ import type { RejectionLog } from './rejection-log.js';
 export class AccessMetrics {
   readonly #open = new Map<string, number>();
   readonly #opened: Counter;
-  readonly #refused: Counter;
+  readonly #rejected: Counter;
   readonly #logins: Counter;
 
   constructor(
@@ -25,7 +25,7 @@ export class AccessMetrics {
       help: 'Connections accepted (connection-creation-total, connection-creation-rate).',
       labels,
     });
-    this.#refused = metrics.counter({
+    this.#rejected = metrics.counter({
       name: 'barnabas_connections_refused_total',
       help: 'Connections rejected because of max.connections.per.ip.',
       labels,
@@ -45,7 +45,7 @@ export class AccessMetrics {
       opened: (address) => {
         const waitMs = gate.opened(address);
         if (waitMs === undefined) {
-          this.#refused.add(1, { listener });
+          this.#rejected.add(1, { listener });
           this.rejections.connection(listener, address);
         } else {
           count(1);

@@ -20,7 +20,7 @@ test.each(['bootstrap', 'leaders'] as const)(
       const consumer = client.consumer();
       await consumer.assign([{ topic: 'moves', partition: 0, position: 'earliest' }]);
       const read: string[] = [];
-      const reading = (async () => {
+      const readLoop = (async () => {
         for await (const { value } of consumer) {
           if (value?.toString() === 'end') return;
           read.push(value?.toString() ?? '');
@@ -34,7 +34,7 @@ test.each(['bootstrap', 'leaders'] as const)(
         sent.push(...values);
       }
       await producer.send({ topic: 'moves', value: 'end' });
-      await reading;
+      await readLoop;
       expect(read).toEqual(sent);
     } finally {
       await client.close(1_000);

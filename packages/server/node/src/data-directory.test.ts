@@ -20,10 +20,10 @@ test('a new directory has no identity, and keeps the one that it is first given'
   directory.claim(identity);
   directory.release();
 
-  const again = openDataDirectory(directory.path);
-  expect(again.identity).toEqual(identity);
-  again.claim(identity);
-  again.release();
+  const reopened = openDataDirectory(directory.path);
+  expect(reopened.identity).toEqual(identity);
+  reopened.claim(identity);
+  reopened.release();
   expect(readFileSync(path.join(directory.path, 'meta', 'meta.properties'), 'utf8')).toBe(
     'version=1\ncluster.id=c1\nnode.id=3\n',
   );
@@ -43,13 +43,13 @@ test('a node without a cluster id keeps its directory when it learns the id', ()
   directory.claim({ clusterId: undefined, nodeId: 3 });
   directory.claim({ clusterId: undefined, nodeId: 3 });
   directory.release();
-  const again = openDataDirectory(root);
-  expect(again.identity).toEqual({ clusterId: undefined, nodeId: 3 });
-  again.claim(identity);
-  again.claim({ clusterId: undefined, nodeId: 3 });
-  expect(again.identity).toEqual(identity);
-  expect(() => again.claim({ ...identity, clusterId: 'c2' })).toThrow('belongs to cluster c1');
-  again.release();
+  const reopened = openDataDirectory(root);
+  expect(reopened.identity).toEqual({ clusterId: undefined, nodeId: 3 });
+  reopened.claim(identity);
+  reopened.claim({ clusterId: undefined, nodeId: 3 });
+  expect(reopened.identity).toEqual(identity);
+  expect(() => reopened.claim({ ...identity, clusterId: 'c2' })).toThrow('belongs to cluster c1');
+  reopened.release();
 });
 
 test('rejects a directory that another process has locked, until it is released', () => {
@@ -63,9 +63,9 @@ test('rejects a directory that another process has locked, until it is released'
 });
 
 test('takes over the lock of a dead process, even if its pid has been reused', () => {
-  const gone = spawnSync(process.execPath, ['-e', '0']);
+  const exitedProcess = spawnSync(process.execPath, ['-e', '0']);
   for (const owner of [
-    { pid: gone.pid, startTime: null },
+    { pid: exitedProcess.pid, startTime: null },
     { pid: process.pid, startTime: '1' },
   ]) {
     writeFileSync(path.join(root, '.lock'), JSON.stringify(owner));

@@ -66,11 +66,11 @@ function makeDirectory(directory: string): void {
     const first = mkdirSync(directory, { recursive: true });
     if (first === undefined) return;
     // A new directory entry is durable only after its parent directory is fsynced.
-    for (let made = directory; made.length >= first.length; made = path.dirname(made))
-      syncDirectory(path.dirname(made));
+    for (let createdPath = directory; createdPath.length >= first.length; createdPath = path.dirname(createdPath))
+      syncDirectory(path.dirname(createdPath));
   } catch (error) {
-    const why = writeFailure(directory, error);
-    throw new CliError(`Cannot create ${directory} (${why}). Choose another directory with --data-dir.`);
+    const reason = writeFailure(directory, error);
+    throw new CliError(`Cannot create ${directory} (${reason}). Choose another directory with --data-dir.`);
   }
 }
 

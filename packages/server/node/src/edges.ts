@@ -18,7 +18,9 @@ export const gatewayKeys = {
   names: new Set(definitions.flatMap(({ names }) => [...names])),
   /** Sorted. Some edges share keys. */
   describe(): readonly KeyDescription[] {
-    const all = new Map(definitions.flatMap((one) => one.describe().map((entry) => [entry.key, entry] as const)));
+    const all = new Map(
+      definitions.flatMap((definition) => definition.describe().map((entry) => [entry.key, entry] as const)),
+    );
     return [...this.names].sort().flatMap((name) => all.get(name) ?? []);
   },
 };

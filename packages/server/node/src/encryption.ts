@@ -20,8 +20,8 @@ export function readMasterKeys(file: string | null): MasterKeys {
   try {
     return MasterKeys.parse(readTextFile(file));
   } catch (error) {
-    const why = error instanceof TextFileError ? error.problem : (error as Error).message;
-    const text = `${KEYS_SETTING}: cannot use ${file}: ${why}`;
+    const reason = error instanceof TextFileError ? error.problem : (error as Error).message;
+    const text = `${KEYS_SETTING}: cannot use ${file}: ${reason}`;
     throw new ConfigError({ key: KEYS_SETTING, value: file, allowed: 'a file with NAME=KEY lines', text });
   }
 }

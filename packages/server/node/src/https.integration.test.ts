@@ -147,8 +147,8 @@ test('a controller that requires client certificates serves only probes without 
   const port = await start('controller', { roles: ['controller'], config });
   expect(await httpsGet(port, '/readyz')).toMatchObject({ status: 200 });
   for (const options of [{}, certified('ann', makeAuthority({ commonName: 'Another', days: 2 }))]) {
-    const refused = { status: 403, body: expect.stringContaining('client certificate') };
-    expect(await httpsGet(port, '/metrics', options)).toMatchObject(refused);
+    const rejected = { status: 403, body: expect.stringContaining('client certificate') };
+    expect(await httpsGet(port, '/metrics', options)).toMatchObject(rejected);
   }
   // A resumed TLS session presents no certificate of its own.
   const agent = new Agent({ maxCachedSessions: 10 });
@@ -217,8 +217,8 @@ test('renewed certificates apply to new connections, and open connections contin
 test('a node does not start with HTTPS but no usable certificate', async () => {
   const config = { listeners: 'CLIENT://127.0.0.1:0', 'gateway.listeners': 'CLIENT://127.0.0.1:0' };
   const without = { 'ssl.keystore.key': undefined, 'ssl.keystore.certificate.chain': undefined };
-  const refused = (more: Record<string, unknown>) =>
+  const expectRejection = (more: Record<string, unknown>) =>
     expect(start('refused', { config: { ...config, ...more } })).rejects;
-  await refused(without).toThrow(/HTTP cannot serve TLS: .*ssl\.keystore\.location/);
-  await refused({ 'ssl.keystore.key': certified('other').key }).toThrow('Cannot use the TLS certificates');
+  await expectRejection(without).toThrow(/HTTP cannot serve TLS: .*ssl\.keystore\.location/);
+  await expectRejection({ 'ssl.keystore.key': certified('other').key }).toThrow('Cannot use the TLS certificates');
 });

@@ -108,7 +108,7 @@ test('a Kafka client produces, consumes in a group, and resumes at its committed
 test('Kafka and gRPC clients share the partitions of one group', async () => {
   const grpcConsumer = client.consumer({ groupId: 'mixed', autoOffsetReset: 'earliest' });
   grpcConsumer.subscribe(['orders']);
-  const reading = grpcConsumer.run({ eachRecord: async () => undefined }).catch((error: unknown) => error);
+  const readLoop = grpcConsumer.run({ eachRecord: async () => undefined }).catch((error: unknown) => error);
   const kafkaConsumer = kafka().consumer({ groupId: 'mixed', heartbeatInterval: 50, maxWaitTimeInMs: 50 });
   await kafkaConsumer.connect();
   await kafkaConsumer.subscribe({ topic: 'orders', fromBeginning: true });
@@ -127,7 +127,7 @@ test('Kafka and gRPC clients share the partitions of one group', async () => {
   expect(grpcConsumer.assignment()).toEqual([{ topic: 'orders', partition: 1 - (partition ?? 0) }]);
   await kafkaConsumer.disconnect();
   await grpcConsumer.close();
-  await reading;
+  await readLoop;
 });
 
 /** Assigns each member the partitions whose number is in its client id. The rest stay unassigned. */
@@ -142,7 +142,7 @@ const byClientId: PartitionAssigner = ({ cluster }) => ({
     members.map(({ memberId, memberMetadata }) => {
       const decoded = AssignerProtocol.MemberMetadata.decode(memberMetadata);
       const assigned = topics.flatMap((topic) =>
-        cluster.findTopicPartitionMetadata(topic).map((one) => one.partitionId),
+        cluster.findTopicPartitionMetadata(topic).map((item) => item.partitionId),
       );
       const own = assigned.filter(
         (partition) => decoded?.userData.toString() === 'own' && memberId.startsWith(`p${partition}-`),
@@ -231,11 +231,11 @@ test('a Kafka client has the same permissions as over gRPC', async () => {
 test('an unauthorized request is rejected without closing the connection', async () => {
   const admin = kafka('ann', 'b').admin();
   await admin.connect();
-  const refused = { type: 'TOPIC_AUTHORIZATION_FAILED' };
-  const made = admin.createTopics({ topics: [{ topic: 'mine' }] });
-  await expect(made).rejects.toMatchObject({ errors: [refused] });
-  await expect(admin.deleteTopics({ topics: ['orders'] })).rejects.toMatchObject(refused);
-  await expect(admin.fetchTopicOffsets('orders')).rejects.toMatchObject(refused);
+  const rejected = { type: 'TOPIC_AUTHORIZATION_FAILED' };
+  const creation = admin.createTopics({ topics: [{ topic: 'mine' }] });
+  await expect(creation).rejects.toMatchObject({ errors: [rejected] });
+  await expect(admin.deleteTopics({ topics: ['orders'] })).rejects.toMatchObject(rejected);
+  await expect(admin.fetchTopicOffsets('orders')).rejects.toMatchObject(rejected);
   const seen = await admin.listTopics();
   expect([seen.includes('open'), seen.includes('orders')]).toEqual([true, false]);
   await admin.disconnect();
@@ -380,12 +380,12 @@ test('Kafka clients create, renew, list and expire delegation tokens, and authen
   const body = () => new KafkaWriter().flexible();
   const renewer = (writer: KafkaWriter) =>
     writer.array(['eve'], (name) => void writer.string('User').string(name).end());
-  const made = await describeConfig(38, 3, renewer(body().string(null).string(null)).int64(-1).end(), true);
-  expect([made.int16(), made.string(), made.string(), made.string(), made.string()]).toEqual([
+  const created = await describeConfig(38, 3, renewer(body().string(null).string(null)).int64(-1).end(), true);
+  expect([created.int16(), created.string(), created.string(), created.string(), created.string()]).toEqual([
     ...[0, 'User', 'ann', 'User', 'ann'],
   ]);
-  const [issued, , maxTimestamp] = [made.int64(), made.int64(), made.int64()];
-  const [tokenId, hmac] = [made.string(), Buffer.from(made.bytes())];
+  const [issued, , maxTimestamp] = [created.int64(), created.int64(), created.int64()];
+  const [tokenId, hmac] = [created.string(), Buffer.from(created.bytes())];
 
   const topicsBy = async (password: string) => {
     const admin = kafka(tokenId, password).admin();

@@ -53,13 +53,13 @@ async function sendRequest(frame: Buffer): Promise<Buffer> {
 
 /** Reads the fields of a response schema. Throws if a non-nullable field is null. */
 function read(response: KafkaReader, form: string): void {
-  for (let at = 0; at < form.length; at++) {
-    const kind = form.charAt(at);
+  for (let index = 0; index < form.length; index++) {
+    const kind = form.charAt(index);
     const open = '[({'.indexOf(kind);
-    const inner = open < 0 ? '' : insideOf(form, at);
-    at += open < 0 ? 0 : inner.length + 1;
-    const mayBeNull = form.charAt(at + 1) === '?';
-    at += mayBeNull ? 1 : 0;
+    const inner = open < 0 ? '' : insideOf(form, index);
+    index += open < 0 ? 0 : inner.length + 1;
+    const mayBeNull = form.charAt(index + 1) === '?';
+    index += mayBeNull ? 1 : 0;
     const lengthOf = (value: number): number => {
       if (value < 0 && !mayBeNull) throw new Error(`null at ${kind} of ${form}`);
       return Math.max(0, value);
@@ -82,9 +82,9 @@ function read(response: KafkaReader, form: string): void {
 /** The text between the bracket at `start` and its closing bracket. */
 function insideOf(form: string, start: number): string {
   let depth = 0;
-  for (let at = start; at < form.length; at++) {
-    if ('[({'.includes(form.charAt(at))) depth += 1;
-    if ('])}'.includes(form.charAt(at)) && --depth === 0) return form.slice(start + 1, at);
+  for (let index = start; index < form.length; index++) {
+    if ('[({'.includes(form.charAt(index))) depth += 1;
+    if ('])}'.includes(form.charAt(index)) && --depth === 0) return form.slice(start + 1, index);
   }
   throw new Error(`${form} is no form`);
 }
@@ -100,12 +100,12 @@ function oldProduce(version: number): readonly [frame: Buffer, form: string] {
 }
 
 test('every advertised version of every Kafka request gets a well-formed response', async () => {
-  const known = new Map<string, readonly [frame: Buffer, form: string]>();
+  const cache = new Map<string, readonly [frame: Buffer, form: string]>();
   for (const line of readFileSync(vectors, 'utf8').trim().split('\n')) {
     const [key, version, frame = '', form = ''] = line.split(' ');
-    known.set(`${key}/${version}`, [Buffer.from(frame, 'hex'), form]);
+    cache.set(`${key}/${version}`, [Buffer.from(frame, 'hex'), form]);
   }
-  for (const version of [0, 1, 2]) known.set(`0/${version}`, oldProduce(version));
+  for (const version of [0, 1, 2]) cache.set(`0/${version}`, oldProduce(version));
   const apiVersions = new KafkaReader(
     await sendRequest(new KafkaWriter().int16(API_VERSIONS).int16(0).int32(7).string('').build()),
   );
@@ -119,7 +119,7 @@ test('every advertised version of every Kafka request gets a well-formed respons
   const bad: string[] = [];
   for (const { key, oldest, newest } of ranges) {
     for (let version = oldest; version <= newest; version++) {
-      const [frame, form] = known.get(`${key}/${version}`) ?? [];
+      const [frame, form] = cache.get(`${key}/${version}`) ?? [];
       try {
         if (frame === undefined || form === undefined) throw new Error("Kafka's client does not know it");
         // Each member joins a new group, so it waits for no other member.

@@ -97,8 +97,8 @@ test.each(['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const)('%s authenticates the use
   await kafka.connect();
   // The session lifetime is so short that the client re-authenticates before each request.
   for (const _ of [1, 2]) expect(await kafka.listTopics()).toEqual([]);
-  const rejections = [login('sue', 'guess'), login('nobody', 'secret')].map((one) => topicsSeenBy(one));
-  const [wrong, unknown] = await Promise.all(rejections.map((one) => one.catch((error: unknown) => String(error))));
+  const rejections = [login('sue', 'guess'), login('nobody', 'secret')].map((item) => topicsSeenBy(item));
+  const [wrong, unknown] = await Promise.all(rejections.map((item) => item.catch((error: unknown) => String(error))));
   expect(wrong).toMatch(/credentials are not valid/);
   expect(unknown).toBe(wrong);
   await admin.incrementalAlterConfigs([{ resource, ops: [{ key: name, op: 'delete' }] }]);

@@ -13,7 +13,7 @@ type Source = Pick<MetadataSource, 'image'>;
 export class NodeLogLevel {
   #source: Source | undefined;
   #config: Pick<NodeConfig, 'broker'> | undefined;
-  #known: { readonly image: Source['image']; readonly level: LogLevel } | undefined;
+  #cachedLevel: { readonly image: Source['image']; readonly level: LogLevel } | undefined;
 
   constructor(private readonly given: LogLevel) {}
 
@@ -25,11 +25,11 @@ export class NodeLogLevel {
   get now(): LogLevel {
     const image = this.#source?.image;
     if (image === undefined) return this.given;
-    if (this.#known?.image !== image) {
+    if (this.#cachedLevel?.image !== image) {
       const broker = this.#config?.broker;
       const set = dynamicLogLevel(image, String(broker?.['node.id'] ?? ''));
-      this.#known = { image, level: set ?? broker?.['log.level'] ?? this.given };
+      this.#cachedLevel = { image, level: set ?? broker?.['log.level'] ?? this.given };
     }
-    return this.#known.level;
+    return this.#cachedLevel.level;
   }
 }

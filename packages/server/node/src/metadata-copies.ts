@@ -20,7 +20,7 @@ export function openMetadataCopies(dataDir: string): ObjectStore {
   const directory = path.join(dataDir, DIRECTORY);
   try {
     mkdirSync(directory, { recursive: true, mode: 0o700 });
-    for (const name of readdirSync(directory).filter((one) => one.startsWith('.'))) {
+    for (const name of readdirSync(directory).filter((item) => item.startsWith('.'))) {
       const file = path.join(directory, name);
       if (statSync(file).mtimeMs < Date.now() - LEFTOVER_AGE_MS) rmSync(file, { force: true });
     }

@@ -183,9 +183,9 @@ export class NodeSecurity {
     { role, isInternal, isForClients, isForConnections }: ListenerUse,
   ): ListenerSecurity {
     const { config, logger } = this.options;
-    const own = this.#configOf(name);
+    const ownConfig = this.#configOf(name);
     const protocol = this.#protocolOf(name);
-    const acceptsPlaintext = own['barnabas.ssl.mode'] !== 'required';
+    const acceptsPlaintext = ownConfig['barnabas.ssl.mode'] !== 'required';
     if (protocol.endsWith('SSL') && acceptsPlaintext && !isLoopback(host)) {
       logger.warn('Listener also accepts connections without TLS', {
         action: 'set barnabas.ssl.mode=required once all nodes and clients use TLS',
@@ -205,27 +205,27 @@ export class NodeSecurity {
     }
     const directory = role === 'controller' ? undefined : this.users;
     const authentication = protocol.startsWith('SASL_')
-      ? this.#authenticationOf(name, own, directory, isForConnections)
+      ? this.#authenticationOf(name, ownConfig, directory, isForConnections)
       : undefined;
     const forwarding = new Set(config['barnabas.forwarding.principals']);
     const nodes = new Set(config['barnabas.node.principals']);
-    const clientAuth = own['ssl.client.auth'];
-    const mapper = new PrincipalMapper(own['ssl.principal.mapping.rules']);
+    const clientAuth = ownConfig['ssl.client.auth'];
+    const mapper = new PrincipalMapper(ownConfig['ssl.principal.mapping.rules']);
     return {
       protocol,
       tls: protocol.endsWith('SSL')
         ? {
-            certificates: this.#serverCertificates(name, own),
+            certificates: this.#serverCertificates(name, ownConfig),
             clientAuth,
-            versions: own['ssl.enabled.protocols'],
-            cipherSuites: own['ssl.cipher.suites'],
+            versions: ownConfig['ssl.enabled.protocols'],
+            cipherSuites: ownConfig['ssl.cipher.suites'],
             acceptsPlaintext,
           }
         : undefined,
       identity: {
         name,
         ...(clientAuth !== 'none' &&
-        (protocol === 'SSL' || (protocol === 'SASL_SSL' && own['barnabas.ssl.login.enable']))
+        (protocol === 'SSL' || (protocol === 'SASL_SSL' && ownConfig['barnabas.ssl.login.enable']))
           ? { principalOf: (subject: string) => mapper.principalOf(subject) }
           : {}),
         authenticator: authentication?.authenticator,
@@ -237,9 +237,9 @@ export class NodeSecurity {
       },
       logins: authentication?.logins ?? [],
       connectionAge: {
-        maxAgeMs: own['barnabas.connections.max.age.ms'] ?? (role === 'gateway' ? GATEWAY_MAX_AGE_MS : undefined),
-        maxAgeGraceMs: own['barnabas.connections.max.age.grace.ms'],
-        maxIdleMs: own['connections.max.idle.ms'],
+        maxAgeMs: ownConfig['barnabas.connections.max.age.ms'] ?? (role === 'gateway' ? GATEWAY_MAX_AGE_MS : undefined),
+        maxAgeGraceMs: ownConfig['barnabas.connections.max.age.grace.ms'],
+        maxIdleMs: ownConfig['connections.max.idle.ms'],
       },
       connectionGate: isInternal ? undefined : this.#counts.gate(name, this.#connections),
       services:
@@ -290,9 +290,9 @@ export class NodeSecurity {
       ? (...requested) => this.#access.permits(...requested)
       : undefined;
     if (withPasswords !== undefined) {
-      const own = this.#configOf(withPasswords.name);
+      const ownConfig = this.#configOf(withPasswords.name);
       return {
-        authenticator: this.#authenticationOf(withPasswords.name, withBasic(own), this.users).authenticator,
+        authenticator: this.#authenticationOf(withPasswords.name, withBasic(ownConfig), this.users).authenticator,
         principalOf,
         secure,
         require,
@@ -319,12 +319,12 @@ export class NodeSecurity {
    * Client certificate authentication over HTTP. Undefined if there is no certificate, or a password is also required.
    */
   #certificateAuthenticator(withPasswords: Listener | undefined): CallerAccess['principalOf'] {
-    const own = this.#configOf(HTTP);
-    if (!this.options.config['http.ssl.enable'] || own['ssl.client.auth'] === 'none') return undefined;
+    const ownConfig = this.#configOf(HTTP);
+    if (!this.options.config['http.ssl.enable'] || ownConfig['ssl.client.auth'] === 'none') return undefined;
     if (withPasswords !== undefined && this.#configOf(withPasswords.name)['ssl.client.auth'] === 'required') {
       return undefined;
     }
-    const mapper = new PrincipalMapper(own['ssl.principal.mapping.rules']);
+    const mapper = new PrincipalMapper(ownConfig['ssl.principal.mapping.rules']);
     return (subject) => mapper.principalOf(subject);
   }
 
@@ -353,9 +353,9 @@ export class NodeSecurity {
       .filter((login) => login.name === 'SCRAM-SHA-256' || login.name === 'PLAIN')
       .map((login) => this.#counts.counted(listener.name ?? POSTGRES, login));
     if (!mechanisms.some((login) => login.name === 'SCRAM-SHA-256' || access.tls !== undefined)) {
-      const why =
+      const reason =
         'without TLS they can only authenticate with SCRAM-SHA-256. Add it to sasl.enabled.mechanisms, or enable TLS on postgres.listener, as in SASL_SSL://host:port.';
-      throw refused(name, 'PostgreSQL clients', why);
+      throw listenerError(name, 'PostgreSQL clients', reason);
     }
     return { ...access, mechanisms, usesScram };
   }
@@ -372,10 +372,10 @@ export class NodeSecurity {
     if (name === undefined) {
       const model = this.#firstSaslListener(others);
       if (model === undefined) return limits;
-      const own = withBasic(this.#configOf(model.name));
-      const { logins } = this.#authenticationOf(model.name, own, this.users, true);
+      const ownConfig = withBasic(this.#configOf(model.name));
+      const { logins } = this.#authenticationOf(model.name, ownConfig, this.users, true);
       const mechanisms = logins.map((login) => this.#counts.counted(kind, login));
-      return { ...limits, mechanisms, maxReauthMs: own['connections.max.reauth.ms'] };
+      return { ...limits, mechanisms, maxReauthMs: ownConfig['connections.max.reauth.ms'] };
     }
     const isPlaintext = this.#protocolOf(name) === 'PLAINTEXT';
     const use: ListenerUse = { role: 'gateway', isInternal: false, isForClients: true, isForConnections: true };
@@ -386,7 +386,7 @@ export class NodeSecurity {
     );
     const requiresSasl = protocol.startsWith('SASL_');
     if (kind === KAFKA && requiresSasl && logins.length === 0) {
-      throw refused(name, 'Kafka clients', 'set sasl.enabled.mechanisms');
+      throw listenerError(name, 'Kafka clients', 'set sasl.enabled.mechanisms');
     }
     return {
       ...limits,
@@ -406,13 +406,13 @@ export class NodeSecurity {
   httpTls(): HttpTls | undefined {
     const { config, logger } = this.options;
     if (!config['http.ssl.enable']) return undefined;
-    const own = this.#configOf(HTTP);
+    const ownConfig = this.#configOf(HTTP);
     const tls = {
-      certificates: this.#serverCertificates(HTTP, own),
-      versions: own['ssl.enabled.protocols'],
-      cipherSuites: own['ssl.cipher.suites'],
+      certificates: this.#serverCertificates(HTTP, ownConfig),
+      versions: ownConfig['ssl.enabled.protocols'],
+      cipherSuites: ownConfig['ssl.cipher.suites'],
     };
-    const acceptsPlaintext = own['barnabas.ssl.mode'] !== 'required';
+    const acceptsPlaintext = ownConfig['barnabas.ssl.mode'] !== 'required';
     if (acceptsPlaintext && !isLoopback(config['http.host'])) {
       logger.warn('HTTP port also accepts connections without TLS', {
         action: 'set barnabas.ssl.mode=required once all HTTP clients use TLS',
@@ -421,7 +421,7 @@ export class NodeSecurity {
     return {
       context: () => contextOptions(tls),
       onChange: (listener) => tls.certificates.onChange(listener),
-      clientAuth: own['ssl.client.auth'],
+      clientAuth: ownConfig['ssl.client.auth'],
       acceptsPlaintext,
     };
   }
@@ -429,13 +429,13 @@ export class NodeSecurity {
   /** The TLS settings for calls to other nodes' listeners with this name; undefined for plaintext. */
   callsTo(name: string): ChannelTls | undefined {
     const protocol = this.#protocolOf(name);
-    const own = this.#configOf(name);
-    if (!protocol.endsWith('SSL') || own['barnabas.ssl.mode'] === 'allowed') return undefined;
+    const ownConfig = this.#configOf(name);
+    if (!protocol.endsWith('SSL') || ownConfig['barnabas.ssl.mode'] === 'allowed') return undefined;
     return {
-      certificates: this.#store(name, own),
-      versions: own['ssl.enabled.protocols'],
-      cipherSuites: own['ssl.cipher.suites'],
-      checkHostName: own['ssl.endpoint.identification.algorithm'] === 'https',
+      certificates: this.#store(name, ownConfig),
+      versions: ownConfig['ssl.enabled.protocols'],
+      cipherSuites: ownConfig['ssl.cipher.suites'],
+      checkHostName: ownConfig['ssl.endpoint.identification.algorithm'] === 'https',
     };
   }
 
@@ -444,7 +444,7 @@ export class NodeSecurity {
     if (!this.#protocolOf(name).startsWith('SASL_')) return [];
     const login = loginOf(parseJaas(this.#configOf(name)['sasl.jaas.config'] ?? ''));
     if (login === undefined) {
-      throw refused(
+      throw listenerError(
         name,
         'SASL',
         'this node has no credentials for it. Set username and password in sasl.jaas.config.',
@@ -472,7 +472,7 @@ export class NodeSecurity {
     const mapped = this.options.config['listener.security.protocol.map'].get(name);
     const nameImpliesSecurity = /^(SSL|SASL)/.test(name);
     if (mapped === 'PLAINTEXT' && nameImpliesSecurity) {
-      throw refused(
+      throw listenerError(
         name,
         mapped,
         'its name implies another protocol. Rename it in listeners and listener.security.protocol.map.',
@@ -480,7 +480,8 @@ export class NodeSecurity {
     }
     if (mapped !== undefined) return mapped;
     if (name === 'SSL' || name === 'SASL_SSL' || name === 'SASL_PLAINTEXT') return name;
-    if (nameImpliesSecurity) throw refused(name, 'TLS or SASL', 'listener.security.protocol.map has no entry for it');
+    if (nameImpliesSecurity)
+      throw listenerError(name, 'TLS or SASL', 'listener.security.protocol.map has no entry for it');
     return 'PLAINTEXT';
   }
 
@@ -490,7 +491,7 @@ export class NodeSecurity {
 
   #serverCertificates(name: string, own: ListenerConfig): CertificateStore {
     if ((own['ssl.keystore.location'] ?? own['ssl.keystore.certificate.chain']) === null) {
-      throw refused(
+      throw listenerError(
         name,
         'TLS',
         'it has no certificate. Set ssl.keystore.location to a PEM file with the key and certificate ("barnabas certs dev" creates one for development).',
@@ -500,8 +501,8 @@ export class NodeSecurity {
   }
 
   #store(name: string, own: ListenerConfig): CertificateStore {
-    const known = this.#stores.get(name);
-    if (known !== undefined) return known;
+    const existingStore = this.#stores.get(name);
+    if (existingStore !== undefined) return existingStore;
     const { logger, metrics } = this.options;
     const store = new CertificateStore({
       name,
@@ -560,7 +561,7 @@ function authenticationOf({ name, own, users, isForConnections, onChecked }: Aut
   if (enabled.includes('PLAIN')) {
     configured = new Map([...usersOf(parseJaas(own['sasl.jaas.config'] ?? '')), ...shortUsers(own)]);
     if (configured.size === 0 && users === undefined) {
-      throw refused(name, 'PLAIN', 'it has no users. Set sasl.jaas.config or barnabas.sasl.plain.users.');
+      throw listenerError(name, 'PLAIN', 'it has no users. Set sasl.jaas.config or barnabas.sasl.plain.users.');
     }
     mechanisms.push(new PlainMechanism(configured, users));
     // Connection authentications are counted when they complete.
@@ -598,7 +599,7 @@ const NO_USERS: ScramDirectory = { credentialsOf: () => [], users: () => [] };
 
 function oauthBearer(name: string, own: ListenerConfig): OauthBearerMechanism {
   const jwksUrl = own['sasl.oauthbearer.jwks.endpoint.url'];
-  if (jwksUrl === null) throw refused(name, 'OAUTHBEARER', 'set sasl.oauthbearer.jwks.endpoint.url');
+  if (jwksUrl === null) throw listenerError(name, 'OAUTHBEARER', 'set sasl.oauthbearer.jwks.endpoint.url');
   return new OauthBearerMechanism({
     jwksUrl,
     expectedAudience: own['sasl.oauthbearer.expected.audience'],
@@ -623,7 +624,7 @@ const NO_KERBEROS: KerberosUse = {};
 function kerberosOf(name: string, own: ListenerConfig, isForConnections: boolean): KerberosUse {
   const [service, file] = [own['sasl.kerberos.service.name'], own['barnabas.sasl.kerberos.keytab.location']];
   if (service === null || file === null) {
-    throw refused(name, 'GSSAPI', 'set sasl.kerberos.service.name and barnabas.sasl.kerberos.keytab.location');
+    throw listenerError(name, 'GSSAPI', 'set sasl.kerberos.service.name and barnabas.sasl.kerberos.keytab.location');
   }
   const keytab = new Keytab(file);
   const names = new KerberosNames(keytab.realm, own['sasl.kerberos.principal.to.local.rules'] ?? undefined);
@@ -640,7 +641,7 @@ function shortUsers(own: ListenerConfig): readonly [string, string][] {
   });
 }
 
-function refused(name: string, protocol: string, why: string): ConfigError {
+function listenerError(name: string, protocol: string, why: string): ConfigError {
   return new ConfigError({
     key: 'listeners',
     value: name,

@@ -133,14 +133,14 @@ test('a streaming query returns rows until it is cancelled', async () => {
   const request = Buffer.alloc(16);
   for (const [at, value] of [16, 80_877_102, processID, secretKey].entries()) request.writeInt32BE(value, 4 * at);
   let isDone = false;
-  const ended = waiting.catch((error: unknown) => error).finally(() => (isDone = true));
+  const completion = waiting.catch((error: unknown) => error).finally(() => (isDone = true));
   // A cancel request that arrives before the statement has no effect.
   while (!isDone) {
     const socket = connect(node.postgres?.port ?? 0, '127.0.0.1').resume();
     socket.end(request);
     await once(socket, 'close');
   }
-  expect(await ended).toMatchObject({ code: '57014' });
+  expect(await completion).toMatchObject({ code: '57014' });
   await admin.query('ROLLBACK');
   await admin.query('RESET ALL');
   expect((await admin.query('SHOW barnabas.from')).rows).toEqual([{ 'barnabas.from': 'latest' }]);
@@ -176,12 +176,12 @@ test('clients find tables and columns in the system catalog', async () => {
   const { rows } = await ann.query<{ oid: number }>(named);
   const columns = `SELECT a.attname, pg_catalog.format_type(a.atttypid, a.atttypmod) AS type
     FROM pg_catalog.pg_attribute a WHERE a.attrelid = '${rows[0]?.oid}' AND a.attnum > 0 ORDER BY a.attnum;`;
-  const found = { user: 'text', ms: 'bigint', tags: 'text[]' };
+  const columnTypes = { user: 'text', ms: 'bigint', tags: 'text[]' };
   const shown = (await ann.query<{ attname: string; type: string }>(columns)).rows;
-  expect(Object.fromEntries(shown.map(({ attname, type }) => [attname, type]))).toEqual(found);
+  expect(Object.fromEntries(shown.map(({ attname, type }) => [attname, type]))).toEqual(columnTypes);
   const standard = 'SELECT column_name FROM information_schema.columns WHERE table_name = $1 ORDER BY ordinal_position';
   expect((await ann.query(standard, ['clicks'])).rows).toEqual(
-    Object.keys(found).map((name) => ({ column_name: name })),
+    Object.keys(columnTypes).map((name) => ({ column_name: name })),
   );
   expect((await ann.query('SELECT 1 AS one')).rows).toEqual([{ one: 1 }]);
 });

@@ -33,9 +33,9 @@ export interface ProcessLock {
 /** Takes the lock `.lock` in a directory, or throws a DirectoryInUseError. */
 export function lockDirectory(directory: string): ProcessLock {
   const file = path.join(directory, '.lock');
-  const own: LockOwner = { pid: process.pid, startTime: statOf(process.pid)?.startTime ?? null };
+  const ownLockOwner: LockOwner = { pid: process.pid, startTime: statOf(process.pid)?.startTime ?? null };
   const draft = `${file}.${process.pid}`;
-  writeFileSync(draft, JSON.stringify(own));
+  writeFileSync(draft, JSON.stringify(ownLockOwner));
   try {
     // A hard link creates the file atomically with its content, and fails if the name exists.
     for (let attempt = 0; ; attempt++) {
@@ -51,7 +51,7 @@ export function lockDirectory(directory: string): ProcessLock {
   return {
     release() {
       const owner = readOwner(file);
-      if (owner?.pid === own.pid && owner.startTime === own.startTime) rmSync(file, { force: true });
+      if (owner?.pid === ownLockOwner.pid && owner.startTime === ownLockOwner.startTime) rmSync(file, { force: true });
     },
   };
 }

@@ -30,7 +30,7 @@ const connector = createConnector();
 const served = new Set<string>();
 let node: RunningNode;
 
-const methodOf = (name: string) => METHODS.find((one) => one.name === name.split(' ')[0]);
+const methodOf = (name: string) => METHODS.find((method) => method.name === name.split(' ')[0]);
 
 /** One user for each row, and one for each required permission, who is denied only that permission. */
 const allowedUser = (name: string) => name.replaceAll(/\W+/g, '.');
@@ -200,7 +200,7 @@ test('every service is served by a listener, and every RPC is in the permission 
 
 test.each([...RPCS])('%s enforces authentication and its ACLs', async (name, row) => {
   const service = name.split('/')[0] ?? '';
-  for (const role of LISTENERS.filter((one) => served.has(`${one} ${service}`))) {
+  for (const role of LISTENERS.filter((listener) => served.has(`${listener} ${service}`))) {
     const outcomes = {
       role,
       withoutCredentials: await call(role, name),

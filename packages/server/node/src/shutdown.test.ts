@@ -15,13 +15,13 @@ test('a stopping node keeps serving for the drain time, which counts towards the
   const journal: string[] = [];
   const timers = new VirtualTime();
   const options = { stopRequested: Promise.resolve(25_000), graceMs: 25_000, drainMs: 5_000, logger: silentLogger };
-  const ended = serveUntil(fakeNode(journal), { ...options, timers });
+  const completion = serveUntil(fakeNode(journal), { ...options, timers });
   await settled();
   timers.advance(4_999);
   await settled();
   expect(journal).toEqual(['drains']);
   timers.advance(1);
-  expect(await ended).toBe(0);
+  expect(await completion).toBe(0);
   expect(journal).toEqual(['drains', 'stops within 20000']);
 });
 

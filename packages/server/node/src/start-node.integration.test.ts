@@ -110,8 +110,8 @@ test('rejects a directory that is in use or belongs to another node or cluster, 
   await expect(start({ config: { 'cluster.id': 'other' } })).rejects.toThrow(
     `belongs to cluster ${node.clusterId}, not other`,
   );
-  const again = await start();
-  expect(again.clusterId).toBe(node.clusterId);
+  const restarted = await start();
+  expect(restarted.clusterId).toBe(node.clusterId);
 });
 
 test('a port in use stops all started roles and releases the directory', async () => {

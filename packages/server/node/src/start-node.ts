@@ -485,18 +485,18 @@ function setupOf(name: RoleName, parts: NodeParts): RoleSetup {
 
 function controllerSetup(parts: NodeParts): RoleSetup {
   const { config, environment, controllers, encryption } = parts;
-  const own = present(config.controller, 'the configuration of a controller');
+  const roleConfig = present(config.controller, 'the configuration of a controller');
   const self = [
-    ...(own['controller.quorum.voters'] ?? []).filter((voter) => voter.id === own['node.id']),
-    ...(own['controller.advertised.listeners'] ?? []),
+    ...(roleConfig['controller.quorum.voters'] ?? []).filter((voter) => voter.id === roleConfig['node.id']),
+    ...(roleConfig['controller.advertised.listeners'] ?? []),
   ];
   return {
     name: 'controller',
-    listen: secured(own['controller.listeners'], 'controller', parts),
+    listen: secured(roleConfig['controller.listeners'], 'controller', parts),
     portSetting: '--controller-port',
     create: () =>
       createController({
-        config: own,
+        config: roleConfig,
         environment,
         connector: controllers,
         store: encryption.stores,
@@ -509,15 +509,15 @@ function controllerSetup(parts: NodeParts): RoleSetup {
 
 function brokerSetup(parts: NodeParts): RoleSetup {
   const { config, environment, connector, controllers, encryption, onMetadata, kafka, made } = parts;
-  const own = present(config.broker, 'the configuration of a broker');
+  const roleConfig = present(config.broker, 'the configuration of a broker');
   const named = config.node['inter.broker.listener.name'] ?? undefined;
   return {
     name: 'broker',
-    listen: secured(own.listeners, 'broker', parts),
+    listen: secured(roleConfig.listeners, 'broker', parts),
     portSetting: '--broker-port',
     create: () =>
       (made.broker = createBroker({
-        config: own,
+        config: roleConfig,
         environment,
         connector,
         controllers,
@@ -530,9 +530,9 @@ function brokerSetup(parts: NodeParts): RoleSetup {
         reservesProducerIds: true,
         metadataCopies: encryption.objects(openMetadataCopies(parts.dataDir)),
         kafkaLink,
-        ...remoteStoreOf(own, encryption, environment.logger),
+        ...remoteStoreOf(roleConfig, encryption, environment.logger),
       })),
-    aliases: (own['advertised.listeners'] ?? []).map(formatAddress),
+    aliases: (roleConfig['advertised.listeners'] ?? []).map(formatAddress),
   };
 }
 
@@ -557,15 +557,15 @@ function remoteStoreOf(
 
 function gatewaySetup(parts: NodeParts): RoleSetup {
   const { config, environment, metricsPage, connector, controllers, onMetadata, made, brokers, edges } = parts;
-  const own = present(config.gateway, 'the configuration of a gateway');
-  const { 'gateway.listeners': listeners } = own;
+  const roleConfig = present(config.gateway, 'the configuration of a gateway');
+  const { 'gateway.listeners': listeners } = roleConfig;
   return {
     name: 'gateway',
     listen: secured(listeners, 'gateway', parts),
     portSetting: '--port',
     create: () => {
       made.gateway = createGateway({
-        config: own,
+        config: roleConfig,
         environment,
         connector,
         controllers,

@@ -76,8 +76,8 @@ test('a cluster runs with TLS on every connection, and replicates only on the in
     const cluster = await connector.channel(clients).client(v1.MetadataServiceDefinition).describeCluster({});
     expect(cluster.brokers.map(formatAddress)).toEqual([clients]);
     const replication = connector.channel(clients).client(internal.ReplicationServiceDefinition).replicate();
-    const refused = new Promise((resolve) => replication.handle({ onMessage() {}, onClose: resolve }));
-    expect(await refused).toMatchObject({ errorName: 'UNSUPPORTED_VERSION' });
+    const rejected = new Promise((resolve) => replication.handle({ onMessage() {}, onClose: resolve }));
+    expect(await rejected).toMatchObject({ errorName: 'UNSUPPORTED_VERSION' });
 
     // The internal listener rejects clients without a certificate.
     const inner = connector.channel(`127.0.0.1:${internalPort}`).client(v1.MetadataServiceDefinition);

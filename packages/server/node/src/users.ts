@@ -54,8 +54,8 @@ export class FollowedUsers implements ScramDirectory {
 
   #user(name: string): ParsedUser {
     const configs = this.#image().configs.of({ type: 'user', name });
-    const known = this.#parsed.get(configs);
-    if (known !== undefined) return known;
+    const existing = this.#parsed.get(configs);
+    if (existing !== undefined) return existing;
     const credentials = [...configs].flatMap(([mechanism, text]) =>
       isScramMechanism(mechanism) ? (parseScramCredential(mechanism, text) ?? []) : [],
     );

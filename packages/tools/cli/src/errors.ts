@@ -55,8 +55,8 @@ const REPHRASED: Partial<Record<ErrorName, Rephrase>> = {
 /** Strips the remedy from a message. It follows the first sentence, or a colon unless that introduces the cause. */
 function problemOf(message: string): string {
   const sentenceEnd = message.search(/\. [A-Z]/);
-  const at = sentenceEnd !== -1 || /^(Cannot|Failed) /.test(message) ? sentenceEnd : message.indexOf(': ');
-  return withoutPeriod(at === -1 ? message : message.slice(0, at));
+  const splitIndex = sentenceEnd !== -1 || /^(Cannot|Failed) /.test(message) ? sentenceEnd : message.indexOf(': ');
+  return withoutPeriod(splitIndex === -1 ? message : message.slice(0, splitIndex));
 }
 
 function withoutPeriod(message: string): string {

@@ -19,7 +19,7 @@ const program = createProgram({
 function commandOf(words: string): Command | undefined {
   return words
     .split(' ')
-    .reduce<Command | undefined>((group, word) => group?.commands.find((one) => one.name() === word), program);
+    .reduce<Command | undefined>((group, word) => group?.commands.find((command) => command.name() === word), program);
 }
 
 /** Names without the `kafka-` prefix. */

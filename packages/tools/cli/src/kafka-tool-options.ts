@@ -26,7 +26,7 @@ export function kafkaHint(problem: string, command: Command): string | undefined
   const [, kind, word = ''] = /^unknown (command|option) '(?:--)?([^']+)'/.exec(problem) ?? [];
   if (kind === 'command') return command.parent === null ? toolHint(word) : undefined;
   if (kind === undefined) return undefined;
-  const subcommand = command.commands.find((one) => one.name() === word);
+  const subcommand = command.commands.find((candidate) => candidate.name() === word);
   if (subcommand !== undefined) return `use "${usageOf(subcommand)}" instead`;
   const isName = /^(topic|group|transactional-id|application-id)$/.test(word);
   const takesName = command.registeredArguments[0]
@@ -37,13 +37,13 @@ export function kafkaHint(problem: string, command: Command): string | undefined
 
 function toolHint(word: string): string | undefined {
   const name = word.replace(/\.(sh|bat)$/, '');
-  const tool = KAFKA_TOOLS.find((one) => one.name === name || one.name === `kafka-${name}`);
+  const tool = KAFKA_TOOLS.find((candidate) => candidate.name === name || candidate.name === `kafka-${name}`);
   if (tool === undefined) return undefined;
   return tool.command === undefined ? tool.meaning : `use "barnabas ${tool.command}" instead (${tool.meaning})`;
 }
 
 function usageOf(command: Command): string {
-  const names = [...command.registeredArguments].map((one) => (one.variadic ? `${one.name()}…` : one.name()));
+  const names = [...command.registeredArguments].map((item) => (item.variadic ? `${item.name()}…` : item.name()));
   const words = [command.name(), ...names.map((name) => name.toUpperCase())];
   for (let parent = command.parent; parent !== null; parent = parent.parent) words.unshift(parent.name());
   return words.join(' ');

@@ -111,9 +111,9 @@ export function keyValue(
   text: string,
   before: Readonly<Record<string, string>> | undefined,
 ): Readonly<Record<string, string>> {
-  const at = text.indexOf('=');
-  if (at <= 0) throw new InvalidArgumentError('Must be key=value.');
-  return { ...before, [text.slice(0, at)]: text.slice(at + 1) };
+  const index = text.indexOf('=');
+  if (index <= 0) throw new InvalidArgumentError('Must be key=value.');
+  return { ...before, [text.slice(0, index)]: text.slice(index + 1) };
 }
 
 /** Like `keyValue`, for configuration values with units, such as `retention.ms=7d`. */
@@ -187,9 +187,9 @@ export function gatherHeaders(
   text: string,
   before: readonly { readonly key: string; readonly value: Buffer }[] | undefined,
 ): readonly { readonly key: string; readonly value: Buffer }[] {
-  const at = text.indexOf('=');
-  if (at <= 0) throw new InvalidArgumentError('Must be key=value.');
-  return [...(before ?? []), { key: text.slice(0, at), value: Buffer.from(text.slice(at + 1)) }];
+  const index = text.indexOf('=');
+  if (index <= 0) throw new InvalidArgumentError('Must be key=value.');
+  return [...(before ?? []), { key: text.slice(0, index), value: Buffer.from(text.slice(index + 1)) }];
 }
 
 /** `all`, `1` or `0`. */

@@ -59,10 +59,10 @@ export function probeNode(address: string): Promise<ProbeResult> {
 
 /** Rejects with an error that has a code unless something listens there. */
 export function assertListening(address: string): Promise<void> {
-  const at = address.lastIndexOf(':');
-  const host = address.slice(0, at).replace(/^\[(.*)\]$/, '$1');
+  const index = address.lastIndexOf(':');
+  const host = address.slice(0, index).replace(/^\[(.*)\]$/, '$1');
   return new Promise((resolve, reject) => {
-    const socket = connectTcp({ host, port: Number(address.slice(at + 1)), timeout: CONNECT_TIMEOUT_MS });
+    const socket = connectTcp({ host, port: Number(address.slice(index + 1)), timeout: CONNECT_TIMEOUT_MS });
     const end = (settle: () => void) => {
       socket.destroy();
       settle();

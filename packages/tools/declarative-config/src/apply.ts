@@ -50,16 +50,16 @@ export async function* applyDeclared(
   declared: readonly LocatedDeclaration[],
   options: ApplyOptions,
 ): AsyncGenerator<Outcome, void, undefined> {
-  const made = new ManagedObjects(target.client, options.owner);
+  const managed = new ManagedObjects(target.client, options.owner);
   try {
-    const ordered = inOrder(await Promise.all(declared.map((one) => withStatement(one, options))));
+    const ordered = inOrder(await Promise.all(declared.map((item) => withStatement(item, options))));
     for (const { name } of KINDS) {
       const sameKind = ordered.filter(({ kind }) => kind === name);
-      yield* severalAtATime(name, sameKind, (one) => applyOne(target, one, made, options));
+      yield* severalAtATime(name, sameKind, (one) => applyOne(target, one, managed, options));
     }
-    if (options.prune) yield* prune(target, declared, made, options);
+    if (options.prune) yield* prune(target, declared, managed, options);
   } finally {
-    await made.close();
+    await managed.close();
   }
 }
 
@@ -101,9 +101,9 @@ async function* prune(
 ): AsyncGenerator<Outcome, void, undefined> {
   const isDeclared = (one: ManagedObject) => declared.some(({ kind, name }) => kind === one.kind && name === one.name);
   // Delete the newest object first, because it may depend on older ones.
-  const gone = (await made.list()).filter((one) => !isDeclared(one)).reverse();
+  const undeclared = (await made.list()).filter((item) => !isDeclared(item)).reverse();
   for (const { name } of [...KINDS].reverse()) {
-    const sameKind = gone.filter(({ kind }) => kind === name);
+    const sameKind = undeclared.filter(({ kind }) => kind === name);
     yield* severalAtATime(name, sameKind, (one) =>
       attempt({ ...one, where: undefined }, options, target, async () => {
         const planned = await planRemoval(target, one, options);
@@ -123,12 +123,12 @@ async function* severalAtATime<T>(
 ): AsyncGenerator<Outcome, void, undefined> {
   const max = hasDependencies(kind) ? 1 : CONCURRENCY;
   const running: Promise<Outcome>[] = [];
-  for (const one of objects) {
-    running.push(run(one));
+  for (const object of objects) {
+    running.push(run(object));
     const first = running.length < max ? undefined : running.shift();
     if (first !== undefined) yield await first;
   }
-  for (const one of running) yield await one;
+  for (const pending of running) yield await pending;
 }
 
 interface Attempt {

@@ -39,11 +39,11 @@ export class ClientsCa {
   async current(): Promise<CertificateAuthority> {
     const { api, namespace, secret, now } = this.options;
     const folder = `/api/v1/namespaces/${namespace}/secrets`;
-    const found = await findSecret(api, `${folder}/${secret}`);
-    if (found === undefined) {
-      const made = makeAuthority({ commonName: COMMON_NAME, days: DAYS });
+    const secretData = await findSecret(api, `${folder}/${secret}`);
+    if (secretData === undefined) {
+      const authority = makeAuthority({ commonName: COMMON_NAME, days: DAYS });
       const metadata = { name: secret, labels: MANAGED };
-      const body = { apiVersion: 'v1', kind: 'Secret', type: 'kubernetes.io/tls', metadata, data: dataOf(made) };
+      const body = { apiVersion: 'v1', kind: 'Secret', type: 'kubernetes.io/tls', metadata, data: dataOf(authority) };
       try {
         await api.send('POST', folder, { body });
       } catch (error) {
@@ -51,21 +51,21 @@ export class ClientsCa {
         if (isStatus(error, 409)) return this.current();
         throw error;
       }
-      return { ...made, chain: '', trusted: made.certificate };
+      return { ...authority, chain: '', trusted: authority.certificate };
     }
-    const text = (key: string) => Buffer.from(found.data?.[key] ?? '', 'base64').toString('utf8');
+    const text = (key: string) => Buffer.from(secretData.data?.[key] ?? '', 'base64').toString('utf8');
     const [certificate, key] = [text('tls.crt'), text('tls.key')];
     if (certificate === '' || key === '') throw new Error(`Secret ${secret} must have tls.crt and tls.key`);
-    const own = new X509Certificate(certificate);
-    const isOwn = found.metadata.labels?.['app.kubernetes.io/managed-by'] === 'barnabas';
-    if (isOwn && Date.parse(own.validTo) - now() < RENEW_BEFORE_EXPIRY_DAYS * DAY_MS) {
+    const ownCertificate = new X509Certificate(certificate);
+    const isOwn = secretData.metadata.labels?.['app.kubernetes.io/managed-by'] === 'barnabas';
+    if (isOwn && Date.parse(ownCertificate.validTo) - now() < RENEW_BEFORE_EXPIRY_DAYS * DAY_MS) {
       const notBefore = new Date(now() - DAY_MS);
       const renewed = makeAuthority({ commonName: COMMON_NAME, days: DAYS, notBefore }, { certificate, key });
       await api.send('PATCH', `${folder}/${secret}`, { body: { data: dataOf(renewed) } });
       return { ...renewed, chain: '', trusted: renewed.certificate };
     }
     const trusted = text('ca.crt') === '' ? certificate : text('ca.crt');
-    return { certificate, key, trusted, chain: own.checkIssued(own) ? '' : certificate };
+    return { certificate, key, trusted, chain: ownCertificate.checkIssued(ownCertificate) ? '' : certificate };
   }
 }
 

@@ -139,11 +139,11 @@ class Session {
   }
 
   async #reconcile(key: string, signal: AbortSignal): Promise<void> {
-    const known = this.#resources.get(key);
+    const existingResource = this.#resources.get(key);
     // The resource was deleted, so there is nothing to do.
-    if (known === undefined) return;
+    if (existingResource === undefined) return;
     const { clock, logger } = this.options;
-    const { kind, resource } = known;
+    const { kind, resource } = existingResource;
     try {
       const { readiness, changes, isStale } = await reconcileResource(kind, resource, {
         ...this.options,
@@ -177,6 +177,6 @@ class Session {
     return [...this.#resources.values()]
       .filter((one) => one.kind === kind && one.resource.metadata.uid !== resource.metadata.uid)
       .map((one) => one.resource)
-      .filter((one) => nameOf(one) === name && one.metadata.deletionTimestamp === undefined);
+      .filter((item) => nameOf(item) === name && item.metadata.deletionTimestamp === undefined);
   }
 }

@@ -48,7 +48,7 @@ export async function reconcileResource(
   const { declaration, problems } = declare(kind, resource.metadata.name, resource.spec);
   const policy = (declaration.spec['deletionPolicy'] ?? kind.deletionPolicy) as DeletionPolicy;
   const { finalizers = [], deletionTimestamp } = resource.metadata;
-  const others = finalizers.filter((one) => one !== FINALIZER);
+  const others = finalizers.filter((item) => item !== FINALIZER);
   const isHeld = others.length < finalizers.length;
   const made = resource.status?.name;
   const hold = (all: readonly string[]) =>
@@ -75,10 +75,10 @@ export async function reconcileResource(
       return removed;
     }
     if (isHeld !== (policy === 'Delete')) await hold(isHeld ? others : [...others, FINALIZER]);
-    if (problems.length > 0) return await writeStatus(refused('Invalid', problems.map(({ text }) => text).join('; ')));
+    if (problems.length > 0) return await writeStatus(notReady('Invalid', problems.map(({ text }) => text).join('; ')));
     if (owner !== resource) {
       return await writeStatus(
-        refused('Conflict', `${kind.name} ${owner.metadata.name} already declares ${declaration.name}`),
+        notReady('Conflict', `${kind.name} ${owner.metadata.name} already declares ${declaration.name}`),
       );
     }
     const isOther = made !== undefined && made !== declaration.name;
@@ -116,7 +116,7 @@ async function applyDeclaration(
     const { value } = (resolved.spec['password'] ?? {}) as { readonly value?: string };
     const resetPasswords = value !== undefined && passwords.get(declaration.name) !== value;
     const { steps, blockers } = await planFor(target, resolved, { resetPasswords });
-    if (blockers.length > 0) return refused('Refused', blockers.join('; '));
+    if (blockers.length > 0) return notReady('Refused', blockers.join('; '));
     await executeWhileLeading(steps, options);
     if (value !== undefined) passwords.set(declaration.name, value);
     const { problem, note, statusFields } = await fetchHealth(target, declaration);
@@ -134,7 +134,7 @@ async function remove(declaration: Declaration, options: ReconcileOptions): Prom
   try {
     // The Delete policy is the consent to delete the records.
     const { steps, blockers } = await planRemoval(target, declaration, { mayDeleteRecords: true });
-    if (blockers.length > 0) return refused('Refused', blockers.join('; '));
+    if (blockers.length > 0) return notReady('Refused', blockers.join('; '));
     await executeWhileLeading(steps, options);
     if (declaration.kind === 'User') passwords.delete(declaration.name);
     return { readiness: undefined, changes: steps.map(({ change }) => change) };
@@ -175,14 +175,14 @@ function sourcesOf(resource: Resource, options: ReconcileOptions): Sources {
 
 function renamed(kind: Kind, made: string, declared: string): Reconciled {
   const message = `this resource manages ${made}, which would be orphaned. Declare ${made} again, or delete this resource and declare ${declared} in another ${kind.name}.`;
-  return refused('Renamed', message);
+  return notReady('Renamed', message);
 }
 
-function refused(reason: string, message: string): Reconciled {
+function notReady(reason: string, message: string): Reconciled {
   return { readiness: { isReady: false, reason, message }, changes: [] };
 }
 
 function failed(error: unknown): Reconciled {
   const message = error instanceof Error ? error.message : String(error);
-  return refused(error instanceof BarnabasError ? error.errorName : 'Failed', message);
+  return notReady(error instanceof BarnabasError ? error.errorName : 'Failed', message);
 }

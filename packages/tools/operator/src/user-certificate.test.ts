@@ -26,11 +26,12 @@ beforeEach(() => {
 const api: Pick<KubernetesApi, 'send'> = {
   send: async <T>(method: string, path: string, { body }: { readonly body?: object } = {}) => {
     const name = path.split('/').at(-1) ?? '';
-    const known = secrets.get(name);
+    const existing = secrets.get(name);
     if (method === 'POST') secrets.set((body as Secret).metadata.name, body as Secret);
-    else if (known === undefined) throw new KubernetesError(404, 'not found');
-    else if (method === 'PATCH') secrets.set(name, { ...known, data: { ...known.data, ...(body as Secret).data } });
-    return known as T;
+    else if (existing === undefined) throw new KubernetesError(404, 'not found');
+    else if (method === 'PATCH')
+      secrets.set(name, { ...existing, data: { ...existing.data, ...(body as Secret).data } });
+    return existing as T;
   },
 };
 

@@ -45,17 +45,21 @@ export async function ensureSecret<Values extends SecretValues>(
   const path = `/api/v1/namespaces/${namespace}/secrets`;
   const name = secretNameOf(resource);
   const { uid = '' } = resource.metadata;
-  const found = await findSecret(api, `${path}/${name}`);
-  if (found !== undefined && found.metadata.ownerReferences?.some((owner) => owner.uid === uid) !== true) {
+  const secretData = await findSecret(api, `${path}/${name}`);
+  if (secretData !== undefined && secretData.metadata.ownerReferences?.some((owner) => owner.uid === uid) !== true) {
     throw new Error(`Secret ${name} already exists and was not created for this user; delete it, or set spec.password`);
   }
-  const before = found?.data ?? {};
+  const before = secretData?.data ?? {};
   const wanted = await make((key) => Buffer.from(before[key] ?? '', 'base64'));
   const data = Object.fromEntries(
     Object.entries(wanted).map(([key, value]) => [key, Buffer.from(value).toString('base64')]),
   );
-  const gone = Object.keys(before).filter((key) => data[key] === undefined);
-  if (found !== undefined && gone.length === 0 && Object.entries(data).every(([key, value]) => before[key] === value)) {
+  const removedKeys = Object.keys(before).filter((key) => data[key] === undefined);
+  if (
+    secretData !== undefined &&
+    removedKeys.length === 0 &&
+    Object.entries(data).every(([key, value]) => before[key] === value)
+  ) {
     return wanted;
   }
   const owner = {
@@ -68,10 +72,10 @@ export async function ensureSecret<Values extends SecretValues>(
   // Copy the user's labels, such as its cluster, so that the same selectors match the Secret.
   const labels = { ...resource.metadata.labels, ...MANAGED, 'barnabas.internal/kind': 'User' };
   const metadata = { name, labels, ownerReferences: [owner] };
-  if (found === undefined) {
+  if (secretData === undefined) {
     await api.send('POST', path, { body: { apiVersion: 'v1', kind: 'Secret', metadata, data } });
   } else {
-    const changed = { ...data, ...Object.fromEntries(gone.map((key) => [key, null])) };
+    const changed = { ...data, ...Object.fromEntries(removedKeys.map((key) => [key, null])) };
     await api.send('PATCH', `${path}/${name}`, { body: { metadata: { labels }, data: changed } });
   }
   return wanted;

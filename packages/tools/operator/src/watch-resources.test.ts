@@ -82,5 +82,5 @@ test.each([
   const pauses: number[] = [];
   await follow([], Array<typeof watch>(8).fill(watch), pauses);
   const min = [800, 1600, 3200, 6400, 12_800, 25_600, 30_000, 30_000];
-  expect(pauses.map((ms, at) => Math.floor(ms / (min[at] ?? 0)))).toEqual(min.map(() => 1));
+  expect(pauses.map((ms, index) => Math.floor(ms / (min[index] ?? 0)))).toEqual(min.map(() => 1));
 });

@@ -62,8 +62,8 @@ async function runOne(scenario: Scenario, range: SeedRange, seed: number): Promi
   const options = { seed, events: range.events, ...(range.bug === undefined ? {} : { bug: range.bug }) };
   const report = await scenario.run(options);
   if (!range.twice || report.failure !== undefined) return report;
-  const again = await scenario.run(options);
-  if (again.hash === report.hash) return report;
-  const message = `the seed gave ${report.hash} and then ${again.hash}: the code under test is not deterministic`;
+  const secondResult = await scenario.run(options);
+  if (secondResult.hash === report.hash) return report;
+  const message = `the seed gave ${report.hash} and then ${secondResult.hash}: the code under test is not deterministic`;
   return { ...report, failure: { check: 'determinism', message, stack: message, trace: [] } };
 }

@@ -27,7 +27,7 @@ export class CleanupLogs {
     const isClosed = (one: ReplicaPartition): boolean => one.log.kind === 'closed' && one.leaderError() === undefined;
     const stored = wanted.some(isClosed) ? await this.options.logs.storedLogs() : [];
     const ids = new Set(stored.map(({ topicId, partition }) => `${topicId}-${partition}`));
-    return wanted.filter((one) => one.log.kind === 'online' || ids.has(`${one.topicId}-${one.partition}`));
+    return wanted.filter((item) => item.log.kind === 'online' || ids.has(`${item.topicId}-${item.partition}`));
   }
 
   opened(partition: ReplicaPartition): PartitionLog | undefined {

@@ -98,12 +98,12 @@ export class PartitionTask {
 
   stalls(): Stall[] {
     const now = this.options.clock.monotonic();
-    const found = new Map([...this.#failures].filter(([, { failures }]) => failures >= STALL_FAILURES));
+    const stalled = new Map([...this.#failures].filter(([, { failures }]) => failures >= STALL_FAILURES));
     for (const [partition, { progressMs: sinceMs }] of this.#running) {
-      if (now - sinceMs < STALL_MS || found.has(partition)) continue;
-      found.set(partition, { sinceMs, failures: 0, reason: 'waiting for the disk or for remote storage' });
+      if (now - sinceMs < STALL_MS || stalled.has(partition)) continue;
+      stalled.set(partition, { sinceMs, failures: 0, reason: 'waiting for the disk or for remote storage' });
     }
-    return [...found].map(([{ topic, partition }, { sinceMs, reason }]) => {
+    return [...stalled].map(([{ topic, partition }, { sinceMs, reason }]) => {
       return { task: this.options.name, topic, partition, stalledMs: Math.round(now - sinceMs), reason };
     });
   }

@@ -80,8 +80,8 @@ describe('replica assignment changes derived from a metadata update', () => {
   });
 
   it('unassigns a deleted topic before it assigns a new topic with the same name', () => {
-    const again = after(base.image, removed('A'), topic('orders', 'B'), partition('B', 0, [1]));
-    expect(changesOf(again)).toEqual(['unassign A-0 deleted', 'unassign A-2 deleted', 'assign B-0 leader 1']);
+    const recreated = after(base.image, removed('A'), topic('orders', 'B'), partition('B', 0, [1]));
+    expect(changesOf(recreated)).toEqual(['unassign A-0 deleted', 'unassign A-2 deleted', 'assign B-0 leader 1']);
   });
 
   it('reassigns every partition that a configuration change affects', () => {

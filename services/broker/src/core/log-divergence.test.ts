@@ -6,7 +6,7 @@ import type { Follow } from './log-divergence.js';
 type Log = number[];
 
 function endOffsetForEpoch(log: Log, epoch: number) {
-  const next = log.findIndex((one) => one > epoch);
+  const next = log.findIndex((candidate) => candidate > epoch);
   const endOffset = next === -1 ? log.length : next;
   const last = log[endOffset - 1];
   return last === undefined ? undefined : { leaderEpoch: last, endOffset };

@@ -94,8 +94,8 @@ describe('a leader that is the only in-sync replica', () => {
     const [append] = manager.handle({ type: 'produce', partition, input });
     if (append?.type !== 'append') throw new Error('a produce is appended');
     const { produce } = append;
-    const again = { type: 'appended', partition, produce, baseOffset: 0, endOffset: 10 } as const;
-    expect(manager.handle({ ...again, logAppendTimeMs: -1, duplicate: true })).toEqual([]);
+    const appendedEvent = { type: 'appended', partition, produce, baseOffset: 0, endOffset: 10 } as const;
+    expect(manager.handle({ ...appendedEvent, logAppendTimeMs: -1, duplicate: true })).toEqual([]);
     harness.stable(partition);
     expect(first.outcome).toMatchObject({ baseOffset: 0 });
     expect(token.outcome).toMatchObject({ kind: 'appended', baseOffset: 0 });

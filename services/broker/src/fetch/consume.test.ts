@@ -160,7 +160,7 @@ describe('Consume', () => {
     const consumed = consume({ start: EARLIEST, stopAtEnd: true });
     consumed.stream.pause();
     await until(() => broker.metrics.total('barnabas_bytes_out_total') > 0, 'something is fetched');
-    for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
+    for (let round = 0; round < 20; round++) await new Promise((resolve) => setImmediate(resolve));
     expect(broker.metrics.total('barnabas_bytes_out_total')).toBeLessThan(5 * MiB);
     consumed.stream.resume();
     expect(await consumed.end()).toBeUndefined();

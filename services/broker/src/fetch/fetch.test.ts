@@ -57,19 +57,19 @@ const reached =
   (nextOffset: number, subscriptionId = 1) =>
   (message: v1.FetchResponse) =>
     message.subscriptionId === subscriptionId && message.nextOffset >= nextOffset;
-const ended =
+const isEndOf =
   (subscriptionId = 1) =>
   (message: v1.FetchResponse) =>
     message.subscriptionId === subscriptionId && message.ended;
 
 /** Returns the name of the error that ended a subscription. */
 async function endOf(fetched: Fetched, subscriptionId = 1): Promise<string | undefined> {
-  return errorCodeOf((await fetched.find(ended(subscriptionId))).error);
+  return errorCodeOf((await fetched.find(isEndOf(subscriptionId))).error);
 }
 
 /** Waits until all in-flight messages have arrived. */
 async function settle(): Promise<void> {
-  for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
+  for (let round = 0; round < 20; round++) await new Promise((resolve) => setImmediate(resolve));
 }
 
 describe('Fetch', () => {
@@ -335,8 +335,8 @@ describe('the end of a fetch subscription', () => {
     await broker.topic('behind');
     await produce('behind', [batchOf(['a', 'b'])]);
     const fetched = send(open(), subscribe({ subscriptionId: 1, topic: 'behind', offset: 7, lastFetchedEpoch: 1 }));
-    const ended = await fetched.find((message) => message.ended);
-    expect([ended.error?.code, ended.diverging]).toEqual([v1.ErrorCode.UNKNOWN_LEADER_EPOCH, undefined]);
+    const endMessage = await fetched.find((message) => message.ended);
+    expect([endMessage.error?.code, endMessage.diverging]).toEqual([v1.ErrorCode.UNKNOWN_LEADER_EPOCH, undefined]);
     fetched.stream.cancel();
   });
 
@@ -345,8 +345,8 @@ describe('the end of a fetch subscription', () => {
     await broker.caughtUp();
     const change = { subscriptionId: 1, topic: 'followed', offset: 3, lastFetchedEpoch: 0, rack: 'r1' };
     const fetched = send(open(), subscribe(change));
-    const ended = await fetched.find((message) => message.ended);
-    expect([ended.error?.code, ended.diverging]).toEqual([v1.ErrorCode.OFFSET_NOT_AVAILABLE, undefined]);
+    const endMessage = await fetched.find((message) => message.ended);
+    expect([endMessage.error?.code, endMessage.diverging]).toEqual([v1.ErrorCode.OFFSET_NOT_AVAILABLE, undefined]);
     fetched.stream.cancel();
   });
 
@@ -436,7 +436,7 @@ describe('a consumer that never reads', () => {
     fetched.stream.pause();
     send(fetched, subscribe({ maxBytes: 512 * KiB }), credit(2 ** 31));
     await until(() => broker.metrics.total('barnabas_bytes_out_total') > 0, 'something is sent');
-    for (let turn = 0; turn < 300; turn++) await new Promise((resolve) => setImmediate(resolve));
+    for (let round = 0; round < 300; round++) await new Promise((resolve) => setImmediate(resolve));
     expect(broker.metrics.total('barnabas_bytes_out_total')).toBeLessThan(8 * MiB);
     fetched.stream.resume();
     await fetched.find(reached(TOTAL / (512 * KiB)));

@@ -84,7 +84,7 @@ class RandomizedStream {
         break;
       }
       case 'settle':
-        for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve));
+        for (let round = 0; round < 5; round++) await new Promise((resolve) => setImmediate(resolve));
         break;
     }
     this.#checkCredit();
@@ -190,6 +190,6 @@ test('sends no further messages for a read that is closed after its first messag
   });
   const read = reads.read(v1.FetchSubscribe.create({ topic: 't' }));
   reads.grant(MiB);
-  for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve));
+  for (let round = 0; round < 5; round++) await new Promise((resolve) => setImmediate(resolve));
   expect(next).toEqual([1]);
 });

@@ -118,7 +118,7 @@ class RandomizedRun {
   #commit(member: Member): void {
     if (member.owned.length === 0) return;
     const { id: memberId, epoch: memberEpoch, incarnation } = member;
-    const offsets = member.owned.map((one) => ({ ...one, offset: ++this.#offset, leaderEpoch: -1, metadata: '' }));
+    const offsets = member.owned.map((item) => ({ ...item, offset: ++this.#offset, leaderEpoch: -1, metadata: '' }));
     for (const { partition, offset } of offsets) this.requested.set(partition, offset);
     const request = { groupId: 'g', memberId, memberEpoch, incarnation, offsets };
     this.#send(member, async () => {
@@ -145,13 +145,17 @@ class RandomizedRun {
     fetched: readonly { readonly partition: number; readonly offset: number }[],
     before: ReadonlyMap<number, number>,
   ): void {
-    const found = new Map(fetched.map(({ partition, offset }) => [partition, offset]));
+    const offsetByPartition = new Map(fetched.map(({ partition, offset }) => [partition, offset]));
     for (const [partition, offset] of before) {
-      if ((found.get(partition) ?? -1) < offset) {
-        throw new InvariantError('CLT2', { partition, acknowledged: offset, fetched: found.get(partition) });
+      if ((offsetByPartition.get(partition) ?? -1) < offset) {
+        throw new InvariantError('CLT2', {
+          partition,
+          acknowledged: offset,
+          fetched: offsetByPartition.get(partition),
+        });
       }
     }
-    for (const [partition, offset] of found) {
+    for (const [partition, offset] of offsetByPartition) {
       if (offset > (this.requested.get(partition) ?? -1)) throw new InvariantError('CLT3', { partition, offset });
     }
   }

@@ -143,27 +143,27 @@ describe('coordinator responses', () => {
   });
 
   test('an error response also waits, because it may depend on uncommitted records', async () => {
-    const one = await sendHeartbeat(joinRequest('one'));
+    const firstMember = await sendHeartbeat(joinRequest('one'));
     cluster.partition.commits = false;
-    const leaving = watch(heartbeatAfter('one', one, { memberEpoch: -1 }));
-    const late = watch(heartbeatAfter('one', one));
+    const leaving = watch(heartbeatAfter('one', firstMember, { memberEpoch: -1 }));
+    const late = watch(heartbeatAfter('one', firstMember));
     await cluster.settle();
     expect([leaving.isSettled, late.isSettled]).toEqual([false, false]);
     // The leader fails and loses the leave record, so the next coordinator still has the member.
     await cluster.move(2, { lost: true });
     expect([leaving.error, late.error]).toEqual(['NOT_COORDINATOR', 'NOT_COORDINATOR']);
     cluster.partition.commits = true;
-    expect(await sendHeartbeat(heartbeatAfter('one', one))).toMatchObject({ memberEpoch: 1 });
+    expect(await sendHeartbeat(heartbeatAfter('one', firstMember))).toMatchObject({ memberEpoch: 1 });
   });
 
   test('a response that writes nothing waits until the broker has confirmed its leadership', async () => {
-    const one = await sendHeartbeat(joinRequest('one'));
-    await commitAs('one', one, 5);
+    const firstMember = await sendHeartbeat(joinRequest('one'));
+    await commitAs('one', firstMember, 5);
     const confirmation = deferred<void>();
     cluster.confirmLeadership = () => confirmation.promise;
-    const [read, alive] = [new TrackedPromise(committed()), watch(heartbeatAfter('one', one))];
+    const [read, alive] = [new TrackedPromise(committed()), watch(heartbeatAfter('one', firstMember))];
     // A committed write needs no further confirmation.
-    await commitAs('one', one, 6);
+    await commitAs('one', firstMember, 6);
     await cluster.settle();
     expect([read.isSettled, alive.isSettled]).toEqual([false, false]);
     await cluster.move(2);
@@ -226,9 +226,9 @@ describe('appends to __consumer_offsets', () => {
   });
 
   test('writes nothing for heartbeats that change nothing', async () => {
-    const one = await sendHeartbeat(joinRequest('one'));
+    const firstMember = await sendHeartbeat(joinRequest('one'));
     const { appends } = cluster.partition;
-    for (let times = 0; times < 100; times++) await sendHeartbeat(heartbeatAfter('one', one));
+    for (let times = 0; times < 100; times++) await sendHeartbeat(heartbeatAfter('one', firstMember));
     expect(cluster.partition.appends).toBe(appends);
   });
 });
@@ -236,10 +236,10 @@ describe('appends to __consumer_offsets', () => {
 describe('coordinator failover and loading', () => {
   test('a new coordinator has all committed state, and waiting callers are redirected to it', async () => {
     await commit(7, 'empty');
-    const one = await sendHeartbeat(joinRequest('one'));
+    const firstMember = await sendHeartbeat(joinRequest('one'));
     cluster.partition.commits = false;
-    const waiting = [watch(heartbeatAfter('one', one, { memberEpoch: -1 })), new TrackedPromise(committed())];
-    const held = watch(heartbeatAfter('one', one), 5_000);
+    const waiting = [watch(heartbeatAfter('one', firstMember, { memberEpoch: -1 })), new TrackedPromise(committed())];
+    const held = watch(heartbeatAfter('one', firstMember), 5_000);
     await cluster.settle();
     await cluster.move(2, { lost: true });
     cluster.partition.commits = true;
@@ -251,7 +251,10 @@ describe('coordinator failover and loading', () => {
       facts: { leader: 2, leaderEpoch: 1 },
     });
     expect(await committed('empty')).toBe(7);
-    expect(await sendHeartbeat(heartbeatAfter('one', one))).toMatchObject({ memberEpoch: 1, assignment: undefined });
+    expect(await sendHeartbeat(heartbeatAfter('one', firstMember))).toMatchObject({
+      memberEpoch: 1,
+      assignment: undefined,
+    });
   });
 
   test('reloads its state in a new leader epoch, even if the same broker leads again', async () => {
@@ -354,9 +357,9 @@ describe('coordinator failover and loading', () => {
 
 describe('timers', () => {
   test('removes a member whose session expires, and notifies the other members at once', async () => {
-    const one = await sendHeartbeat(joinRequest('one'));
+    const firstMember = await sendHeartbeat(joinRequest('one'));
     let two = await sendHeartbeat(joinRequest('two'));
-    const revoking = await sendHeartbeat(heartbeatAfter('one', one));
+    const revoking = await sendHeartbeat(heartbeatAfter('one', firstMember));
     await sendHeartbeat(heartbeatAfter('one', revoking));
     two = await sendHeartbeat(heartbeatAfter('two', two));
     expect(numbers(two.assignment?.partitions)).toHaveLength(2);
@@ -397,8 +400,8 @@ describe('timers', () => {
 
 describe('metadata changes', () => {
   test('assigns new partitions of a topic, and completes a waiting heartbeat with them', async () => {
-    const one = await sendHeartbeat(joinRequest('one'));
-    const held = watch(heartbeatAfter('one', one), 5_000);
+    const firstMember = await sendHeartbeat(joinRequest('one'));
+    const held = watch(heartbeatAfter('one', firstMember), 5_000);
     await cluster.settle();
     cluster.publish(cluster.metadata.grow('orders', 6));
     await cluster.settle();
@@ -440,9 +443,9 @@ describe('metadata changes', () => {
 
 describe('long-polling heartbeats', () => {
   test('a waiting heartbeat completes at its timeout without writing anything', async () => {
-    const one = await sendHeartbeat(joinRequest('one'));
+    const firstMember = await sendHeartbeat(joinRequest('one'));
     const { appends } = cluster.partition;
-    const held = watch(heartbeatAfter('one', one), 5_000);
+    const held = watch(heartbeatAfter('one', firstMember), 5_000);
     await cluster.advance(4_999);
     expect(held.isSettled).toBe(false);
     await cluster.advance(1);
@@ -463,25 +466,25 @@ describe('long-polling heartbeats', () => {
   });
 
   test('discards a waiting heartbeat when its caller cancels', async () => {
-    const one = await sendHeartbeat(joinRequest('one'));
+    const firstMember = await sendHeartbeat(joinRequest('one'));
     const abort = new AbortController();
-    const held = watch(heartbeatAfter('one', one), 5_000, abort.signal);
+    const held = watch(heartbeatAfter('one', firstMember), 5_000, abort.signal);
     await cluster.settle();
     const runner = await cluster.coordinator().runnerFor('g');
     expect(runner.held).toBe(1);
     abort.abort();
     await cluster.settle();
     expect([runner.held, held.error]).toEqual([0, 'NETWORK_EXCEPTION']);
-    await expect(sendHeartbeat(heartbeatAfter('one', one), 5_000, abort.signal)).rejects.toMatchObject({
+    await expect(sendHeartbeat(heartbeatAfter('one', firstMember), 5_000, abort.signal)).rejects.toMatchObject({
       errorName: 'NETWORK_EXCEPTION',
     });
   });
 
   test('a waiting heartbeat gets the same response as a later heartbeat of its member', async () => {
-    const one = await sendHeartbeat(joinRequest('one'));
+    const firstMember = await sendHeartbeat(joinRequest('one'));
     await sendHeartbeat(joinRequest('two'));
-    const revoking = await sendHeartbeat(heartbeatAfter('one', one));
-    const held = watch(heartbeatAfter('one', revoking, { owned: one.assignment?.partitions ?? [] }), 5_000);
+    const revoking = await sendHeartbeat(heartbeatAfter('one', firstMember));
+    const held = watch(heartbeatAfter('one', revoking, { owned: firstMember.assignment?.partitions ?? [] }), 5_000);
     await cluster.settle();
     expect(held.isSettled).toBe(false);
     // The member advances its epoch. The waiting request has the old epoch and owns too many partitions.
@@ -492,14 +495,16 @@ describe('long-polling heartbeats', () => {
   });
 
   test('fences a waiting heartbeat when its member sends one on a newer stream', async () => {
-    const one = await sendHeartbeat(joinRequest('one'));
-    const held = watch(heartbeatAfter('one', one), 5_000);
+    const firstMember = await sendHeartbeat(joinRequest('one'));
+    const held = watch(heartbeatAfter('one', firstMember), 5_000);
     await cluster.settle();
-    await sendHeartbeat(heartbeatAfter('one', one, { incarnation: 2 }));
+    await sendHeartbeat(heartbeatAfter('one', firstMember, { incarnation: 2 }));
     await cluster.settle();
     expect(held.error).toBe('FENCED_MEMBER_EPOCH');
-    const later = watch(heartbeatAfter('one', one, { incarnation: 2 }), 5_000);
-    await expect(sendHeartbeat(heartbeatAfter('one', one))).rejects.toMatchObject({ errorName: 'FENCED_MEMBER_EPOCH' });
+    const later = watch(heartbeatAfter('one', firstMember, { incarnation: 2 }), 5_000);
+    await expect(sendHeartbeat(heartbeatAfter('one', firstMember))).rejects.toMatchObject({
+      errorName: 'FENCED_MEMBER_EPOCH',
+    });
     await cluster.settle();
     expect(later.isSettled).toBe(false);
     await cluster.advance(5_000);
@@ -507,10 +512,10 @@ describe('long-polling heartbeats', () => {
   });
 
   test('fails a waiting heartbeat when its member is removed at the rebalance timeout', async () => {
-    const one = await sendHeartbeat(joinRequest('one', { rebalanceTimeoutMs: 2_000 }));
+    const firstMember = await sendHeartbeat(joinRequest('one', { rebalanceTimeoutMs: 2_000 }));
     await sendHeartbeat(joinRequest('two'));
-    const revoking = await sendHeartbeat(heartbeatAfter('one', one));
-    const held = watch(heartbeatAfter('one', revoking, { owned: one.assignment?.partitions ?? [] }), 5_000);
+    const revoking = await sendHeartbeat(heartbeatAfter('one', firstMember));
+    const held = watch(heartbeatAfter('one', revoking, { owned: firstMember.assignment?.partitions ?? [] }), 5_000);
     await cluster.advance(2_100);
     expect(held.error).toBe('UNKNOWN_MEMBER_ID');
   });
@@ -539,8 +544,8 @@ describe('long-polling heartbeats', () => {
 });
 
 test('rebalances on request, even if nothing has changed', async () => {
-  const one = await sendHeartbeat(joinRequest('one'));
-  const response = await sendHeartbeat(heartbeatAfter('one', one, { enforceRebalance: true }));
+  const firstMember = await sendHeartbeat(joinRequest('one'));
+  const response = await sendHeartbeat(heartbeatAfter('one', firstMember, { enforceRebalance: true }));
   expect(response.memberEpoch).toBe(2);
   expect(response.assignment).toBeUndefined();
 });
@@ -580,7 +585,7 @@ describe('classic groups', () => {
   };
   const sync = async (memberId: string, generation: number, assignees: readonly string[]) => {
     const runner = await cluster.coordinator().runnerFor('work');
-    const assignments = assignees.map((one) => ({ memberId: one, assignment: Buffer.from(one) }));
+    const assignments = assignees.map((item) => ({ memberId: item, assignment: Buffer.from(item) }));
     const request = { groupId: 'work', memberId, instanceId: '', generation, assignments };
     return runner.requestUntilReady(request, (shard, now) => shard.syncGroup(request, now), { waitMs: 5_000 });
   };
@@ -609,9 +614,9 @@ describe('classic groups', () => {
     const first = new TrackedPromise(join('a', 1_000).then((joined) => joined ?? 'nothing yet'));
     await cluster.advance(1_100);
     expect(first.value).toBe('nothing yet');
-    const again = new TrackedPromise(join('a'));
+    const rejoined = new TrackedPromise(join('a'));
     await cluster.move(2);
-    expect(again.error).toBe('NOT_COORDINATOR');
+    expect(rejoined.error).toBe('NOT_COORDINATOR');
   });
 
   test('a member’s new SyncGroup replaces its waiting one, but a heartbeat does not', async () => {

@@ -173,9 +173,9 @@ async function queryOffsets(
   queries: readonly OffsetQuery[],
 ): Promise<readonly (FoundOffset | BarnabasError)[]> {
   const responses: (FoundOffset | BarnabasError)[] = [];
-  for (let at = 0; at < queries.length; at += MAX_OFFSET_QUERIES) {
+  for (let position = 0; position < queries.length; position += MAX_OFFSET_QUERIES) {
     const options = { isolationLevel: v1.IsolationLevel.READ_UNCOMMITTED, timeoutMs: TIMEOUT_MS };
-    responses.push(...(await listEachOffset(router, queries.slice(at, at + MAX_OFFSET_QUERIES), options)));
+    responses.push(...(await listEachOffset(router, queries.slice(position, position + MAX_OFFSET_QUERIES), options)));
   }
   return responses;
 }
@@ -193,12 +193,12 @@ async function lookUp(
   for (const [key, { fetchedAtMs }] of times)
     if (!wanted.has(key) || now - fetchedAtMs > TIMESTAMP_CACHE_MS) times.delete(key);
   const requested = [...wanted].filter(([key]) => !times.has(key));
-  const found = await queryOffsets(
+  const offsets = await queryOffsets(
     router,
     requested.map(([, commit]) => ({ ...partitionOf(commit), spec: { atOffset: commit.offset } })),
   );
   requested.forEach(([key], index) => {
-    const record = found[index];
+    const record = offsets[index];
     if (record === undefined || record instanceof BarnabasError || record.offset < 0 || record.timestamp < 0) return;
     times.set(key, { timestamp: record.timestamp, fetchedAtMs: now });
   });

@@ -23,8 +23,8 @@ export function resolvePartition(
     return { topicId, partition };
   }
   if (topic === '') throw new BarnabasError('INVALID_REQUEST', 'A topic name or topic id is required');
-  const found = image.topics.named(topic);
-  if (found !== undefined) return { topicId: found.id, partition };
+  const topicImage = image.topics.named(topic);
+  if (topicImage !== undefined) return { topicId: topicImage.id, partition };
   throw new BarnabasError(
     'UNKNOWN_TOPIC_OR_PARTITION',
     `Topic ${JSON.stringify(topic)} does not exist. Check the name, or wait for a new topic to propagate to this broker.`,

@@ -34,8 +34,8 @@ function member(groupId: string, id: string, options: Partial<v1.ConsumerGroupHe
 
 test('the first heartbeat creates __consumer_offsets, then members share partitions and commit offsets', async () => {
   await start();
-  const one = member('g', 'one');
-  expect(errorCodeOf((await one.heartbeat()).error)).toBe('COORDINATOR_LOAD_IN_PROGRESS');
+  const firstMember = member('g', 'one');
+  expect(errorCodeOf((await firstMember.heartbeat()).error)).toBe('COORDINATOR_LOAD_IN_PROGRESS');
   expect(broker.controller.internalTopicRequests).toMatchObject([
     {
       name: CONSUMER_OFFSETS_TOPIC,
@@ -45,17 +45,21 @@ test('the first heartbeat creates __consumer_offsets, then members share partiti
     },
   ]);
   await ready('g');
-  expect(await one.heartbeat()).toMatchObject({ memberEpoch: 1, sessionTimeoutMs: 45_000, heartbeatIntervalMs: 5_000 });
-  expect(one.partitions).toEqual([0, 1, 2, 3]);
+  expect(await firstMember.heartbeat()).toMatchObject({
+    memberEpoch: 1,
+    sessionTimeoutMs: 45_000,
+    heartbeatIntervalMs: 5_000,
+  });
+  expect(firstMember.partitions).toEqual([0, 1, 2, 3]);
   const two = member('g', 'two');
-  await settle(one, two);
-  expect([one.partitions.length, two.partitions.length]).toEqual([2, 2]);
+  await settle(firstMember, two);
+  expect([firstMember.partitions.length, two.partitions.length]).toEqual([2, 2]);
 
-  expect(await one.commit(5)).toEqual([undefined, undefined]);
+  expect(await firstMember.commit(5)).toEqual([undefined, undefined]);
   expect(
-    await one.commit(6, { offsets: two.owned.map((partition) => v1.OffsetToCommit.create({ partition })) }),
+    await firstMember.commit(6, { offsets: two.owned.map((partition) => v1.OffsetToCommit.create({ partition })) }),
   ).toEqual(['STALE_MEMBER_EPOCH', 'STALE_MEMBER_EPOCH']);
-  const [a = -1, b = -1] = one.partitions;
+  const [a = -1, b = -1] = firstMember.partitions;
   expect(await committed(broker.groups, 'g')).toEqual({ [a]: 5, [b]: 5 });
   expect(broker.controller.internalTopicRequests).toHaveLength(1);
 });
@@ -63,9 +67,9 @@ test('the first heartbeat creates __consumer_offsets, then members share partiti
 test('committed offsets and group members survive a broker restart', async () => {
   await start();
   await ready('g');
-  const one = member('g', 'one');
-  await one.heartbeat();
-  await one.commit(7);
+  const firstMember = member('g', 'one');
+  await firstMember.heartbeat();
+  await firstMember.commit(7);
   const { disks, controller } = broker;
   const records = [...controller.records];
   await broker.stop();
@@ -74,7 +78,7 @@ test('committed offsets and group members survive a broker restart', async () =>
   await broker.role.start({ host: '127.0.0.1', port: 2 });
   await ready('g');
   expect(await committed(broker.groups, 'g')).toEqual({ 0: 7, 1: 7, 2: 7, 3: 7 });
-  expect(await one.heartbeat()).toMatchObject({ memberEpoch: 1, error: undefined });
+  expect(await firstMember.heartbeat()).toMatchObject({ memberEpoch: 1, error: undefined });
 });
 
 test('clients cannot write to __consumer_offsets or delete its records', async () => {
@@ -194,11 +198,11 @@ describe('offsets', () => {
       { topic: 'nothing', topicId: '', partition: 0 },
     ];
     const remove = () => broker.groups.deleteOffsets({ groupId: 'g', partitions });
-    const one = member('g', 'one');
-    await one.heartbeat();
+    const firstMember = member('g', 'one');
+    await firstMember.heartbeat();
     const rejected = (await remove()).results.map(({ error }) => errorCodeOf(error));
     expect(rejected).toEqual(['GROUP_SUBSCRIBED_TO_TOPIC', 'UNKNOWN_TOPIC_OR_PARTITION']);
-    await one.heartbeat({ memberEpoch: -1 });
+    await firstMember.heartbeat({ memberEpoch: -1 });
     expect((await remove()).results.map(({ error }) => errorCodeOf(error))).toEqual([
       undefined,
       'UNKNOWN_TOPIC_OR_PARTITION',
@@ -289,9 +293,9 @@ test('rejects invalid group requests with the matching error code', async () => 
 test('keeps a member’s client id and host when later heartbeats omit them', async () => {
   await start();
   await ready('g');
-  const one = member('g', 'one', { clientId: 'tests' });
-  await one.heartbeat();
-  await one.heartbeat();
+  const firstMember = member('g', 'one', { clientId: 'tests' });
+  await firstMember.heartbeat();
+  await firstMember.heartbeat();
   const { groups } = await broker.groups.describeGroups({ groupIds: ['g'] });
   expect(groups[0]?.members).toMatchObject([{ clientId: 'tests', clientHost: 'local' }]);
 });

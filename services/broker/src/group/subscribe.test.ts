@@ -65,13 +65,13 @@ test('a member joins, reads, acknowledges, disconnects, resumes and leaves over 
   await broker.log.produce(
     produceRequest([batchEntry('orders', batchOf(['a', 'b']), 0), batchEntry('orders', batchOf(['c']), 1)]),
   );
-  const one = new Member();
-  await until(() => one.values.length === 3, 'one.values.length === 3');
-  expect(one.values.sort()).toEqual(['a', 'b', 'c']);
-  const { memberId = '', incarnation = 0 } = one.joined ?? {};
-  one.stream.cancel();
-  const owned = [...one.owned.values()];
-  const two = new Member({ resume: { memberId, memberEpoch: one.epoch, incarnation: incarnation + 1, owned } });
+  const firstMember = new Member();
+  await until(() => firstMember.values.length === 3, 'one.values.length === 3');
+  expect(firstMember.values.sort()).toEqual(['a', 'b', 'c']);
+  const { memberId = '', incarnation = 0 } = firstMember.joined ?? {};
+  firstMember.stream.cancel();
+  const owned = [...firstMember.owned.values()];
+  const two = new Member({ resume: { memberId, memberEpoch: firstMember.epoch, incarnation: incarnation + 1, owned } });
   await until(() => two.owned.size === 2, 'two.owned.size === 2');
   expect(two.joined).toMatchObject({ memberId, incarnation: 2 });
   await broker.log.produce(produceRequest([batchEntry('orders', batchOf(['d']), 0)]));
@@ -86,22 +86,22 @@ test('a member joins, reads, acknowledges, disconnects, resumes and leaves over 
 });
 
 test('a client that resumes several epochs behind keeps its current partitions', async () => {
-  const one = new Member();
-  await until(() => one.owned.size === 2, 'one.owned.size === 2');
-  const { memberId = '' } = one.joined ?? {};
-  const [memberEpoch, owned] = [one.epoch, [...one.owned.values()]];
+  const firstMember = new Member();
+  await until(() => firstMember.owned.size === 2, 'one.owned.size === 2');
+  const { memberId = '' } = firstMember.joined ?? {};
+  const [memberEpoch, owned] = [firstMember.epoch, [...firstMember.owned.values()]];
   const two = new Member();
   await until(() => two.owned.size === 1, 'two.owned.size === 1');
   const three = new Member();
-  await until(() => one.epoch >= memberEpoch + 2, 'two epochs later');
-  one.stream.cancel();
-  const again = new Member({ resume: { memberId, memberEpoch, incarnation: 2, owned } });
-  await until(() => again.owned.size === 1, 'again.owned.size === 1');
-  expect(again.joined).toMatchObject({ memberId, incarnation: 2 });
-  expect([...again.owned.keys(), ...two.owned.keys()].sort()).toEqual([0, 1]);
-  expect(again.epoch).toBe(one.epoch);
-  for (const { stream } of [again, two, three]) stream.end();
-  await until(() => again.closed !== undefined, 'again.closed !== undefined');
+  await until(() => firstMember.epoch >= memberEpoch + 2, 'two epochs later');
+  firstMember.stream.cancel();
+  const rejoined = new Member({ resume: { memberId, memberEpoch, incarnation: 2, owned } });
+  await until(() => rejoined.owned.size === 1, 'again.owned.size === 1');
+  expect(rejoined.joined).toMatchObject({ memberId, incarnation: 2 });
+  expect([...rejoined.owned.keys(), ...two.owned.keys()].sort()).toEqual([0, 1]);
+  expect(rejoined.epoch).toBe(firstMember.epoch);
+  for (const { stream } of [rejoined, two, three]) stream.end();
+  await until(() => rejoined.closed !== undefined, 'again.closed !== undefined');
 });
 
 test('a broker that stops closes its members’ streams with BROKER_NOT_AVAILABLE', async () => {

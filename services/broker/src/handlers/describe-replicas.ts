@@ -22,7 +22,7 @@ export interface DescribeReplicasAccess {
 }
 
 export function localReplicas({ brokerId, driver, clock, mirror }: DescribeReplicasAccess): LocalReplicas {
-  const one = (topic: string, partition: number): v1.DescribeReplicasResult => {
+  const describeReplica = (topic: string, partition: number): v1.DescribeReplicasResult => {
     const replica = driver()?.find(topic, partition);
     const error = replica === undefined ? replicaErrors.unknownPartition({ topic, partition }) : replica.leaderError();
     if (replica === undefined || error !== undefined) return rejected(topic, partition, replica, error);
@@ -38,7 +38,8 @@ export function localReplicas({ brokerId, driver, clock, mirror }: DescribeRepli
   };
   return {
     brokerId,
-    describe: (topics) => topics.flatMap(({ topic, partitions }) => partitions.map((number) => one(topic, number))),
+    describe: (topics) =>
+      topics.flatMap(({ topic, partitions }) => partitions.map((number) => describeReplica(topic, number))),
   };
 }
 

@@ -52,6 +52,6 @@ async function read(
     maxRecords: maxRecords === 0 ? DEFAULT_RECORDS : maxRecords,
     maxBytes: MAX_BYTES,
   });
-  const found = records.map((record) => toConsumed(topic, partition, record));
-  return { records: found, partition, nextOffset, endOffset, error: undefined };
+  const consumedRecords = records.map((record) => toConsumed(topic, partition, record));
+  return { records: consumedRecords, partition, nextOffset, endOffset, error: undefined };
 }

@@ -4,7 +4,7 @@ const OPTIONS = { metrics: ['in', 'out'], intervalMs: 10, intervals: 4, maxNames
 
 const valuesOf = (values: IntervalValues, now: number, since = 0, names: readonly string[] = []) => {
   const { startMs, series } = values.read(names, since, now);
-  return [startMs, Object.fromEntries(series.map((one) => [`${one.name} ${one.metric}`, one.values]))];
+  return [startMs, Object.fromEntries(series.map((item) => [`${item.name} ${item.metric}`, item.values]))];
 };
 
 test('sums values per interval, and reports zero for intervals without values', () => {

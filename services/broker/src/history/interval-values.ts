@@ -100,9 +100,9 @@ export class IntervalValues {
   /** Returns a name's ring buffer, advanced to the current interval. */
   #ringOf(name: string, nowMs: number): Ring {
     this.#moveTo(nowMs);
-    const known = this.#rings.get(name);
-    if (known?.last === this.#now) return known;
-    const ring = known ?? this.#newRing();
+    const existing = this.#rings.get(name);
+    if (existing?.last === this.#now) return existing;
+    const ring = existing ?? this.#newRing();
     this.#rings.delete(name);
     this.#rings.set(name, ring);
     const { empty, intervals, metrics } = this.options;

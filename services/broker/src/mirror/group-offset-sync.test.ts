@@ -30,8 +30,8 @@ function positions(sourceOffsets: Offsets, hidden: Offsets = {}) {
   const local = {
     listGroups: async () => [...committed.keys()].map((groupId) => ({ groupId })),
     listGroupOffsets: async (groupId: string) => {
-      const found = committed.get(groupId);
-      return found === undefined ? [] : [{ ...found, topicId: 'ours' }];
+      const entry = committed.get(groupId);
+      return entry === undefined ? [] : [{ ...entry, topicId: 'ours' }];
     },
     listOffsets: async () => [{ topic: 'west.orders', partition: 0, offset: state.end, timestamp: -1 }],
     alterGroupOffsets: async (groupId: string, [offset]: readonly OffsetToCommit[]) => {

@@ -63,7 +63,7 @@ export class GroupOffsetSync {
         return isKnown ? [{ mirror, partition, offset, metadata }] : [];
       },
     );
-    await this.#commit(groupId, wanted, new Map(copies.map((one) => [keyOf(one.topicId, one.partition), one])));
+    await this.#commit(groupId, wanted, new Map(copies.map((item) => [keyOf(item.topicId, item.partition), item])));
     const kept = new Set(wanted.map(({ mirror, partition }) => keyOf(mirror.id, partition)));
     await this.#forget(
       groupId,
@@ -80,7 +80,7 @@ export class GroupOffsetSync {
       const copy = copies.get(keyOf(mirror.id, partition));
       return copy?.offset === offset && copy.metadata === metadata;
     };
-    const changed = wanted.filter((one) => !isPresent(one));
+    const changed = wanted.filter((item) => !isPresent(item));
     if (changed.length === 0) return;
     const ends = await this.admin.listOffsets(
       changed.map(({ mirror, partition }) => ({ topic: mirror.name, partition, spec: 'latest' as const })),
@@ -88,10 +88,10 @@ export class GroupOffsetSync {
     // Recheck for promotion after the wait. A promoted topic's offsets are committed by its own consumers.
     const { topics } = this.image();
     const due = changed
-      .map((one, index) => ({ ...one, offset: Math.min(one.offset, ends[index]?.offset ?? one.offset) }))
-      .filter((one) => {
-        const topic = topics.withId(one.mirror.id);
-        return topic !== undefined && isMirror(topic) && !isPresent(one);
+      .map((item, index) => ({ ...item, offset: Math.min(item.offset, ends[index]?.offset ?? item.offset) }))
+      .filter((item) => {
+        const topic = topics.withId(item.mirror.id);
+        return topic !== undefined && isMirror(topic) && !isPresent(item);
       });
     if (due.length === 0) return;
     try {

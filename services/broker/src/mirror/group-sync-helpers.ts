@@ -12,9 +12,9 @@ export async function syncEachGroup(
   follow: (groupId: string) => Promise<void>,
 ): Promise<readonly string[]> {
   const failures: string[] = [];
-  for (let at = 0; at < groupIds.length; at += MAX_CONCURRENT_GROUPS) {
+  for (let position = 0; position < groupIds.length; position += MAX_CONCURRENT_GROUPS) {
     await Promise.all(
-      groupIds.slice(at, at + MAX_CONCURRENT_GROUPS).map(async (groupId) => {
+      groupIds.slice(position, position + MAX_CONCURRENT_GROUPS).map(async (groupId) => {
         try {
           await follow(groupId);
         } catch (error) {

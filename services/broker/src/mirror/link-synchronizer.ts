@@ -104,10 +104,10 @@ export class LinkSynchronizer {
     const startedAt = clock.monotonic();
     const isWanted = chosen(config.topics, config['topics.exclude']);
     const [topics, mirrors] = await Promise.all([source.admin.listTopics(), source.mirrors()]);
-    const wanted = topics.filter(({ name }) => isWanted(name));
-    const remote = new Map(mirrors.topics.map((one) => [one.topicId, one]));
+    const selectedTopics = topics.filter(({ name }) => isWanted(name));
+    const remote = new Map(mirrors.topics.map((topic) => [topic.topicId, topic]));
     // A failure in one step, such as a missing permission, does not block the others.
-    await this.#attempt(problems, () => this.#createMissing(wanted, remote, problems));
+    await this.#attempt(problems, () => this.#createMissing(selectedTopics, remote, problems));
     this.#recordDeleted(topics, problems);
     await this.#attempt(problems, () => this.#addPartitions(topics, problems));
     if (config['sync.topic.configs.enabled']) {
@@ -233,9 +233,9 @@ export class LinkSynchronizer {
 
 /** Matches names that fit `include` but not `exclude`. An empty pattern matches nothing. */
 function chosen(include: string, exclude: string): (name: string) => boolean {
-  const wanted = new TopicPattern(include);
+  const includePattern = new TopicPattern(include);
   const unwanted = exclude === '' ? undefined : new TopicPattern(exclude);
-  return (name) => wanted.matches(name) && unwanted?.matches(name) !== true;
+  return (name) => includePattern.matches(name) && unwanted?.matches(name) !== true;
 }
 
 /** The clusters through which a topic's records have been mirrored. Empty for a promoted mirror, which has its own. */

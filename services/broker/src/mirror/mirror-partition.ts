@@ -219,7 +219,7 @@ export class MirrorPartition {
         },
         onError: (error) => {
           // Append the data received before the error first, because it determines where the logs diverge.
-          void line.then(() => (attempt.isStopped ? undefined : this.#ended(log, error))).catch(fail);
+          void line.then(() => (attempt.isStopped ? undefined : this.#onEnded(log, error))).catch(fail);
         },
       });
     });
@@ -317,7 +317,7 @@ export class MirrorPartition {
   // --- log divergence ---
 
   /** Handles the source ending the subscription with a terminal error. */
-  async #ended(log: PartitionLog, error: BarnabasError): Promise<never> {
+  async #onEnded(log: PartitionLog, error: BarnabasError): Promise<never> {
     const diverging = divergingOf(error);
     if (diverging === undefined) throw error;
     const { leaderEpoch, offset } = diverging;

@@ -158,8 +158,8 @@ export class Mirrors {
 
   /** Returns the connection to the link's source cluster, or undefined if its configuration is unusable. */
   #source(link: string): SourceCluster | undefined {
-    const known = this.#sources.get(link);
-    if (known !== undefined) return known;
+    const existingSource = this.#sources.get(link);
+    if (existingSource !== undefined) return existingSource;
     const { image, environment, kafkaLink, onFault } = this.#options;
     const entries = image().configs.mirrors.get(link);
     if (entries === undefined || this.#unusable.get(link)?.entries === entries) return undefined;

@@ -33,13 +33,13 @@ export function mappedProducerId(producerId: number, namespace: number): number 
  * remapping recomputes the checksum and would hide the corruption.
  */
 export function mapProducers(batches: Buffer, namespace: number): void {
-  for (let at = 0; at < batches.length; ) {
-    const { producerId, producerEpoch, baseSequence, sizeInBytes } = validateBatch(batches, at);
+  for (let position = 0; position < batches.length; ) {
+    const { producerId, producerEpoch, baseSequence, sizeInBytes } = validateBatch(batches, position);
     if (producerId !== -1) {
       const mapped = mappedProducerId(producerId, namespace);
-      setProducerState(batches, at, { producerId: mapped, producerEpoch, baseSequence });
+      setProducerState(batches, position, { producerId: mapped, producerEpoch, baseSequence });
     }
-    at += sizeInBytes;
+    position += sizeInBytes;
   }
 }
 

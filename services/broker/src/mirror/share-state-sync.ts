@@ -39,14 +39,14 @@ export class ShareStateSync {
     const remote = await stateOf(this.source.admin, groupId);
     const wanted = await this.#clampToLogEnds(remote === undefined ? [] : asMirrored(remote, pairs));
     const names = new Set(pairs.map(({ mirror }) => mirror.name));
-    const known = new Map((local?.partitions ?? []).map((one) => [keyOf(one), one]));
+    const known = new Map((local?.partitions ?? []).map((item) => [keyOf(item), item]));
     const kept = new Set(wanted.map(keyOf));
     const removed = [...known.values()].filter(
-      (one) =>
+      (item) =>
         local?.mirrored === true &&
-        names.has(one.topic) &&
-        !kept.has(keyOf(one)) &&
-        this.#missing.isDeleted(`${keyOf(one)}/${groupId}`),
+        names.has(item.topic) &&
+        !kept.has(keyOf(item)) &&
+        this.#missing.isDeleted(`${keyOf(item)}/${groupId}`),
     );
     // Kafka reports a deleted group as having no state, not as missing.
     if (removed.length > 0 && removed.length === known.size && wanted.length === 0) {
@@ -62,11 +62,11 @@ export class ShareStateSync {
       partitions: [],
     };
     const isInSync = local !== undefined && isSame(state, { ...local, partitions: [] });
-    const changed = wanted.filter((one) => {
-      const before = known.get(keyOf(one));
-      return before === undefined || !isSame(asState(one), asState(before));
+    const changed = wanted.filter((item) => {
+      const before = known.get(keyOf(item));
+      return before === undefined || !isSame(asState(item), asState(before));
     });
-    const partitions = [...changed, ...removed.map((one) => ({ ...one, startOffset: DISCARD_POSITION, pages: [] }))];
+    const partitions = [...changed, ...removed.map((item) => ({ ...item, startOffset: DISCARD_POSITION, pages: [] }))];
     if (partitions.length === 0 && (isInSync || wanted.length === 0)) return;
     await this.#unlessActive(() => writeShareGroupState(this.admin, { ...state, partitions }));
   }
@@ -76,7 +76,7 @@ export class ShareStateSync {
     const ends = await this.admin.listOffsets(
       partitions.map(({ topic, partition }) => ({ topic, partition, spec: 'latest' as const })),
     );
-    return partitions.map((one, index) => clipped(one, ends[index]?.offset ?? 0));
+    return partitions.map((partition, index) => clipped(partition, ends[index]?.offset ?? 0));
   }
 
   async #unlessActive(write: () => Promise<void>): Promise<void> {
@@ -115,13 +115,13 @@ function asMirrored(
   { partitions }: v1.ShareGroupState,
   pairs: readonly MirroredTopic[],
 ): v1.ShareGroupPartitionState[] {
-  return partitions.flatMap((one) => {
+  return partitions.flatMap((partition) => {
     // Earlier releases do not send the topic id.
     const pair = pairs.find(({ source }) =>
-      one.topicId === '' ? source.name === one.topic : source.topicId === one.topicId,
+      partition.topicId === '' ? source.name === partition.topic : source.topicId === partition.topicId,
     );
-    if (pair === undefined || pair.mirror.partitions.length <= one.partition) return [];
-    return [{ ...one, topic: pair.mirror.name, topicId: pair.mirror.id }];
+    if (pair === undefined || pair.mirror.partitions.length <= partition.partition) return [];
+    return [{ ...partition, topic: pair.mirror.name, topicId: pair.mirror.id }];
   });
 }
 

@@ -151,7 +151,7 @@ describe('ProduceStream with a slow disk', () => {
     });
     const queued = () => broker.metrics.sample('barnabas_queued_request_bytes');
     await until(() => queued() > 0, 'bytes wait for the disk');
-    for (let turn = 0; turn < 50; turn++) await new Promise((resolve) => setImmediate(resolve));
+    for (let round = 0; round < 50; round++) await new Promise((resolve) => setImmediate(resolve));
     // Allow one message beyond the limit per stream, plus the messages in flight when it was paused.
     expect(queued()).toBeLessThanOrEqual(400 * KiB + 4 * (60 * KiB));
     release();

@@ -82,8 +82,8 @@ describe('Produce', () => {
     await broker.topic('orders');
     const { results } = await broker.log.produce(produceRequest([batchEntry('orders', batchOf(['a']))], v1.Acks.NONE));
     expect(results[0]).toMatchObject({ baseOffset: -1, logStartOffset: -1, error: undefined });
-    const again = await broker.log.produce(produceRequest([batchEntry('orders', batchOf(['b']))]));
-    expect(again.results[0]?.baseOffset).toBe(1);
+    const secondResult = await broker.log.produce(produceRequest([batchEntry('orders', batchOf(['b']))]));
+    expect(secondResult.results[0]?.baseOffset).toBe(1);
   });
 
   it('returns the original offsets for an idempotent producer’s retry', async () => {
@@ -277,10 +277,10 @@ it('keeps acknowledged records after a machine crash', async () => {
   await broker.topic('orders');
   await broker.log.produce(produceRequest([recordsEntry('orders', ['a', 'b'])]));
   broker.disks.crash();
-  const again = new TestBroker({ disks: broker.disks });
-  again.controller.append(...broker.controller.records.slice(1).flatMap(({ record }) => record ?? []));
-  await again.role.start({ host: '127.0.0.1', port: 2 });
-  const { results } = await again.log.produce(produceRequest([recordsEntry('orders', ['c'])]));
+  const restarted = new TestBroker({ disks: broker.disks });
+  restarted.controller.append(...broker.controller.records.slice(1).flatMap(({ record }) => record ?? []));
+  await restarted.role.start({ host: '127.0.0.1', port: 2 });
+  const { results } = await restarted.log.produce(produceRequest([recordsEntry('orders', ['c'])]));
   expect(results[0]).toMatchObject({ baseOffset: 2, error: undefined });
-  await again.stop();
+  await restarted.stop();
 });

@@ -10,7 +10,7 @@ const schemas = [
   { id: 3, subject: 'orders-value', deleted: true },
 ];
 type State = Parameters<Parameters<SchemaRegistry['read']>[0]>[0];
-const state = { withId: (id: number) => schemas.filter((one) => one.id === id) } as unknown as State;
+const state = { withId: (id: number) => schemas.filter((schema) => schema.id === id) } as unknown as State;
 const registry: Pick<SchemaRegistry, 'read'> = { read: async (query) => query(state) };
 const framed = (id: number): Buffer => Buffer.from([0, 0, 0, 0, id, 42]);
 

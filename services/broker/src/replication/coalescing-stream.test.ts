@@ -53,17 +53,17 @@ beforeEach(() => {
   });
 });
 
-const turn = () => Promise.resolve();
+const nextTick = () => Promise.resolve();
 
 it('combines the writes of one event loop turn into one message, in order', async () => {
   stream.write(1);
   stream.write(2);
   expect(underlying.written).toEqual([]);
   expect(stream.bufferedBytes).toBe(10);
-  await turn();
+  await nextTick();
   stream.write(3);
-  await turn();
-  await turn();
+  await nextTick();
+  await nextTick();
   expect(underlying.written).toEqual([[1, 2], [3]]);
   expect(stream.bufferedBytes).toBe(7);
 });
@@ -79,13 +79,13 @@ it('flushes at once when a combined message reaches its byte or message limit', 
 it('signals backpressure and drain from the underlying stream without dropping messages', async () => {
   underlying.isFull = true;
   expect(stream.write(1)).toBe(true);
-  await turn();
+  await nextTick();
   expect(stream.write(2)).toBe(false);
   underlying.isFull = false;
   underlying.listener?.onDrain?.();
   expect(received).toEqual(['drain']);
   expect(stream.write(3)).toBe(true);
-  await turn();
+  await nextTick();
   expect(underlying.written).toEqual([[1], [2, 3]]);
 });
 
@@ -106,8 +106,8 @@ it.each([
   onPart = () => finish();
   underlying.listener?.onMessage({ parts: [1, 2] });
   stream.write(2);
-  await turn();
-  expect(received.filter((one) => typeof one === 'number')).toEqual([1]);
+  await nextTick();
+  expect(received.filter((item) => typeof item === 'number')).toEqual([1]);
   expect(underlying.written).toEqual([]);
 });
 

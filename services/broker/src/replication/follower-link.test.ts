@@ -137,7 +137,7 @@ beforeEach(() => {
 });
 afterEach(() => fixture.link.stop());
 
-const turn = () => Promise.resolve();
+const nextTick = () => Promise.resolve();
 
 describe('a follower’s stream to its leader', () => {
   it('opens the stream with a handshake for the first partition, and fetches after the leader’s reply', () => {
@@ -203,7 +203,7 @@ describe('a follower’s stream to its leader', () => {
     leader.send({ $case: 'pong', pong: { number: 1 } });
     fixture.time.advance(TIMEOUT_MS - 1_000);
     expect(leader.cancelled).toBe(false);
-    expect(leader.cases().filter((one) => one === 'ping').length).toBeGreaterThanOrEqual(3);
+    expect(leader.cases().filter((item) => item === 'ping').length).toBeGreaterThanOrEqual(3);
     fixture.time.advance(TIMEOUT_MS);
     expect(leader.cancelled).toBe(true);
     expect(fixture.calls).toContain('unlinked 1');
@@ -277,7 +277,7 @@ describe('a partition with an active follow request', () => {
   it('cancels the previous follow request before it sends a new one', () => {
     fixture.startFollowing(4);
     fixture.sendFollow(5);
-    expect(fixture.leader.cases().filter((one) => one === 'follow' || one === 'unfollow')).toEqual([
+    expect(fixture.leader.cases().filter((item) => item === 'follow' || item === 'unfollow')).toEqual([
       'follow',
       'unfollow',
       'follow',
@@ -290,7 +290,7 @@ describe('a partition with an active follow request', () => {
     fixture.link.acknowledge(fixture.partition, 4);
     fixture.link.acknowledge(fixture.partition, 3);
     Object.assign(fixture.partition, { stableEndOffset: 9 });
-    await turn();
+    await nextTick();
     const partitions = [{ handle: 4, stableEndOffset: 9, logStartOffset: 1 }];
     expect(fixture.leader.received.slice(3)).toEqual([{ part: { $case: 'acknowledge', acknowledge: { partitions } } }]);
   });
@@ -299,9 +299,9 @@ describe('a partition with an active follow request', () => {
     fixture.startFollowing(4);
     fixture.link.acknowledge(fixture.partition, 4, true);
     fixture.link.acknowledge(fixture.partition, 4);
-    await turn();
+    await nextTick();
     fixture.link.acknowledge(fixture.partition, 4);
-    await turn();
+    await nextTick();
     const fullFlags = fixture.leader.received.flatMap(({ part }) =>
       part?.$case === 'acknowledge' ? part.acknowledge.partitions.map(({ full }) => full) : [],
     );
@@ -312,10 +312,10 @@ describe('a partition with an active follow request', () => {
     fixture.startFollowing(4);
     fixture.leader.isFull = true;
     fixture.link.acknowledge(fixture.partition, 4);
-    await turn();
+    await nextTick();
     const received = fixture.leader.received.length;
     fixture.link.acknowledge(fixture.partition, 4);
-    await turn();
+    await nextTick();
     expect(fixture.leader.received).toHaveLength(received);
     fixture.leader.isFull = false;
     fixture.leader.listener?.onDrain?.();
@@ -328,7 +328,7 @@ describe('a partition with an active follow request', () => {
       fixture.leader.send({ $case: 'batches', batches: { handle: 4, batches: Buffer.alloc(60), mark: MARK } });
     }
     fixture.inbound[0]?.release();
-    expect(fixture.leader.cases().filter((one) => one === 'credit')).toHaveLength(1);
+    expect(fixture.leader.cases().filter((item) => item === 'credit')).toHaveLength(1);
     fixture.inbound[1]?.release();
     expect(fixture.leader.received.at(-1)).toEqual({
       part: { $case: 'credit', credit: { bytes: 120, throttledBytes: 0 } },

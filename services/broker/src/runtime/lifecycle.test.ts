@@ -22,7 +22,7 @@ const healthyResponse = () =>
   Promise.resolve({ caughtUp: true, fenced: false, shouldShutDown: false, metadataOffset: 10 });
 
 async function settle(): Promise<void> {
-  for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve));
+  for (let round = 0; round < 5; round++) await new Promise((resolve) => setImmediate(resolve));
 }
 
 /** Advances time in small steps, so that heartbeats complete. */

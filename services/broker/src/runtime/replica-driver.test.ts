@@ -127,13 +127,13 @@ describe('a replica that is removed and assigned again', () => {
     driver.produce(fixture.partition, input);
     driver.assigned([{ kind: 'unassign', topicId: assignment.topicId, partition: 0, deleted: false }]);
     driver.assigned([{ kind: 'assign', assignment }]);
-    const again = present(driver.find('orders', 0), 'the partition that came back');
-    const opening = driver.openLog(again);
+    const recreated = present(driver.find('orders', 0), 'the partition that came back');
+    const opening = driver.openLog(recreated);
     await Promise.resolve();
     resumeWrites();
     await written.promise;
     await expect(opening).resolves.toMatchObject({ logEndOffset: 0 });
-    expect(again.log.kind).toBe('online');
+    expect(recreated.log.kind).toBe('online');
   });
 });
 

@@ -121,13 +121,13 @@ export class DeadLetters {
     const offsets = letters.map(({ offset }) => offset);
     const wanted = letters.filter(({ dueMs }) => dueMs > 0 || deadLetterTopic !== '');
     if (wanted.length > 0 && topic !== undefined) {
-      const found = await lookup.find(
+      const result = await lookup.find(
         { topic, topicId, partition },
         wanted.map(({ offset }) => offset),
       );
       await Promise.all(
         wanted.map(async (letter) => {
-          const record = found.get(letter.offset);
+          const record = result.get(letter.offset);
           if (record === undefined) return;
           if (letter.dueMs > 0 && record.error === undefined) {
             await send(topic, toWaiting(record, { ...letter, groupId }), [], partition);

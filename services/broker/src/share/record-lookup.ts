@@ -61,7 +61,7 @@ export class RecordLookup {
     const from = offsets[0] as number;
     const last = offsets.at(-1) as number;
     const wanted = new Set(offsets);
-    const found: v1.ConsumedRecord[] = [];
+    const results: v1.ConsumedRecord[] = [];
     const done = deferred<void>();
     this.#waiting.add(done.reject);
     let isRemoved = false;
@@ -74,7 +74,7 @@ export class RecordLookup {
           onData: ({ batches, nextOffset, release }) => {
             const { topic, partition } = target;
             for (const record of decodeBatches({ topic, partition, from, until: last + 1 }, batches)) {
-              if (wanted.delete(record.offset)) found.push(record);
+              if (wanted.delete(record.offset)) results.push(record);
             }
             release();
             if (nextOffset > last) done.resolve();
@@ -92,7 +92,7 @@ export class RecordLookup {
       if (isRemoved && offsets.length > 1) {
         return (await Promise.all(offsets.map((offset) => this.#run(target, [offset])))).flat();
       }
-      return found;
+      return results;
     } finally {
       this.#waiting.delete(done.reject);
       subscription?.close();

@@ -109,12 +109,12 @@ async function dead(): Promise<v1.ConsumedRecord[]> {
 
 test('consumers share a topic’s records, and accepted records stay accepted after a broker restart', async () => {
   for (const value of ['a', 'b', 'c', 'd']) await send(value);
-  const one = new WireConsumer({}, { maxRecords: 2 });
-  expect(await one.got(2)).toEqual(['a/1', 'b/1']);
+  const firstConsumer = new WireConsumer({}, { maxRecords: 2 });
+  expect(await firstConsumer.got(2)).toEqual(['a/1', 'b/1']);
   const other = new WireConsumer({}, { maxRecords: 2 });
   expect(await other.got(2)).toEqual(['c/1', 'd/1']);
-  expect([await one.acknowledge(1, ACCEPT), await other.acknowledge(0, ACCEPT)]).toEqual([[], []]);
-  expect(await one.acknowledge(1, ACCEPT)).toEqual([1]);
+  expect([await firstConsumer.acknowledge(1, ACCEPT), await other.acknowledge(0, ACCEPT)]).toEqual([[], []]);
+  expect(await firstConsumer.acknowledge(1, ACCEPT)).toEqual([1]);
   const { disks, controller } = broker;
   const records = [...controller.records];
   await broker.stop();
@@ -231,7 +231,7 @@ test('redelivers a record when its lock expires or its consumer leaves', async (
   await slow.got(1);
   expect(await slow.acknowledge(0, RENEW)).toEqual([]);
   const other = new WireConsumer({ recordLockDurationMs: 200 });
-  const [got] = await Promise.race([slow.got(2), other.got(1)].map(async (one) => (await one).slice(-1)));
+  const [got] = await Promise.race([slow.got(2), other.got(1)].map(async (item) => (await item).slice(-1)));
   expect(got).toBe('a/2');
   await slow.close();
   await other.got(1);
@@ -245,10 +245,10 @@ test('a consumer that replaces its broken stream gets its records back without w
   await send('a');
   await broken.got(1);
   const [replacesMemberId = ''] = (await described()).members.map(({ memberId }) => memberId);
-  const again = new WireConsumer({ recordLockDurationMs: 600_000 }, { replacesMemberId });
-  expect(await again.got(1)).toEqual(['a/2']);
+  const secondConsumer = new WireConsumer({ recordLockDurationMs: 600_000 }, { replacesMemberId });
+  expect(await secondConsumer.got(1)).toEqual(['a/2']);
   expect((await broken.recorded.end())?.errorName).toBe('FENCED_MEMBER_EPOCH');
-  await again.close();
+  await secondConsumer.close();
 });
 
 test('a draining consumer gets no more records, and still acknowledges those that it holds', async () => {
@@ -279,16 +279,16 @@ test('while the state topic lacks replicas, consumers keep their records and ack
   stateTopic();
   await send('a', { key: 'k' });
   await send('b', { key: 'k' });
-  const one = new WireConsumer();
-  await one.got(1);
+  const firstConsumer = new WireConsumer();
+  await firstConsumer.got(1);
   await setStateMinIsr(2);
   const other = new WireConsumer();
   await other.recorded.until(() => other.recorded.messages.length > 0);
-  const accepted = one.acknowledge(0, ACCEPT);
+  const accepted = firstConsumer.acknowledge(0, ACCEPT);
   expect((await described()).partitions[0]).toMatchObject({ startOffset: 0, inFlight: 1 });
   await setStateMinIsr(1);
   expect(await accepted).toEqual([]);
-  const [next] = await Promise.race([one.got(2), other.got(1)].map(async (got) => (await got).slice(-1)));
+  const [next] = await Promise.race([firstConsumer.got(2), other.got(1)].map(async (got) => (await got).slice(-1)));
   expect(next).toBe('b/1');
 });
 
@@ -324,9 +324,9 @@ test('dead-letters a rejected record, resets and deletes the group, and rejects 
   await consumer.close();
   const offsets = [{ topic: 'orders', partition: 0, startOffset: 0 }];
   expect(await shares.alterShareGroupOffsets({ groupId: 'workers', offsets })).toEqual({ error: undefined });
-  const again = new WireConsumer();
-  expect(await again.got(1)).toEqual(['a/1']);
-  await again.close();
+  const secondConsumer = new WireConsumer();
+  expect(await secondConsumer.got(1)).toEqual(['a/1']);
+  await secondConsumer.close();
   expect((await shares.listShareGroups({})).groups).toEqual([{ groupId: 'workers', consumers: 0 }]);
   expect((await shares.deleteShareGroups({ groupIds: ['workers'] })).groups[0]?.error).toBeUndefined();
   for (const change of [{ groupId: '' }, { topics: [] }, { topics: ['none'] }, { maxRecords: -1 }]) {

@@ -178,7 +178,7 @@ export class ShareRunner implements Runner {
     this.#nextDispatch?.cancel();
     this.#deadLetters.stop();
     this.#lookup.close(error);
-    for (const reading of this.#readings.values()) reading.close();
+    for (const readAhead of this.#readings.values()) readAhead.close();
     this.#readings.clear();
     for (const consumer of [...this.#consumers.values()]) consumer.end(error);
     this.#consumers.clear();
@@ -288,13 +288,13 @@ export class ShareRunner implements Runner {
   #read(partition: SharePartition): void {
     const topic = this.options.image().topics.withId(partition.sharePartition.topicId)?.name;
     if (topic === undefined) return;
-    const reading = new PartitionReadAhead(topic, partition, {
+    const readAhead = new PartitionReadAhead(topic, partition, {
       router: this.options.router,
       readsUncommitted: this.shard.group(partition.sharePartition.groupId)?.settings.readsUncommitted ?? false,
       onData: () => this.#scheduleDispatch(),
-      onError: (error) => this.#readingFailed(reading, error),
+      onError: (error) => this.#readingFailed(readAhead, error),
     });
-    this.#readings.set(partition, reading);
+    this.#readings.set(partition, readAhead);
     this.#abandoned.delete(partition);
   }
 
@@ -322,12 +322,12 @@ export class ShareRunner implements Runner {
         action: "add consumers, or raise the topic's retention",
       });
     };
-    const again = (): void => {
+    const scheduleRetry = (): void => {
       this.options.timers.after(RETRY_MS, () => {
         if (this.#runtime.stopped === undefined) this.#follow(partition.sharePartition.groupId);
       });
     };
-    repair().then(again, again);
+    repair().then(scheduleRetry, scheduleRetry);
   }
 
   /** Determines the group's start offsets in partitions that it has not consumed yet. */
@@ -389,8 +389,8 @@ export class ShareRunner implements Runner {
       spec,
     }));
     const isolationLevel = v1.IsolationLevel.READ_UNCOMMITTED;
-    const found = await listOffsets(this.options.router, queries, { isolationLevel, timeoutMs: LIST_OFFSETS_MS });
-    return found.map(({ offset }) => offset);
+    const offsets = await listOffsets(this.options.router, queries, { isolationLevel, timeoutMs: LIST_OFFSETS_MS });
+    return offsets.map(({ offset }) => offset);
   }
 
   // --- turns ---
@@ -423,18 +423,18 @@ export class ShareRunner implements Runner {
     if (this.#dueAt(now) <= now.monotonicMs) {
       if (!this.#writes.isPaused) this.#writes.decide((shard) => shard.expire(now));
       this.#forgetAbandoned();
-      for (const reading of this.#readings.values()) {
-        this.#prepare(reading, now);
-        this.#readDue(reading, now);
+      for (const readAhead of this.#readings.values()) {
+        this.#prepare(readAhead, now);
+        this.#readDue(readAhead, now);
       }
     }
     const groupIds = new Set<string>();
     let acquired = 0;
-    for (const reading of this.#readings.values()) {
-      const { groupId } = reading.partition.sharePartition;
-      reading.feed(now.wallMs, this.#ordersByKey(groupId));
+    for (const readAhead of this.#readings.values()) {
+      const { groupId } = readAhead.partition.sharePartition;
+      readAhead.feed(now.wallMs, this.#ordersByKey(groupId));
       groupIds.add(groupId);
-      acquired += reading.partition.acquired;
+      acquired += readAhead.partition.acquired;
     }
     this.#isBusy = acquired > this.#consumers.size * BUSY_RECORDS_PER_CONSUMER;
     for (const groupId of groupIds) this.#dispatch(groupId);
@@ -472,11 +472,11 @@ export class ShareRunner implements Runner {
     const { metrics } = this.options;
     // Snapshot the delivery counts, because the entries may be reassigned during the wait.
     const counts = new Map(entries.map(({ offset, deliveries }) => [offset, deliveries]));
-    const reading = this.#readings.get(partition);
+    const readAhead = this.#readings.get(partition);
     const records = new Map<number, v1.ConsumedRecord>();
     const missing: number[] = [];
     for (const offset of counts.keys()) {
-      const record = reading?.take(offset);
+      const record = readAhead?.take(offset);
       if (record === undefined) missing.push(offset);
       else records.set(offset, record);
     }
@@ -485,9 +485,9 @@ export class ShareRunner implements Runner {
       { isPatient: true, acceptsLease: true },
     );
     if (missing.length > 0) {
-      const found = await this.#lookup.find(this.#lookupTarget(partition), missing);
-      for (const [offset, record] of found) records.set(offset, record);
-      const removed = missing.filter((offset) => !found.has(offset));
+      const result = await this.#lookup.find(this.#lookupTarget(partition), missing);
+      for (const [offset, record] of result) records.set(offset, record);
+      const removed = missing.filter((offset) => !result.has(offset));
       if (removed.length > 0)
         await this.#writes.request((shard) => shard.markDeadLettered(partition.sharePartition, removed));
     }

@@ -146,7 +146,11 @@ function stateToProto(state: GroupState, { image }: ShareCoordinator): v1.ShareG
 
 function stateFromProto(state: v1.ShareGroupState, coordinator: ShareCoordinator): GroupState {
   const { groupId, settings, config, mirrored = false } = state;
-  const partitions = state.partitions.map((one) => ({ groupId, ...checkedStart(one, coordinator), pages: one.pages }));
+  const partitions = state.partitions.map((partition) => ({
+    groupId,
+    ...checkedStart(partition, coordinator),
+    pages: partition.pages,
+  }));
   return { groupId, settings, config, isMirrored: mirrored, partitions };
 }
 

@@ -140,9 +140,9 @@ export class ShareSession implements ShareConsumer {
     const { topics } = this.parts.coordinator.image;
     return new Map(
       all.flatMap(({ topic, partitions }) => {
-        const found = topics.named(topic);
-        if (found === undefined) return [];
-        return [[found.id, new Set(partitions.length === 0 ? found.partitions.keys() : partitions)]];
+        const topicImage = topics.named(topic);
+        if (topicImage === undefined) return [];
+        return [[topicImage.id, new Set(partitions.length === 0 ? topicImage.partitions.keys() : partitions)]];
       }),
     );
   }

@@ -65,8 +65,8 @@ export class RecordedStream<In, Out> {
   /** Resolves with the first matching message, past or future. Rejects if the stream ends without one. */
   async find(matches: (message: In) => boolean): Promise<In> {
     for (;;) {
-      const found = this.messages.find(matches);
-      if (found !== undefined) return found;
+      const message = this.messages.find(matches);
+      if (message !== undefined) return message;
       if (this.closed !== undefined) {
         throw this.closed.error ?? new Error(`the stream ended after ${JSON.stringify(this.messages)}`);
       }

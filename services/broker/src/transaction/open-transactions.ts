@@ -74,9 +74,9 @@ export class OpenTransactions {
     const due = [...this.#open.values()].filter(({ nextCheckMs: checkAtMs }) => checkAtMs <= now);
     if (due.length === 0) return;
     const left = await this.#checkWithCoordinator(due, now);
-    for (const one of due) {
-      const openMs = now - one.sinceMs;
-      one.nextCheckMs = now + Math.max(CHECK_MS, left.get(one.producerId) ?? openMs);
+    for (const transaction of due) {
+      const openMs = now - transaction.sinceMs;
+      transaction.nextCheckMs = now + Math.max(CHECK_MS, left.get(transaction.producerId) ?? openMs);
     }
   }
 
@@ -86,15 +86,15 @@ export class OpenTransactions {
     const sinceMs = clock.monotonic();
     const open = new Map<string, Open>();
     const isOpen = (key: string, { producerId, producerEpoch }: ProducerInEpoch): void => {
-      const known = this.#open.get(key);
-      open.set(key, known ?? { producerId, producerEpoch, sinceMs, nextCheckMs: sinceMs + CHECK_MS });
+      const existing = this.#open.get(key);
+      open.set(key, existing ?? { producerId, producerEpoch, sinceMs, nextCheckMs: sinceMs + CHECK_MS });
     };
     for (const partition of driver.partitions()) {
       // A mirror's producers belong to another cluster.
       if (partition.isMirror || partition.leaderError() !== undefined) continue;
       const { topicId, partition: number } = partition;
-      for (const one of driver.openedLog(partition)?.openTransactions() ?? []) {
-        isOpen(`${topicId}/${number}/${one.producerId}/${one.firstOffset}`, one);
+      for (const transaction of driver.openedLog(partition)?.openTransactions() ?? []) {
+        isOpen(`${topicId}/${number}/${transaction.producerId}/${transaction.firstOffset}`, transaction);
       }
     }
     for (const shard of groups.runners()) {

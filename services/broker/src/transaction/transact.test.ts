@@ -170,7 +170,7 @@ test('a prepared transaction stays open until CompleteTransaction', async () => 
 
 test('aborts the whole transaction if an expected end offset does not match', async () => {
   const onlyAt = (expectedEndOffset: number, value: string): Request => ({
-    records: [...(records(value).records ?? [])].map((one) => ({ ...one, expectedEndOffset })),
+    records: [...(records(value).records ?? [])].map((item) => ({ ...item, expectedEndOffset })),
   });
   expect(await transact(BEGIN, onlyAt(0, 'a'), records('b'), COMMIT)).toBe(true);
   expect(await transact(BEGIN, records('c'), onlyAt(2, 'd'), COMMIT)).toBe('APPEND_CONFLICT');

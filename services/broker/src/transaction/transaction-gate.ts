@@ -174,7 +174,7 @@ export class TransactionGate {
     const { partitions, groups } = joining.request;
     if (participant.partition !== undefined) {
       const { topicId, partition } = participant.partition;
-      const topic = partitions.find((one) => one.topicId === topicId);
+      const topic = partitions.find((candidate) => candidate.topicId === topicId);
       if (topic === undefined) partitions.push({ topicId, partitions: [partition], assignmentEpochs: [] });
       else if (!topic.partitions.includes(partition)) topic.partitions.push(partition);
     }

@@ -4,10 +4,10 @@ import { internal } from '@barnabas/protocol';
 import type { TransactionRecord } from './core/index.js';
 
 export class TransactionMetrics {
-  readonly #ended: Counter;
+  readonly #endedCounter: Counter;
 
   constructor(private readonly metrics: Metrics) {
-    this.#ended = metrics.counter({
+    this.#endedCounter = metrics.counter({
       name: 'barnabas_transactions_ended_total',
       help: 'Transactions committed or aborted by this coordinator, by outcome.',
       labels: ['outcome'],
@@ -16,8 +16,8 @@ export class TransactionMetrics {
 
   wrote(records: readonly TransactionRecord[]): void {
     for (const { value } of records) {
-      if (value?.state === internal.TransactionState.PREPARE_COMMIT) this.#ended.add(1, { outcome: 'commit' });
-      if (value?.state === internal.TransactionState.PREPARE_ABORT) this.#ended.add(1, { outcome: 'abort' });
+      if (value?.state === internal.TransactionState.PREPARE_COMMIT) this.#endedCounter.add(1, { outcome: 'commit' });
+      if (value?.state === internal.TransactionState.PREPARE_ABORT) this.#endedCounter.add(1, { outcome: 'abort' });
     }
   }
 

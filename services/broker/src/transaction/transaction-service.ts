@@ -84,7 +84,9 @@ export function transactionServices(
       transactions: await Promise.all(transactionalIds.map((id) => describe(id, now()))),
     }),
     describeProducers: async ({ partitions }) => ({
-      partitions: await Promise.all(partitions.slice(0, MAX_PARTITIONS).map((one) => producersOf(one, now()))),
+      partitions: await Promise.all(
+        partitions.slice(0, MAX_PARTITIONS).map((partition) => producersOf(partition, now())),
+      ),
     }),
     abortTransaction: (request) => withErrorInResponse({}, () => abort(request, now())),
   };
@@ -149,7 +151,7 @@ async function addParticipants(
   const runner = await coordinator.runnerFor(request.transactionalId);
   const groups = [...new Set(request.groups)];
   for (const groupId of groups) checkGroupId(groupId);
-  const partitions = new Set(request.partitions.map((one) => writablePartition(one, coordinator.image)));
+  const partitions = new Set(request.partitions.map((partition) => writablePartition(partition, coordinator.image)));
   const { producerId, producerEpoch } = await runner.addParticipants({ ...request, partitions, groups }, ADD_WAIT_MS);
   return { producerId, producerEpoch, error: undefined };
 }
@@ -158,8 +160,8 @@ function writablePartition({ topic, partition }: v1.TransactionPartition, image:
   if (isInternalTopic(topic)) {
     throw new BarnabasError('INVALID_TOPIC_EXCEPTION', `Cannot add the internal topic ${topic} to a transaction`);
   }
-  const found = image.topics.named(topic);
-  if (found?.partitions[partition] !== undefined) return partitionKey(found.id, partition);
+  const topicImage = image.topics.named(topic);
+  if (topicImage?.partitions[partition] !== undefined) return partitionKey(topicImage.id, partition);
   throw new BarnabasError(
     'UNKNOWN_TOPIC_OR_PARTITION',
     `Cannot add ${topic}-${partition} to the transaction: the partition does not exist. Create it, or retry if it is new.`,
@@ -206,7 +208,7 @@ async function list(
   { coordinator, clock }: Transactions,
 ): Promise<v1.ListTransactionsResponse> {
   const errors: ErrorMessage[] = [];
-  const found = await Promise.all(
+  const descriptions = await Promise.all(
     coordinator.runners().map(async (running): Promise<readonly TransactionDescription[]> => {
       try {
         if (running.kind === 'none') throw running.error;
@@ -221,7 +223,7 @@ async function list(
     (states.length === 0 || states.includes(toState(state))) &&
     (producerIds.length === 0 || producerIds.includes(producerId)) &&
     (minDurationMs <= 0 || (startedMs >= 0 && clock.now() - startedMs >= minDurationMs));
-  const transactions = found
+  const transactions = descriptions
     .flat()
     .filter(isWanted)
     .sort((one, other) => (one.transactionalId < other.transactionalId ? -1 : 1))
@@ -240,10 +242,10 @@ async function describe(
 ): Promise<v1.DescribedTransaction> {
   try {
     const runner = await coordinator.runnerFor(transactionalId);
-    const found = await runner.request((shard) => shard.describe(transactionalId));
+    const description = await runner.request((shard) => shard.describe(transactionalId));
     const { producerId, producerEpoch, timeoutMs, startedMs, state, prepared, beganEpoch, keptProducer, openedAtMs } =
-      found;
-    const partitions = allPartitions(found).flatMap(({ topicId, partitions: numbers }) => {
+      description;
+    const partitions = allPartitions(description).flatMap(({ topicId, partitions: numbers }) => {
       const topic = coordinator.image.topics.withId(topicId)?.name ?? '';
       return numbers.map((partition) => ({ topic, partition }));
     });
@@ -258,8 +260,8 @@ async function describe(
       startedMs,
       partitions,
       prepared,
-      groups: allGroups(found),
-      committedRequests: found.committedRequests ?? Buffer.alloc(0),
+      groups: allGroups(description),
+      committedRequests: description.committedRequests ?? Buffer.alloc(0),
       state: toState(state),
       coordinatorId: coordinator.nodeId,
       error: undefined,
@@ -276,12 +278,12 @@ async function producersOf(
 ): Promise<v1.PartitionProducers> {
   try {
     const log = await driver.openLog(lookup.partition({ topic, partition }));
-    const producers = log.producers().map((one) => ({
-      producerId: one.producerId,
-      producerEpoch: one.producerEpoch,
-      lastSequence: one.lastSequence,
-      lastTimestampMs: one.lastSeenMs,
-      transactionStartOffset: one.transactionStart,
+    const producers = log.producers().map((item) => ({
+      producerId: item.producerId,
+      producerEpoch: item.producerEpoch,
+      lastSequence: item.lastSequence,
+      lastTimestampMs: item.lastSeenMs,
+      transactionStartOffset: item.transactionStart,
     }));
     return { topic, partition, producers, error: undefined };
   } catch (error) {
@@ -300,7 +302,7 @@ async function abort(
   }
   const partition = lookup.partition(at);
   const log = await driver.openLog(partition);
-  const producer = log.producers().find((one) => one.producerId === producerId);
+  const producer = log.producers().find((candidate) => candidate.producerId === producerId);
   if (producer === undefined || producer.transactionStart < 0) {
     throw new BarnabasError(
       'INVALID_TXN_STATE',

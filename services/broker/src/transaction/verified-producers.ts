@@ -51,8 +51,8 @@ export class VerifiedProducers {
       if (sinceMs > since) break;
       this.#verified.delete(key);
     }
-    const found = this.#verified.get(keyOf(partition, producer));
-    return found?.producerEpoch === producer.producerEpoch && found.leaderEpoch === partition.leaderEpoch;
+    const entry = this.#verified.get(keyOf(partition, producer));
+    return entry?.producerEpoch === producer.producerEpoch && entry.leaderEpoch === partition.leaderEpoch;
   }
 }
 

@@ -120,7 +120,7 @@ class Balancer {
     const areKnown = brokers.every(({ diskBytes }) => diskBytes !== undefined && diskBytes > 0);
     this.#capacities = new Map(brokers.map(({ id, diskBytes }) => [id, areKnown ? (diskBytes ?? 1) : 1]));
     this.#loads = new Map(brokers.map(({ id }) => [id, KINDS.map(() => 0)]));
-    this.#drafts = partitions.map((one) => ({ ...one, current: one.replicas }));
+    this.#drafts = partitions.map((partition) => ({ ...partition, current: partition.replicas }));
     for (const draft of this.#drafts) this.#place(draft, 1);
     const sum = (kind: number) => [...this.#loads.values()].reduce((total, load) => total + (load[kind] ?? 0), 0);
     const bytes = partitions.reduce((total, { sizeBytes, replicas }) => total + sizeBytes * replicas.length, 0);
@@ -147,11 +147,11 @@ class Balancer {
   /** Applies the most effective changes for the most unbalanced load. */
   improve(): boolean {
     for (const { kind, broker } of this.#uneven()) {
-      const found = this.#bestOfEach(kind, broker).sort((one, other) => rank(other) - rank(one));
-      const minGain = Math.max(this.#minGain, (found[0]?.gain ?? 0) / 2);
+      const candidates = this.#bestOfEach(kind, broker).sort((one, other) => rank(other) - rank(one));
+      const minGain = Math.max(this.#minGain, (candidates[0]?.gain ?? 0) / 2);
       let hasImproved = false;
       // Each change reduces the gain of the later ones.
-      for (const { draft, replicas } of found) {
+      for (const { draft, replicas } of candidates) {
         const change = this.#change(draft, replicas);
         if (change === undefined || change.gain < minGain) break;
         if (hasImproved && change.spread < 0) continue;
@@ -197,7 +197,7 @@ class Balancer {
   /** For each partition, finds the change that best corrects the broker's load. */
   #bestOfEach(kind: number, broker: number): Change[] {
     const isOverloaded = (this.#loads.get(broker)?.[kind] ?? 0) > (this.#means[kind] ?? 0);
-    const found: Change[] = [];
+    const changes: Change[] = [];
     for (const draft of this.#drafts) {
       if (draft.isBusy || (isOverloaded && !draft.current.includes(broker))) continue;
       let best: Change | undefined;
@@ -206,9 +206,9 @@ class Balancer {
         if (change === undefined || change.gain <= this.#minGain) continue;
         if (best === undefined || rank(change) > rank(best)) best = change;
       }
-      if (best !== undefined) found.push(best);
+      if (best !== undefined) changes.push(best);
     }
-    return found;
+    return changes;
   }
 
   #isPermitted(draft: Draft, replicas: readonly number[]): boolean {

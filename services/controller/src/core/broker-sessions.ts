@@ -99,8 +99,8 @@ export class BrokerSessions {
   }
 
   #sessionOf({ id, epoch }: Pick<BrokerImage, 'id' | 'epoch'>, nowMs: number): Session {
-    const known = this.#sessions.get(id);
-    if (known?.epoch === epoch) return known;
+    const existingSession = this.#sessions.get(id);
+    if (existingSession?.epoch === epoch) return existingSession;
     const session = this.#newSession(epoch, nowMs);
     this.#sessions.set(id, session);
     return session;

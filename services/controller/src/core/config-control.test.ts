@@ -129,9 +129,9 @@ test('accepts only valid SCRAM credentials and user names', () => {
 });
 
 test('sets broker keys for one broker or as the cluster default', () => {
-  const one = { type: ConfigResourceType.BROKER, name: '1' };
+  const brokerResource = { type: ConfigResourceType.BROKER, name: '1' };
   expect(
-    alter(change(one, ['log.retention.ms', SET, '7']), change(everyBroker, ['log.retention.ms', SET, '8'])),
+    alter(change(brokerResource, ['log.retention.ms', SET, '7']), change(everyBroker, ['log.retention.ms', SET, '8'])),
   ).toEqual([undefined, undefined]);
   expect([configs('broker', '1'), configs('broker', '')]).toEqual([
     { 'log.retention.ms': '7' },

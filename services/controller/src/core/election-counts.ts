@@ -71,8 +71,8 @@ class ElectionReplay {
     const { leader = before.leader } = record;
     if (leader !== NO_LEADER && leader !== before.leader) {
       this.elections++;
-      const known = before.isr.includes(leader) || before.eligibleLeaderReplicas.includes(leader);
-      if (!known && !this.#isUp(before.leader)) this.unclean++;
+      const wasEligible = before.isr.includes(leader) || before.eligibleLeaderReplicas.includes(leader);
+      if (!wasEligible && !this.#isUp(before.leader)) this.unclean++;
     }
     const isr = record.isr?.ids ?? before.isr;
     const eligibleLeaderReplicas = record.eligibleLeaderReplicas?.ids ?? before.eligibleLeaderReplicas;

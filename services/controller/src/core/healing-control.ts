@@ -113,7 +113,7 @@ export function markReassigned(
   const placed = partitions.flatMap(({ topic, partition, replicas }, index): Placed[] => {
     if (decision.response[index]?.error !== undefined) return [];
     const topicId = image.topics.named(topic)?.id ?? '';
-    const move = state.moves.find((one) => one.topicId === topicId && one.partition === partition);
+    const move = state.moves.find((candidate) => candidate.topicId === topicId && candidate.partition === partition);
     if (move !== undefined) taken.add(move);
     return !allowHealing && (replicas.length > 0 || move !== undefined) ? [{ topicId, partition }] : [];
   });
@@ -124,11 +124,11 @@ export function markReassigned(
 
 function manualRecords(image: MetadataImage, placed: readonly Placed[]): readonly internal.MetadataRecord[] {
   if (!hasControllerState(image)) return [];
-  const known = new ManualPlacements(image);
+  const placements = new ManualPlacements(image);
   const added = new Map<string, number[]>();
   for (const { topicId, partition } of placed) {
-    if (known.has(topicId, partition)) continue;
-    if (!added.has(topicId)) added.set(topicId, [...known.of(topicId)]);
+    if (placements.has(topicId, partition)) continue;
+    if (!added.has(topicId)) added.set(topicId, [...placements.of(topicId)]);
     added.get(topicId)?.push(partition);
   }
   return [...added].map(([topicId, partitions]) => stateRecord(MANUAL_PLACEMENT_PREFIX + topicId, partitions.join()));

@@ -27,7 +27,7 @@ export class HealingHistory {
   #brokers = new Map<number, { readonly state: string; readonly sinceMs: number }>();
   #seen: (Pick<MetadataImage, 'brokers'> & { readonly moves: string | undefined }) | undefined;
   #started = new Map<string, TimedMove>();
-  #ended: readonly TimedMove[] = [];
+  #endedMoves: readonly TimedMove[] = [];
   #left = new Map<string, number>();
   #changedAtMs = 0;
 
@@ -72,13 +72,16 @@ export class HealingHistory {
 
   /** How long the broker has been serving, or down. 0 if that change is not committed yet. */
   unchangedMs(broker: BrokerImage, nowMs: number): number {
-    const known = this.#brokers.get(broker.id);
-    return known?.state === stateOf(broker) ? nowMs - known.sinceMs : 0;
+    const existingBroker = this.#brokers.get(broker.id);
+    return existingBroker?.state === stateOf(broker) ? nowMs - existingBroker.sinceMs : 0;
   }
 
   /** How long no broker has started or stopped, and this controller has been active. */
   quietMs({ brokers }: MetadataImage, nowMs: number): number {
-    return Math.min(nowMs - this.#changedAtMs, ...[...brokers.values()].map((one) => this.unchangedMs(one, nowMs)));
+    return Math.min(
+      nowMs - this.#changedAtMs,
+      ...[...brokers.values()].map((broker) => this.unchangedMs(broker, nowMs)),
+    );
   }
 
   ageOf(move: HealingMoveImage, nowMs: number): number {
@@ -87,15 +90,15 @@ export class HealingHistory {
 
   /** The moves that have completed, the latest first. */
   get ended(): readonly TimedMove[] {
-    return this.#ended;
+    return this.#endedMoves;
   }
 
   #observeBrokers({ brokers }: MetadataImage, nowMs: number): void {
     const states = [...brokers.values()].map((broker) => {
-      const known = this.#brokers.get(broker.id);
+      const existingBroker = this.#brokers.get(broker.id);
       return [
         broker.id,
-        known?.state === stateOf(broker) ? known : { state: stateOf(broker), sinceMs: nowMs },
+        existingBroker?.state === stateOf(broker) ? existingBroker : { state: stateOf(broker), sinceMs: nowMs },
       ] as const;
     });
     this.#brokers = new Map(states);
@@ -105,14 +108,17 @@ export class HealingHistory {
     const before = this.#started;
     this.#started = new Map(
       healingMovesOf(image).moves.map((move) => {
-        const known = before.get(moveKey(move));
-        return [moveKey(move), { move, atMs: known?.move.to.join() === move.to.join() ? known.atMs : nowMs }];
+        const existing = before.get(moveKey(move));
+        return [moveKey(move), { move, atMs: existing?.move.to.join() === move.to.join() ? existing.atMs : nowMs }];
       }),
     );
-    const ended = [...before.values()].filter(({ move }) => {
+    const endedMoves = [...before.values()].filter(({ move }) => {
       const replicas = image.topics.partition(move.topicId, move.partition)?.replicas ?? move.from;
       return !move.from.some((id) => replicas.includes(id));
     });
-    this.#ended = [...ended.map(({ move }) => ({ move, atMs: nowMs })), ...this.#ended].slice(0, MAX_ENDED_MOVES);
+    this.#endedMoves = [...endedMoves.map(({ move }) => ({ move, atMs: nowMs })), ...this.#endedMoves].slice(
+      0,
+      MAX_ENDED_MOVES,
+    );
   }
 }

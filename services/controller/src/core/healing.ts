@@ -347,8 +347,8 @@ class Step {
     const { history, rules, nowMs } = this.input;
     const sinceMs = nowMs - Math.min(DISK_LAG_MS, rules.settings.delayMs);
     const finishing = healingMovesOf(this.image).moves.filter((move) => !this.#moves.has(moveKey(move)));
-    const ended = history.ended.filter(({ atMs }) => atMs > sinceMs).map(({ move }) => move);
-    return [...this.#moves.values(), ...finishing, ...ended];
+    const endedMoves = history.ended.filter(({ atMs }) => atMs > sinceMs).map(({ move }) => move);
+    return [...this.#moves.values(), ...finishing, ...endedMoves];
   }
 
   /** A move without a leader copies nothing, and must not keep others from starting. */

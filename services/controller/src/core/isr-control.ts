@@ -82,10 +82,10 @@ export function reportOffline(
     if (topic === undefined || partition?.replicas.includes(broker.id) !== true || seen.has(keyOf(replica))) continue;
     seen.add(keyOf(replica));
     // Skip duplicate reports. A report from the current epoch is new, since the replica was active in that epoch.
-    const known = partition.offlineReplicas.includes(broker.id);
-    if (known && replica.leaderEpoch < partition.leaderEpoch) continue;
+    const isOffline = partition.offlineReplicas.includes(broker.id);
+    if (isOffline && replica.leaderEpoch < partition.leaderEpoch) continue;
     const isRetry = replica.retry === true;
-    if (isRetry && (!known || partition.leader !== NO_LEADER)) continue;
+    if (isRetry && (!isOffline || partition.leader !== NO_LEADER)) continue;
     const event = isRetry ? { restarted: broker.id } : offlineEvent(broker, replica);
     const record = elections.change({ topic, number: replica.partition, partition }, event);
     if (record !== undefined) units.push([record]);
@@ -96,10 +96,10 @@ export function reportOffline(
 
 function offlineEvent({ id }: BrokerImage, { lost }: internal.OfflineReplica): PartitionEvent {
   if (lost === undefined) return { offline: id };
-  const known = (offset: number) => (offset < 0 ? undefined : offset);
+  const offsetIfKnown = (offset: number) => (offset < 0 ? undefined : offset);
   return {
     offline: id,
-    lost: { brokerId: id, fromOffset: known(lost.fromOffset), toOffset: known(lost.toOffset) },
+    lost: { brokerId: id, fromOffset: offsetIfKnown(lost.fromOffset), toOffset: offsetIfKnown(lost.toOffset) },
   };
 }
 

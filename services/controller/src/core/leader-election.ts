@@ -51,8 +51,8 @@ export class PartitionElections {
   }
 
   rulesOf({ name }: TopicImage): TopicRules {
-    const known = this.#rules.get(name);
-    if (known !== undefined) return known;
+    const existingRule = this.#rules.get(name);
+    if (existingRule !== undefined) return existingRule;
     const rules = new TopicRules(this.image, name, this.defaults);
     this.#rules.set(name, rules);
     return rules;

@@ -46,7 +46,9 @@ export function checkMirrorsVersion(image: MetadataImage): void {
 /** Throws if the proposed configuration of a link is invalid. */
 export function checkLink(image: MetadataImage, name: string, entries: ReadonlyMap<string, string>): void {
   if (entries.size === 0) {
-    const topic = [...image.topics.values()].find((one) => isMirror(one) && one.mirror?.link === name);
+    const topic = [...image.topics.values()].find(
+      (candidate) => isMirror(candidate) && candidate.mirror?.link === name,
+    );
     if (topic === undefined) return;
     throw invalid(`Link ${name} still mirrors topic ${topic.name}. Promote or delete its topics first.`);
   }

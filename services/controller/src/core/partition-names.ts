@@ -39,9 +39,10 @@ export function checkPartitionCount(count: number): void {
 }
 
 function expand(image: MetadataImage, { topic, partitions }: v1.TopicPartitions) {
-  const known = image.topics.named(topic);
+  const topicImage = image.topics.named(topic);
   // An unknown topic listed without partitions gets its error on partition 0.
-  const numbers = partitions.length > 0 ? partitions : known === undefined ? [0] : [...known.partitions.keys()];
+  const numbers =
+    partitions.length > 0 ? partitions : topicImage === undefined ? [0] : [...topicImage.partitions.keys()];
   return numbers.map((partition) => ({ topic, partition }));
 }
 

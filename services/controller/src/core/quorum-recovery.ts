@@ -54,17 +54,17 @@ export function recoverMetadata(
   // The time orders recoveries that do not know of each other.
   const term = Math.max(highest((one) => one.term) + MARGINS.term, Math.floor((nowMs - START_OF_2020_MS) / 10_000));
   const epoch = recoveryEpochOf(newest.image);
-  const same = images.filter((one) => recoveryEpochOf(one) === epoch);
+  const same = images.filter((item) => recoveryEpochOf(item) === epoch);
   const base = {
     epoch,
-    offset: Math.max(...same.map((one) => one.offset)),
-    term: Math.max(...same.map((one) => one.term)),
+    offset: Math.max(...same.map((item) => item.offset)),
+    term: Math.max(...same.map((item) => item.term)),
   };
   const discarded = sources.filter(({ image }) => recoveryEpochOf(image) > epoch);
   const earlier = newest.image.recovery;
   const discardedEpochs = new Set([
     ...(earlier?.discardedEpochs ?? []),
-    ...(earlier?.acceptsLoss === true ? earlier.bases.map((one) => one.epoch) : []),
+    ...(earlier?.acceptsLoss === true ? earlier.bases.map((item) => item.epoch) : []),
     ...discarded.map(({ image }) => recoveryEpochOf(image)),
   ]);
   const recovery: internal.QuorumRecovery = {
@@ -79,7 +79,7 @@ export function recoverMetadata(
   });
   const offset = highest((one) => one.offset) + MARGINS.offset;
   const nextProducerId = highest((one) => one.nextProducerId) + MARGINS.producerId;
-  const missingTopics = [...new Set(images.flatMap((one) => topicsUnknownTo(newest.image, one)))].sort();
+  const missingTopics = [...new Set(images.flatMap((item) => topicsUnknownTo(newest.image, item)))].sort();
   return {
     newest,
     discarded,
@@ -100,7 +100,7 @@ function checkOneCluster(sources: readonly RecoverySource[]): void {
 }
 
 function newestOf(sources: readonly RecoverySource[]): RecoverySource {
-  const usable = sources.filter((one) => !sources.some((other) => outdates(other, one)));
+  const usable = sources.filter((source) => !sources.some((other) => outdates(other, source)));
   return (usable.length > 0 ? usable : sources).reduce((best, one) =>
     one.image.offset > best.image.offset ? one : best,
   );
@@ -136,7 +136,10 @@ function highestOf({ topics }: MetadataImage, field: 'leaderEpoch' | 'partitionE
 function withEpochs(topics: TopicsImage, epochs: { leaderEpoch: number; partitionEpoch: number }): TopicsImage {
   let { byId } = topics;
   for (const topic of topics.values()) {
-    byId = byId.set(topic.id, { ...topic, partitions: topic.partitions.map((one) => ({ ...one, ...epochs })) });
+    byId = byId.set(topic.id, {
+      ...topic,
+      partitions: topic.partitions.map((partition) => ({ ...partition, ...epochs })),
+    });
   }
   return new TopicsImage(byId, topics.idsByName, topics.namesByCollisionKey);
 }

@@ -200,7 +200,7 @@ describe('several brokers on a machine', () => {
         fc.record({ racks: anyMachines, away: fc.array(fc.nat(30), { maxLength: 8 }), seed: fc.integer(), ...request }),
         ({ racks, away, ...input }) => {
           const brokers = brokersOn(racks, (id) => !away.includes(id));
-          const serving = new Map(brokers.filter((one) => one.serving).map((one) => [one.id, one]));
+          const serving = new Map(brokers.filter((broker) => broker.serving).map((broker) => [broker.id, broker]));
           fc.pre(serving.size >= input.replicationFactor);
           const maxDistinct = (keyOf: (broker: PlacementBroker) => string) =>
             Math.min(new Set([...serving.values()].map(keyOf)).size, input.replicationFactor);

@@ -3,7 +3,7 @@ import { CoreCluster, SESSION_TIMEOUT_MS } from '../test-kit/core-cluster.js';
 import { reportOffline } from './isr-control.js';
 
 let core: CoreCluster;
-const again = (logDirectoryId = 'one') => core.register(core.registration(1, { logDirectoryId }));
+const registerAgain = (logDirectoryId = 'one') => core.register(core.registration(1, { logDirectoryId }));
 
 beforeEach(() => {
   core = new CoreCluster();
@@ -14,8 +14,8 @@ beforeEach(() => {
 describe('the disk generation of a broker', () => {
   test('returns the disk generation to later registrations with the same directory id only', () => {
     core.heartbeat(1, { diskGeneration: 7 });
-    expect([again(), again()]).toMatchObject([{ diskGeneration: 7 }, { diskGeneration: 7 }]);
-    expect(again('two').diskGeneration).toBeUndefined();
+    expect([registerAgain(), registerAgain()]).toMatchObject([{ diskGeneration: 7 }, { diskGeneration: 7 }]);
+    expect(registerAgain('two').diskGeneration).toBeUndefined();
   });
 
   test('writes the disk generation to the metadata log on fencing, and every 60 generations', () => {

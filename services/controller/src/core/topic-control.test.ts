@@ -286,8 +286,8 @@ describe('internal topics', () => {
     expect(created).toMatchObject({ created: true, result: { partitions: 5, replicationFactor: 2, error: undefined } });
     expect([...core.partition('__consumer_offsets', 4).isr].sort()).toEqual([1, 2]);
     expect(core.image.configs.of({ type: 'topic', name: '__consumer_offsets' }).get('cleanup.policy')).toBe('compact');
-    const again = core.topics.createInternalTopic(core.image, { ...request, partitions: 7 });
-    expect(again).toMatchObject({ units: [], response: { created: false, result: { partitions: 5 } } });
+    const secondResult = core.topics.createInternalTopic(core.image, { ...request, partitions: 7 });
+    expect(secondResult).toMatchObject({ units: [], response: { created: false, result: { partitions: 5 } } });
   });
 
   test.each([

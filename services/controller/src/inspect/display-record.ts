@@ -31,9 +31,9 @@ function displayConfig(config: internal.ConfigRecord): object {
   const { value } = config;
   // For an unknown resource type, any key might be secret.
   const kind = internal.ConfigRecordResourceType[config.resourceType];
-  const shown =
+  const displayed =
     value === undefined || kind === undefined
       ? value && HIDDEN
       : displayConfigValue(configResourceOf(config).type, config.key, value);
-  return { ...config, resourceType: kind ?? config.resourceType, ...(shown !== undefined && { value: shown }) };
+  return { ...config, resourceType: kind ?? config.resourceType, ...(displayed !== undefined && { value: displayed }) };
 }

@@ -67,8 +67,8 @@ test('reports a corrupt entry; the dump continues after it, but the image ends b
   const store = await written();
   const open = await store.open(DIRECTORY);
   const { entries } = await open.readChunk({ gte: Buffer.from('e'), lt: Buffer.from('f'), chunkBytes: 1 << 20 });
-  const at = entries.findIndex(({ value }) => value.includes('group-20'));
-  const [damaged, last] = [entries[at], entries.at(-1)];
+  const position = entries.findIndex(({ value }) => value.includes('group-20'));
+  const [damaged, last] = [entries[position], entries.at(-1)];
   if (damaged === undefined || last === undefined) throw new Error('the log has such entries');
   damaged.value[damaged.value.length - 1] = (damaged.value.at(-1) ?? 0) ^ 1;
   await open.write(
@@ -80,7 +80,7 @@ test('reports a corrupt entry; the dump continues after it, but the image ends b
   );
   await open.close();
   const items = await dump(store);
-  const index = at + 1;
+  const index = position + 1;
   expect(items.filter(({ kind }) => kind === 'corrupt')).toEqual([
     { kind: 'corrupt', index, why: 'the entry fails its checksum' },
   ]);

@@ -94,10 +94,10 @@ function* dumpedEntry({ entry, configuration }: StoredEntry): Generator<DumpedMe
 }
 
 function dumpedRecord(record: internal.MetadataRecord, offset: number | undefined): DumpedMetadata {
-  const shown = attempt(() => displayRecord(record));
-  return shown instanceof Error
-    ? { kind: 'unreadable', offset, why: shown.message }
-    : { kind: 'record', offset, record: shown };
+  const displayed = attempt(() => displayRecord(record));
+  return displayed instanceof Error
+    ? { kind: 'unreadable', offset, why: displayed.message }
+    : { kind: 'record', offset, record: displayed };
 }
 
 function attempt<T>(make: () => T): T | Error {

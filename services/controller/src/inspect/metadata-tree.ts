@@ -123,8 +123,8 @@ function configTree(
 ): MetadataDirectory {
   return directory(function* () {
     for (const [name, entries] of configs.all(type)) {
-      const shown = [...entries].map(([key, value]) => [key, displayConfigValue(type, key, value)] as const);
-      yield [nameOf(name) || DEFAULT, files(shown)];
+      const displayed = [...entries].map(([key, value]) => [key, displayConfigValue(type, key, value)] as const);
+      yield [nameOf(name) || DEFAULT, files(displayed)];
     }
   });
 }

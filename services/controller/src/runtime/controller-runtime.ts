@@ -298,11 +298,14 @@ export class ControllerRuntime implements StateMachine {
     const endpoint = this.#endpoint;
     if (raft === undefined || endpoint === undefined) return;
     const { nodeId: id, directoryId, voters } = raft.status;
-    const known = voters.find((voter) => voter.id === id && voter.directoryId === directoryId);
-    if (known === undefined || known.endpoint === endpoint) return;
+    const existingVoter = voters.find((voter) => voter.id === id && voter.directoryId === directoryId);
+    if (existingVoter === undefined || existingVoter.endpoint === endpoint) return;
     try {
       await raft.addVoter({ id, directoryId, endpoint }, { timeoutMs: ENDPOINT_TIMEOUT_MS });
-      this.#logger.info("Updated this controller's address in the quorum", { before: known.endpoint, now: endpoint });
+      this.#logger.info("Updated this controller's address in the quorum", {
+        before: existingVoter.endpoint,
+        now: endpoint,
+      });
     } catch (error) {
       // Retry in its next term as leader. Until then, the others use existing connections or their own address list.
       this.#logger.debug("Failed to update this controller's address in the quorum", {

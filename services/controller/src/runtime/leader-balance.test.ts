@@ -24,7 +24,7 @@ beforeEach(() => {
 
 async function advance(ms: number): Promise<void> {
   time.advance(ms);
-  for (let turn = 0; turn < 10; turn++) await Promise.resolve();
+  for (let round = 0; round < 10; round++) await Promise.resolve();
 }
 
 test('checks the leader balance at every interval while it is running', async () => {

@@ -131,10 +131,10 @@ test('discards the staged state of a rejected proposal', async () => {
   proposals[0]?.done.reject(new BarnabasError('THROTTLING_QUOTA_EXCEEDED', 'later'));
   expect(await outcomes(...responses)).toEqual(['THROTTLING_QUOTA_EXCEEDED', 'THROTTLING_QUOTA_EXCEEDED']);
   expect(timeline.latest).toBe(timeline.committed);
-  const again = submit('a');
-  await outcomes(again);
+  const resubmitted = submit('a');
+  await outcomes(resubmitted);
   commit(proposals[1]);
-  expect(await again).toBe('a');
+  expect(await resubmitted).toBe('a');
 });
 
 test('after a proposal with an unknown outcome, rejects requests until leadership is known again', async () => {

@@ -134,7 +134,7 @@ export class RandomizedClusterRun {
   #replicate(): string {
     const target = this.#pick();
     const { leader, replicas, offlineReplicas } = target.partition;
-    const follower = this.#one(
+    const follower = this.#pickId(
       replicas.filter((id) => id !== leader && this.#runs(id) && !offlineReplicas.includes(id)),
     );
     if (leader === NO_LEADER || follower === undefined) return 'no follower to copy';
@@ -150,7 +150,7 @@ export class RandomizedClusterRun {
     const target = this.#pick();
     const { leader, isr, replicas } = target.partition;
     const ready = replicas.filter((id) => !isr.includes(id) && this.#serves(id) && this.#isCaughtUp(target, id));
-    const member = this.#one(ready);
+    const member = this.#pickId(ready);
     if (leader === NO_LEADER || member === undefined) return 'no replica to admit';
     const { error } = this.core.alterPartition(target.topic, target.number, [...isr, member]);
     // A member that was offline can be used again from here on.
@@ -176,7 +176,7 @@ export class RandomizedClusterRun {
 
   #crash(): string {
     const running = this.#brokers.filter((id) => this.#runs(id));
-    const id = this.#one(running);
+    const id = this.#pickId(running);
     if (id === undefined) return 'no broker to crash';
     this.#silence([id, ...(this.#random.below(6) === 0 ? running : [])]);
     // A power loss discards unsynced data.
@@ -196,7 +196,7 @@ export class RandomizedClusterRun {
   }
 
   #return(): string {
-    const id = this.#one(this.#brokers.filter((broker) => !this.#runs(broker)));
+    const id = this.#pickId(this.#brokers.filter((broker) => !this.#runs(broker)));
     if (id === undefined) return 'all are there';
     return this.#restart(id);
   }
@@ -228,7 +228,7 @@ export class RandomizedClusterRun {
   }
 
   #shutDown(): string {
-    const id = this.#one(this.#brokers.filter((broker) => this.#serves(broker)));
+    const id = this.#pickId(this.#brokers.filter((broker) => this.#serves(broker)));
     if (id === undefined) return 'no broker to shut down';
     this.core.heartbeat(id, { wantShutDown: true });
     this.#checkAll();
@@ -240,7 +240,7 @@ export class RandomizedClusterRun {
 
   /** Fills a disk, or frees space on it. */
   #fill(): string {
-    const id = this.#one(this.#brokers.filter((broker) => this.#serves(broker)));
+    const id = this.#pickId(this.#brokers.filter((broker) => this.#serves(broker)));
     if (id === undefined) return 'no disk to fill';
     const isFull = !this.core.full.isAnyOf(id) && this.#random.below(3) > 0;
     const topics = NAMES.map((name) => ({
@@ -258,7 +258,7 @@ export class RandomizedClusterRun {
   }
 
   #requestFencing(): string {
-    const id = this.#one(this.#brokers.filter((broker) => this.#serves(broker)));
+    const id = this.#pickId(this.#brokers.filter((broker) => this.#serves(broker)));
     if (id === undefined) return 'no broker to fence';
     this.core.heartbeat(id, { wantFence: true });
     return `${id} is fenced by its own wish`;
@@ -267,7 +267,7 @@ export class RandomizedClusterRun {
   /** Corrupts a log. It is reported, and emptied once no replica depends on it. */
   #failReplica(): string {
     const target = this.#pick();
-    const id = this.#one(target.partition.replicas.filter((replica) => this.#runs(replica)));
+    const id = this.#pickId(target.partition.replicas.filter((replica) => this.#runs(replica)));
     if (id === undefined) return 'nothing to fail';
     this.core.reportOffline(id, target.topic, target.number);
     const { isr, eligibleLeaderReplicas, leader } = this.core.partition(target.topic, target.number);
@@ -297,7 +297,7 @@ export class RandomizedClusterRun {
   }
 
   #decommission(): string {
-    const id = this.#one(this.#brokers) ?? 1;
+    const id = this.#pickId(this.#brokers) ?? 1;
     const decide = this.#random.below(2) === 0 ? decommissionBroker : cancelDecommission;
     const options = { defaults: this.core.settings.defaults, random: this.#random };
     const { stuck } = this.core.run(decide(this.core.image, id, options));
@@ -477,7 +477,7 @@ export class RandomizedClusterRun {
     return { topic, number, data, name: `${topic}-${number}`, partition: this.core.partition(topic, number) };
   }
 
-  #one(ids: readonly number[]): number | undefined {
+  #pickId(ids: readonly number[]): number | undefined {
     return ids.length === 0 ? undefined : ids[this.#random.below(ids.length)];
   }
 

@@ -39,9 +39,9 @@ describe('a topic without a leader', () => {
       expect(codes(await other.produce(request(recordsEntry('alive', [value.repeat(50 * KiB)]))))).toEqual([0]);
     }
     cluster.controller.moveLeader('dead', 0, 2);
-    const ended = await Promise.all(outcomes);
-    expect(new Set(ended)).toEqual(new Set([0, 'THROTTLING_QUOTA_EXCEEDED']));
-    expect(cluster.broker(2).values('dead', 0)).toHaveLength(ended.filter((outcome) => outcome === 0).length);
+    const results = await Promise.all(outcomes);
+    expect(new Set(results)).toEqual(new Set([0, 'THROTTLING_QUOTA_EXCEEDED']));
+    expect(cluster.broker(2).values('dead', 0)).toHaveLength(results.filter((outcome) => outcome === 0).length);
   });
 });
 

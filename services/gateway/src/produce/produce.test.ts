@@ -132,7 +132,7 @@ describe('producing records', () => {
       payload: { $case: 'records' as const, records: { records } },
     };
     const response = await cluster.log.produce(request(entry));
-    expect(codes(response).every((each) => each === 0)).toBe(true);
+    expect(codes(response).every((item) => item === 0)).toBe(true);
     for (const { partition, recordIndexes } of response.results) {
       for (const index of recordIndexes) expect(partitionForKey(keys[index] as Buffer, 4)).toBe(partition);
     }

@@ -26,7 +26,7 @@ const PRODUCERS = [
 ];
 
 const batches = [];
-for (const vector of vectors.filter((each) => each.records.length > 0 && !each.header.isControl)) {
+for (const vector of vectors.filter((item) => item.records.length > 0 && !item.header.isControl)) {
   const records = protocol.decodeRecords(Buffer.from(vector.batch, 'base64'));
   for (const [compression, levels] of Object.entries(LEVELS)) {
     for (const compressionLevel of levels) {

@@ -84,10 +84,10 @@ function fieldsOf(path: string, value: unknown): (readonly [string, string])[] {
   if (Buffer.isBuffer(value)) {
     const offsets: number[] = [];
     // Kafka cuts the last batch at the limit, and clients drop it.
-    for (let at = 0; at + BEFORE_BATCH <= value.length; ) {
-      const end = at + BEFORE_BATCH + value.readInt32BE(at + 8);
-      if (end <= value.length) offsets.push(Number(value.readBigInt64BE(at)));
-      at = end;
+    for (let position = 0; position + BEFORE_BATCH <= value.length; ) {
+      const end = position + BEFORE_BATCH + value.readInt32BE(position + 8);
+      if (end <= value.length) offsets.push(Number(value.readBigInt64BE(position)));
+      position = end;
     }
     return [[path, `batches at ${offsets.join()}`]];
   }

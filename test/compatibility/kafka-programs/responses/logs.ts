@@ -32,12 +32,15 @@ async function write(kafkaClient: RawKafkaClient): Promise<void> {
   await kafkaClient.keep('unknown id', 'produce', { acks: -1, timeoutMs: 5_000, topicData });
 }
 
-const at = (partition: number, fetchOffset: number, partitionMaxBytes = 1e6) => ({
+const fetchPartition = (partition: number, fetchOffset: number, partitionMaxBytes = 1e6) => ({
   partition,
   fetchOffset,
   partitionMaxBytes,
 });
-type Place = ReturnType<typeof at> & { readonly currentLeaderEpoch?: number; readonly lastFetchedEpoch?: number };
+type Place = ReturnType<typeof fetchPartition> & {
+  readonly currentLeaderEpoch?: number;
+  readonly lastFetchedEpoch?: number;
+};
 
 async function read(kafkaClient: RawKafkaClient, topicId: string, version: number): Promise<void> {
   const fetch = (partitions: readonly Place[], terms: Request<'fetch'>) => {
@@ -53,34 +56,39 @@ async function read(kafkaClient: RawKafkaClient, topicId: string, version: numbe
     kafkaClient.kept.set(`fetch ${version} ${title}`, { ...response, sessionId: response.sessionId !== 0, hasWaited });
     return response;
   };
-  await keep('all', [at(0, 0), at(1, 3)]);
-  await keep('limit of partitions', [at(0, 0, 2_300), at(1, 0, 2_300)]);
-  await keep('limit of partitions below a batch', [at(0, 0, 10), at(1, 0, 10)]);
-  await keep('limit of all', [at(0, 0), at(1, 0)], { maxBytes: 5_500 });
-  await keep('limit of all below a batch', [at(1, 0), at(0, 0)], { maxBytes: 10 });
-  await keep('limit of 0', [at(0, 0), at(1, 0)], { maxBytes: 0 });
-  await keep('first at its end', [at(0, 8), at(1, 0, 10)]);
-  await keep('without waiting', [at(0, 6), at(1, 6)], { maxWaitMs: 0 });
-  await keep('at the end', [at(0, 8)]);
-  await keep('beyond the end', [at(0, 9), at(1, 6)]);
-  await keep('below 0', [at(0, -1)]);
-  await keep('unknown partition', [at(0, 6), at(7, 0)]);
-  await keep('unknown topic', [], { topics: [{ topic: 'none', topicId: UNKNOWN_ID, partitions: [at(0, 0)] }] });
-  await keep('later epoch', [{ ...at(0, 0), currentLeaderEpoch: 5 }]);
-  await keep('diverged', [{ ...at(0, 20), lastFetchedEpoch: 0 }]);
-  await keep('committed', [at(0, 6)], { isolationLevel: 1 });
-  await keep('too few bytes', [at(0, 6)], { minBytes: 1e5, maxWaitMs: 1_000 });
-  await keep('enough bytes in two', [at(0, 6), at(1, 6)], { minBytes: 2_000, maxWaitMs: 10_000 });
+  await keep('all', [fetchPartition(0, 0), fetchPartition(1, 3)]);
+  await keep('limit of partitions', [fetchPartition(0, 0, 2_300), fetchPartition(1, 0, 2_300)]);
+  await keep('limit of partitions below a batch', [fetchPartition(0, 0, 10), fetchPartition(1, 0, 10)]);
+  await keep('limit of all', [fetchPartition(0, 0), fetchPartition(1, 0)], { maxBytes: 5_500 });
+  await keep('limit of all below a batch', [fetchPartition(1, 0), fetchPartition(0, 0)], { maxBytes: 10 });
+  await keep('limit of 0', [fetchPartition(0, 0), fetchPartition(1, 0)], { maxBytes: 0 });
+  await keep('first at its end', [fetchPartition(0, 8), fetchPartition(1, 0, 10)]);
+  await keep('without waiting', [fetchPartition(0, 6), fetchPartition(1, 6)], { maxWaitMs: 0 });
+  await keep('at the end', [fetchPartition(0, 8)]);
+  await keep('beyond the end', [fetchPartition(0, 9), fetchPartition(1, 6)]);
+  await keep('below 0', [fetchPartition(0, -1)]);
+  await keep('unknown partition', [fetchPartition(0, 6), fetchPartition(7, 0)]);
+  await keep('unknown topic', [], {
+    topics: [{ topic: 'none', topicId: UNKNOWN_ID, partitions: [fetchPartition(0, 0)] }],
+  });
+  await keep('later epoch', [{ ...fetchPartition(0, 0), currentLeaderEpoch: 5 }]);
+  await keep('diverged', [{ ...fetchPartition(0, 20), lastFetchedEpoch: 0 }]);
+  await keep('committed', [fetchPartition(0, 6)], { isolationLevel: 1 });
+  await keep('too few bytes', [fetchPartition(0, 6)], { minBytes: 1e5, maxWaitMs: 1_000 });
+  await keep('enough bytes in two', [fetchPartition(0, 6), fetchPartition(1, 6)], {
+    minBytes: 2_000,
+    maxWaitMs: 10_000,
+  });
   if (version < 7) return;
-  const { sessionId } = await keep('session begins', [at(0, 6), at(1, 8)], { sessionEpoch: 0 });
+  const { sessionId } = await keep('session begins', [fetchPartition(0, 6), fetchPartition(1, 8)], { sessionEpoch: 0 });
   await keep('session, the same again', [], { sessionId, sessionEpoch: 1 });
-  await keep('session, read on', [at(0, 8)], { sessionId, sessionEpoch: 2 });
+  await keep('session, read on', [fetchPartition(0, 8)], { sessionId, sessionEpoch: 2 });
   await keep('session, wrong epoch', [], { sessionId, sessionEpoch: 2 });
-  await keep('session, one more', [at(2, 0)], { sessionId, sessionEpoch: 3 });
-  await keep('session, back', [at(1, 6)], { sessionId, sessionEpoch: 4 });
+  await keep('session, one more', [fetchPartition(2, 0)], { sessionId, sessionEpoch: 3 });
+  await keep('session, back', [fetchPartition(1, 6)], { sessionId, sessionEpoch: 4 });
   const forgottenTopicsData = [{ topic: TOPIC, topicId, partitions: [1] }];
   await keep('session, one less', [], { sessionId, sessionEpoch: 5, forgottenTopicsData });
-  await keep('session ends', [at(0, 8)], { sessionId, sessionEpoch: -1 });
+  await keep('session ends', [fetchPartition(0, 8)], { sessionId, sessionEpoch: -1 });
   await keep('session that has ended', [], { sessionId, sessionEpoch: 6 });
 }
 

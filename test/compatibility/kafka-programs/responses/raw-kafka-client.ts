@@ -56,16 +56,16 @@ export class RawKafkaClient {
   async topic(name: string, numPartitions: number, settings: Readonly<Record<string, string>> = {}): Promise<string> {
     const configs = Object.entries(settings).map(([key, value]) => ({ name: key, value }));
     const topics = [{ name, numPartitions, replicationFactor: 1, configs }];
-    const made = await this.request('createTopics', { topics, timeoutMs: SILENT_MS });
+    const created = await this.request('createTopics', { topics, timeoutMs: SILENT_MS });
     const partitions = Array.from({ length: numPartitions }, (_, partitionIndex) => ({
       partitionIndex,
       timestamp: -1,
     }));
     await waitFor(`leaders of ${name}`, async () => {
-      const found = await this.request('listOffsets', { replicaId: -1, topics: [{ name, partitions }] });
-      return found.topics[0]?.partitions.every(({ errorCode }) => errorCode === 0) === true;
+      const offsets = await this.request('listOffsets', { replicaId: -1, topics: [{ name, partitions }] });
+      return offsets.topics[0]?.partitions.every(({ errorCode }) => errorCode === 0) === true;
     });
-    return made.topics[0]?.topicId ?? '';
+    return created.topics[0]?.topicId ?? '';
   }
 
   close(): void {

@@ -11,7 +11,7 @@ const [AVAILABLE, ACKNOWLEDGED] = [0, 2];
 export async function sendShareStateRequests(kafkaClient: RawKafkaClient): Promise<void> {
   const groupId = 'state';
   const id = await kafkaClient.topic('shared', 2);
-  const of = <P>(fields: P, partition = 0, topicId = id) => ({
+  const requestWith = <P>(fields: P, partition = 0, topicId = id) => ({
     groupId,
     topics: [{ topicId, partitions: [{ partition, ...fields }] }],
   });
@@ -26,13 +26,13 @@ export async function sendShareStateRequests(kafkaClient: RawKafkaClient): Promi
         keyType: SHARE_COORDINATOR,
         coordinatorKeys: [`${groupId}:${id}:0`],
       });
-      const { results } = await kafkaClient.request('readShareGroupStateSummary', of({}, partition, topicId));
+      const { results } = await kafkaClient.request('readShareGroupStateSummary', requestWith({}, partition, topicId));
       return !COORDINATOR_ERRORS.includes(results[0]?.partitions[0]?.errorCode ?? 0);
     });
   }
   const recordState = async (title: string): Promise<void> => {
-    await kafkaClient.keep(title, 'readShareGroupState', of({}));
-    await kafkaClient.keep(title, 'readShareGroupStateSummary', of({}));
+    await kafkaClient.keep(title, 'readShareGroupState', requestWith({}));
+    await kafkaClient.keep(title, 'readShareGroupStateSummary', requestWith({}));
   };
   const batch = (firstOffset: number, lastOffset: number, deliveryState: number, deliveryCount: number) => {
     return { firstOffset, lastOffset, deliveryState, deliveryCount };
@@ -43,13 +43,17 @@ export async function sendShareStateRequests(kafkaClient: RawKafkaClient): Promi
     deliveryCompleteCount: number,
     stateBatches: ReturnType<typeof batch>[],
   ) => {
-    await kafkaClient.keep(title, 'writeShareGroupState', of({ startOffset, deliveryCompleteCount, stateBatches }));
+    await kafkaClient.keep(
+      title,
+      'writeShareGroupState',
+      requestWith({ startOffset, deliveryCompleteCount, stateBatches }),
+    );
     await recordState(title);
   };
   await recordState('not begun');
-  await kafkaClient.keep('not begun', 'deleteShareGroupState', of({}));
-  await kafkaClient.keep('not begun', 'writeShareGroupState', of({ startOffset: -1, stateBatches: [] }));
-  await kafkaClient.keep('first', 'initializeShareGroupState', of({ startOffset: 10 }));
+  await kafkaClient.keep('not begun', 'deleteShareGroupState', requestWith({}));
+  await kafkaClient.keep('not begun', 'writeShareGroupState', requestWith({ startOffset: -1, stateBatches: [] }));
+  await kafkaClient.keep('first', 'initializeShareGroupState', requestWith({ startOffset: 10 }));
   await recordState('initialized');
   await write('over two pages', -1, 51, [batch(12, 14, AVAILABLE, 2), batch(250, 300, ACKNOWLEDGED, 1)]);
   await write('more deliveries', -1, 51, [batch(14, 16, AVAILABLE, 3)]);
@@ -61,14 +65,18 @@ export async function sendShareStateRequests(kafkaClient: RawKafkaClient): Promi
     ['below 0', -1, id],
     ['no topic', 0, UNKNOWN_ID],
   ] as const) {
-    await kafkaClient.keep(title, 'initializeShareGroupState', of({ startOffset: 0 }, partition, topicId));
-    await kafkaClient.keep(title, 'readShareGroupState', of({}, partition, topicId));
-    await kafkaClient.keep(title, 'readShareGroupStateSummary', of({}, partition, topicId));
-    await kafkaClient.keep(title, 'writeShareGroupState', of({ startOffset: 0, stateBatches: [] }, partition, topicId));
-    await kafkaClient.keep(title, 'deleteShareGroupState', of({}, partition, topicId));
+    await kafkaClient.keep(title, 'initializeShareGroupState', requestWith({ startOffset: 0 }, partition, topicId));
+    await kafkaClient.keep(title, 'readShareGroupState', requestWith({}, partition, topicId));
+    await kafkaClient.keep(title, 'readShareGroupStateSummary', requestWith({}, partition, topicId));
+    await kafkaClient.keep(
+      title,
+      'writeShareGroupState',
+      requestWith({ startOffset: 0, stateBatches: [] }, partition, topicId),
+    );
+    await kafkaClient.keep(title, 'deleteShareGroupState', requestWith({}, partition, topicId));
   }
-  await kafkaClient.keep('again', 'initializeShareGroupState', of({ startOffset: 5 }));
+  await kafkaClient.keep('again', 'initializeShareGroupState', requestWith({ startOffset: 5 }));
   await recordState('initialized again');
-  await kafkaClient.keep('begun', 'deleteShareGroupState', of({}));
-  await kafkaClient.keep('deleted', 'readShareGroupStateSummary', of({}));
+  await kafkaClient.keep('begun', 'deleteShareGroupState', requestWith({}));
+  await kafkaClient.keep('deleted', 'readShareGroupStateSummary', requestWith({}));
 }

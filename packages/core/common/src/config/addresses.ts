@@ -173,7 +173,7 @@ export function protocolMap(): ConfigType<ReadonlyMap<string, SecurityProtocol>>
 
 function readProtocol(text: string): readonly [string, SecurityProtocol] | undefined {
   const [name = '', wanted = '', ...rest] = text.split(':').map((part) => part.trim().toUpperCase());
-  const protocol = SECURITY_PROTOCOLS.find((one) => one === wanted);
+  const protocol = SECURITY_PROTOCOLS.find((candidate) => candidate === wanted);
   return protocol === undefined || rest.length > 0 || !LISTENER_NAME.test(name) ? undefined : [name, protocol];
 }
 

@@ -180,8 +180,8 @@ describe('secrets', () => {
     expect(JSON.stringify([error.message, error.problems])).not.toContain('hunter2');
 
     const config = definition.parse({ 'node.id': 1, 'ssl.key.password': 'hunter2', 'ssl.pin': 4711 });
-    const shown = JSON.stringify([definition.entries(config), definition.describe(), definition.jsonSchema()]);
-    expect(shown).not.toMatch(/hunter2|4711/);
+    const displayed = JSON.stringify([definition.entries(config), definition.describe(), definition.jsonSchema()]);
+    expect(displayed).not.toMatch(/hunter2|4711/);
     expect(definition.entries(config).find((entry) => entry.key === 'ssl.pin')).toMatchObject({
       value: null,
       sensitive: true,

@@ -287,14 +287,14 @@ function notAllowed(
   allowed: string,
   where: string | undefined,
 ): ConfigProblem {
-  const given = definition.sensitive === true ? 'the given value (hidden)' : shown(value);
+  const displayedValue = definition.sensitive === true ? 'the given value (hidden)' : shown(value);
   const place = where === undefined ? '' : ` (${where})`;
   return {
     key: name,
     ...(definition.sensitive === true ? {} : { value }),
     allowed,
     ...(where === undefined ? {} : { where }),
-    text: `Configuration key ${name} must be ${allowed}, not ${given}${place}`,
+    text: `Configuration key ${name} must be ${allowed}, not ${displayedValue}${place}`,
   };
 }
 

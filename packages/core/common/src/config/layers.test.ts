@@ -5,24 +5,24 @@ import fc from 'fast-check';
 import { environmentName, flattenKeys, fromAssignments, fromEnvironment } from './index.js';
 import { loadYaml, parseYaml } from './file.js';
 
-const known = ['log.retention.ms', 'log.dir', 'node.id', 'listeners', 'http.port', 'client_rack'];
+const knownKeys = ['log.retention.ms', 'log.dir', 'node.id', 'listeners', 'http.port', 'client_rack'];
 
 describe('environment', () => {
   test('maps each variable to its key, whether the key has dots or underscores', () => {
     fc.assert(
-      fc.property(fc.subarray(known), (keys) => {
+      fc.property(fc.subarray(knownKeys), (keys) => {
         const environment = Object.fromEntries(keys.map((key) => [environmentName(key), `value of ${key}`]));
-        const { values } = fromEnvironment({ PATH: '/bin', ...environment }, known);
+        const { values } = fromEnvironment({ PATH: '/bin', ...environment }, knownKeys);
         expect(values).toEqual(Object.fromEntries(keys.map((key) => [key, `value of ${key}`])));
       }),
     );
   });
 
   test('rejects an unknown variable, and suggests the nearest known one', () => {
-    expect(() => fromEnvironment({ BARNABAS_LOG_RETENTION_MSEC: '1' }, known)).toThrow(
+    expect(() => fromEnvironment({ BARNABAS_LOG_RETENTION_MSEC: '1' }, knownKeys)).toThrow(
       'Unknown environment variable BARNABAS_LOG_RETENTION_MSEC: the nearest known variable is BARNABAS_LOG_RETENTION_MS',
     );
-    expect(fromEnvironment({ BARNABAS_BOOTSTRAP: 'x:1' }, known, ['BARNABAS_BOOTSTRAP']).values).toEqual({});
+    expect(fromEnvironment({ BARNABAS_BOOTSTRAP: 'x:1' }, knownKeys, ['BARNABAS_BOOTSTRAP']).values).toEqual({});
   });
 
   test('ignores the variables that Kubernetes sets for a service named barnabas', () => {
@@ -35,8 +35,8 @@ describe('environment', () => {
       BARNABAS_GATEWAY_PORT_7600_TCP_ADDR: '10.0.0.1',
       BARNABAS_HTTP_PORT: 'tcp://10.0.0.1:7680',
     };
-    expect(fromEnvironment(links, known).values).toEqual({});
-    expect(fromEnvironment({ BARNABAS_HTTP_PORT: '7680' }, known).values).toEqual({ 'http.port': '7680' });
+    expect(fromEnvironment(links, knownKeys).values).toEqual({});
+    expect(fromEnvironment({ BARNABAS_HTTP_PORT: '7680' }, knownKeys).values).toEqual({ 'http.port': '7680' });
   });
 });
 

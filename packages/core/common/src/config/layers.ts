@@ -39,15 +39,15 @@ const MISTYPED = 2;
 export function meantName(name: string, names: readonly string[]): string | undefined {
   if (names.length === 0) return undefined;
   const nearest = closest(name, names);
-  return distance(name, nearest) <= MISTYPED ? nearest : names.find((one) => one.startsWith(name));
+  return distance(name, nearest) <= MISTYPED ? nearest : names.find((candidate) => candidate.startsWith(name));
 }
 
 /** Returns the names that are similar to a mistyped one, closest first. The result may be empty. */
 export function nearNames(name: string, names: Iterable<string>, maxCount: number): readonly string[] {
-  const wanted = name.toLowerCase();
+  const lowerName = name.toLowerCase();
   const maxDistance = Math.ceil(name.length / 3);
   return [...new Set(names)]
-    .map((one) => ({ one, distance: distance(wanted, one.toLowerCase()) }))
+    .map((one) => ({ one, distance: distance(lowerName, one.toLowerCase()) }))
     .filter(({ distance }) => distance <= maxDistance)
     .sort((a, b) => a.distance - b.distance)
     .slice(0, maxCount)
@@ -137,8 +137,8 @@ export function fromAssignments(assignments: readonly string[], flag = '--set'):
   const values: Record<string, string> = {};
   const problems: ConfigProblem[] = [];
   for (const assignment of assignments) {
-    const at = assignment.indexOf('=');
-    if (at > 0) values[assignment.slice(0, at).trim()] = assignment.slice(at + 1);
+    const index = assignment.indexOf('=');
+    if (index > 0) values[assignment.slice(0, index).trim()] = assignment.slice(index + 1);
     else {
       const allowed = 'key=value';
       problems.push({ key: flag, value: assignment, allowed, text: `${flag} ${shown(assignment)} must be ${allowed}` });

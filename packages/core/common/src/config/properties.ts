@@ -20,13 +20,13 @@ const LEADING_BLANKS = /^[ \t\f]+/;
 export function parseProperties(text: string): readonly Property[] {
   const lines = text.split(/\r\n|\r|\n/);
   const properties: Property[] = [];
-  for (let at = 0; at < lines.length; at++) {
-    const line = at + 1;
-    let whole = (lines[at] ?? '').replace(LEADING_BLANKS, '');
+  for (let index = 0; index < lines.length; index++) {
+    const line = index + 1;
+    let whole = (lines[index] ?? '').replace(LEADING_BLANKS, '');
     // The text after a lone backslash starts a new logical line, which may be a comment.
     if (whole === '' || whole === '\\' || whole.startsWith('#') || whole.startsWith('!')) continue;
-    while (isContinued(whole) && at + 1 < lines.length) {
-      whole = whole.slice(0, -1) + (lines[++at] ?? '').replace(LEADING_BLANKS, '');
+    while (isContinued(whole) && index + 1 < lines.length) {
+      whole = whole.slice(0, -1) + (lines[++index] ?? '').replace(LEADING_BLANKS, '');
     }
     if (isContinued(whole)) whole = whole.slice(0, -1);
     const [, key = '', value = ''] =

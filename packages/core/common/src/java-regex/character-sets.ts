@@ -18,7 +18,7 @@ export function union(...sets: readonly CharacterSet[]): CharacterSet {
 export function complement(set: CharacterSet): CharacterSet {
   const starts = [0, ...set.map(([, last]) => last + 1)];
   return starts
-    .map((start, at) => [start, (set[at]?.[0] ?? MAX_CODE_POINT + 1) - 1] as const)
+    .map((start, index) => [start, (set[index]?.[0] ?? MAX_CODE_POINT + 1) - 1] as const)
     .filter(([first, last]) => first <= last);
 }
 
@@ -84,8 +84,8 @@ const BINARY_PROPERTIES: ReadonlyMap<string, string> = new Map(
 const unicodeSets = new Map<string, CharacterSet>();
 
 function unicodeSet(property: string): CharacterSet | undefined {
-  const known = unicodeSets.get(property);
-  if (known !== undefined) return known;
+  const existing = unicodeSets.get(property);
+  if (existing !== undefined) return existing;
   let pattern: RegExp;
   try {
     pattern = new RegExp(`\\p{${property}}`, 'u');

@@ -39,10 +39,10 @@ export class JavaPattern {
 
   /** The text of each group by number if the whole text matches, or null. */
   exec(text: string): readonly (string | undefined)[] | null {
-    const found = this.#matcher(`^(?<g0>${this.#sourceFor(text)})$`).exec(text);
+    const match = this.#matcher(`^(?<g0>${this.#sourceFor(text)})$`).exec(text);
     return (
-      found &&
-      Array.from({ length: this.#translation.groupCount + 1 }, (_, at) => found.groups?.[`g${at}`] ?? undefined)
+      match &&
+      Array.from({ length: this.#translation.groupCount + 1 }, (_, index) => match.groups?.[`g${index}`] ?? undefined)
     );
   }
 

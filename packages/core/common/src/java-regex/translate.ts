@@ -81,9 +81,9 @@ class Translator {
   }
 
   #take(pattern: RegExp): RegExpExecArray | undefined {
-    const found = pattern.exec(this.#rest) ?? undefined;
-    if (found !== undefined) this.#rest = this.#rest.slice(found[0].length);
-    return found;
+    const match = pattern.exec(this.#rest) ?? undefined;
+    if (match !== undefined) this.#rest = this.#rest.slice(match[0].length);
+    return match;
   }
 
   #nested<T>(read: () => T): T {
@@ -133,9 +133,9 @@ class Translator {
   #repeated(): Piece {
     const firstGroup = this.#groupCount + 1;
     const atom = this.#atom();
-    const found = this.#take(/^([*+?]|\{(\d{1,9})(?:(,)(\d{0,9}))?\})([?+]?)/);
-    if (found === undefined) return atom;
-    const [, count = '', minText, comma, maxText, mode] = found;
+    const match = this.#take(/^([*+?]|\{(\d{1,9})(?:(,)(\d{0,9}))?\})([?+]?)/);
+    if (match === undefined) return atom;
+    const [, count = '', minText, comma, maxText, mode] = match;
     const min = Number(minText ?? count === '+');
     const max = count === '?' ? 1 : minText !== undefined && comma === undefined ? min : Number(maxText || Infinity);
     if (max < min) this.#fail(`the repetition ${count} has its bounds in the wrong order`);

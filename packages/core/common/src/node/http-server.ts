@@ -92,11 +92,11 @@ async function handleRequest(
     send(rejection.status, JSON_TYPE, JSON.stringify({ message: rejection.message }));
     return;
   }
-  const found = (site === undefined ? moreSites : [site, ...moreSites])
-    .filter((one) => path === one.path || path.startsWith(`${one.path}/`))
+  const sites = (site === undefined ? moreSites : [site, ...moreSites])
+    .filter((item) => path === item.path || path.startsWith(`${item.path}/`))
     .reduce<HttpSite | undefined>((best, one) => (best && best.path.length >= one.path.length ? best : one), undefined);
-  if (found !== undefined) {
-    await found.handle(request, response);
+  if (sites !== undefined) {
+    await sites.handle(request, response);
     return;
   }
   if (method !== 'GET' && method !== 'HEAD') {

@@ -91,8 +91,8 @@ export class OtlpTracer implements Tracer {
     const spans = this.#waiting;
     this.#waiting = [];
     this.#sending = this.#sending.then(async () => {
-      for (let at = 0; at < spans.length; at += MAX_SPANS_PER_REQUEST)
-        await this.#post(spans.slice(at, at + MAX_SPANS_PER_REQUEST));
+      for (let position = 0; position < spans.length; position += MAX_SPANS_PER_REQUEST)
+        await this.#post(spans.slice(position, position + MAX_SPANS_PER_REQUEST));
     });
   }
 

@@ -72,6 +72,8 @@ function humanSize(bytes: number): string {
 
 /** The same of `key=value`. */
 export function typedAssignment(text: string): string {
-  const at = text.indexOf('=');
-  return at <= 0 ? text : `${text.slice(0, at)}=${typedValue(text.slice(0, at).trim(), text.slice(at + 1))}`;
+  const index = text.indexOf('=');
+  return index <= 0
+    ? text
+    : `${text.slice(0, index)}=${typedValue(text.slice(0, index).trim(), text.slice(index + 1))}`;
 }

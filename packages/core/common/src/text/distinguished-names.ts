@@ -56,11 +56,11 @@ function respelled(
   plus: string,
   spell: (name: string, value: string) => string,
 ): string {
-  const found = [...subject.matchAll(attribute)];
-  const isWhole = found.reduce((length, [whole]) => length + whole.length, 0) === subject.length;
+  const matches = [...subject.matchAll(attribute)];
+  const isWhole = matches.reduce((length, [whole]) => length + whole.length, 0) === subject.length;
   // Hexadecimal escapes stand for control characters, which the two spellings treat differently.
   if (!isWhole || /\\[\da-f]/i.test(subject.replaceAll('\\\\', ''))) return subject;
-  return found
+  return matches
     .map(([, name = '', value = '', end = '']) => spell(name, value) + (end.includes('+') ? plus : end))
     .join('');
 }

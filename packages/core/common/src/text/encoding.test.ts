@@ -7,12 +7,12 @@ const utf16be = (text: string) => Buffer.from(text, 'utf16le').swap16();
 function read(bytes: Buffer, places: readonly number[], encoding?: string): string {
   const reader = new TextReader(encoding);
   const cuts = [0, ...places.map((place) => Math.min(place, bytes.length)), bytes.length].sort((a, b) => a - b);
-  const texts = cuts.slice(1).map((cut, at) => reader.push(bytes.subarray(cuts[at], cut)));
+  const texts = cuts.slice(1).map((cut, index) => reader.push(bytes.subarray(cuts[index], cut)));
   return texts.join('') + reader.end();
 }
 
 test('decodes the same text from every detectable encoding, wherever it is split', () => {
-  const text = fc.string({ unit: 'binary', minLength: 2 }).filter((one) => !/[\0\uFEFF]/.test(one));
+  const text = fc.string({ unit: 'binary', minLength: 2 }).filter((item) => !/[\0\uFEFF]/.test(item));
   fc.assert(
     fc.property(text, fc.array(fc.nat(30), { maxLength: 4 }), (clean, places) => {
       const marked = `\uFEFF${clean}`;

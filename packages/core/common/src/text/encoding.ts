@@ -46,7 +46,7 @@ export function detectEncoding(start: Uint8Array, isWhole?: boolean): DetectedEn
 export function detectEncoding(start: Uint8Array, isWhole = false): DetectedEncoding | undefined {
   if (!isWhole && start.length < DETECTION_BYTES && needsMoreBytes(start)) return undefined;
   for (const [encoding, mark] of MARKS) {
-    if (start.length < mark.length || !mark.every((byte, at) => start[at] === byte)) continue;
+    if (start.length < mark.length || !mark.every((byte, index) => start[index] === byte)) continue;
     if (encoding === 'utf-32') throw new TextEncodingError(`UTF-32 is not supported: ${REMEDY}`);
     return { encoding, markBytes: mark.length };
   }
@@ -61,7 +61,7 @@ export function detectEncoding(start: Uint8Array, isWhole = false): DetectedEnco
 /** Whether the bytes could be the start of a byte order mark, or of a UTF-16 character that contains a NUL byte. */
 function needsMoreBytes(start: Uint8Array): boolean {
   if (start.length <= 1 || (start[0] === 0) !== (start[1] === 0)) return true;
-  return MARKS.some(([, mark]) => start.every((byte, at) => byte === mark[at]));
+  return MARKS.some(([, mark]) => start.every((byte, index) => byte === mark[index]));
 }
 
 /** Returns an encoding's name in the Encoding Standard, such as `windows-1252` for latin1, or undefined if unknown. */
@@ -135,7 +135,7 @@ export class TextReader {
     bytes = bytes.subarray(0, whole);
     if (this.#encoding === 'utf-8' && !isUtf8(bytes)) throw this.#notUtf8(bytes);
     const text = this.#decode(bytes, isLast);
-    for (let at = text.indexOf('\n'); at !== -1; at = text.indexOf('\n', at + 1)) this.#lines++;
+    for (let index = text.indexOf('\n'); index !== -1; index = text.indexOf('\n', index + 1)) this.#lines++;
     return text;
   }
 
@@ -160,9 +160,9 @@ export class TextReader {
 
 /** Returns the number of trailing bytes that form an incomplete UTF-8 character. */
 function cutCharacterBytes(bytes: Uint8Array): number {
-  for (let back = 1; back <= Math.min(3, bytes.length); back++) {
-    const byte = bytes[bytes.length - back] ?? 0;
-    if (byte >= 0xc0) return back < (byte >= 0xf0 ? 4 : byte >= 0xe0 ? 3 : 2) ? back : 0;
+  for (let distance = 1; distance <= Math.min(3, bytes.length); distance++) {
+    const byte = bytes[bytes.length - distance] ?? 0;
+    if (byte >= 0xc0) return distance < (byte >= 0xf0 ? 4 : byte >= 0xe0 ? 3 : 2) ? distance : 0;
     if (byte < 0x80) return 0;
   }
   return 0;

@@ -9,10 +9,10 @@ export const tooLarge = (maxBytes: number): string => `it is larger than the lim
 export function isJsonTooDeep(text: string): boolean {
   if (!/^\s*[[{]/.test(text)) return false;
   let [depth, isInString] = [0, false];
-  for (let at = 0; at < text.length && depth <= MAX_NESTING; at++) {
-    const character = text[at];
+  for (let index = 0; index < text.length && depth <= MAX_NESTING; index++) {
+    const character = text[index];
     if (character === '"') isInString = !isInString;
-    else if (isInString) at += character === '\\' ? 1 : 0;
+    else if (isInString) index += character === '\\' ? 1 : 0;
     else if (character === '[' || character === '{') depth += 1;
     else if (character === ']' || character === '}') depth -= 1;
   }

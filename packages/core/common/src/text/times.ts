@@ -40,12 +40,12 @@ const MINUTE_MS = 60_000;
  * 9:30 +01`, `2026/07/01`, `1 Jul 2026 12:00 GMT`. Returns undefined for malformed text or a nonexistent date.
  */
 export function parseDate(text: string, { first }: DateOptions = {}): number | undefined {
-  const given = text.trim();
+  const trimmed = text.trim();
   for (const [pattern, year, month, day] of first === 'month' ? [...DATES, MONTH_FIRST] : DATES) {
-    const found = pattern.exec(given);
-    if (found === null) continue;
-    const start = dayOf(Number(found[year]), monthOf(found[month] ?? ''), Number(found[day]));
-    const rest = clockOf(given.slice(found[0].length));
+    const match = pattern.exec(trimmed);
+    if (match === null) continue;
+    const start = dayOf(Number(match[year]), monthOf(match[month] ?? ''), Number(match[day]));
+    const rest = clockOf(trimmed.slice(match[0].length));
     return start === undefined || rest === undefined ? undefined : start + rest;
   }
   return undefined;
@@ -117,10 +117,10 @@ export function parseTypedTime(text: string): number | undefined {
 
 /** Parses a date, time or Unix timestamp to epoch milliseconds. Returns undefined if it is invalid or before 1970. */
 export function parseTime(text: string): number | undefined {
-  const given = text.trim();
-  const isNumber = /^\d{1,20}(?:\.\d{1,9})?$/.test(given);
+  const trimmed = text.trim();
+  const isNumber = /^\d{1,20}(?:\.\d{1,9})?$/.test(trimmed);
   // 20260131 is a date, not a timestamp in the first hours of 1970.
-  const ms = parseDate(given) ?? (isNumber ? fromUnixTime(Number(given)) : undefined);
+  const ms = parseDate(trimmed) ?? (isNumber ? fromUnixTime(Number(trimmed)) : undefined);
   return ms === undefined || ms < 0 || !Number.isSafeInteger(ms) ? undefined : ms;
 }
 

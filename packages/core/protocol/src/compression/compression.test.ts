@@ -30,8 +30,8 @@ test.each(COMPRESSION_TYPES)('%s round-trips any bytes', (type) => {
 
 test.each(COMPRESSION_TYPES)('%s round-trips more than one block of its framing', (type) => {
   const noise = Buffer.alloc(300_000);
-  for (let at = 0; at < noise.length; at += 4)
-    noise.writeUInt32BE(crc32c(noise.subarray(Math.max(0, at - 8), at), at), at);
+  for (let position = 0; position < noise.length; position += 4)
+    noise.writeUInt32BE(crc32c(noise.subarray(Math.max(0, position - 8), position), position), position);
   expect(decompress(type, compress(type, noise)).equals(noise)).toBe(true);
   const long = Buffer.concat([TEXT, TEXT, TEXT, TEXT, noise, TEXT]);
   expect(decompress(type, compress(type, long)).equals(long)).toBe(true);
@@ -65,10 +65,10 @@ test.each(COMPRESSED)('rejects %s data that is truncated at any byte or has a tr
 
 test.each(COMPRESSED)('%s data with any byte changed throws a typed error or stays within the size limit', (type) => {
   const data = compress(type, TEXT.subarray(0, 700));
-  for (let at = 0; at < data.length; at++) {
+  for (let index = 0; index < data.length; index++) {
     for (const flip of [0x01, 0x80, 0xff]) {
       const changed = Buffer.from(data);
-      changed.writeUInt8(changed.readUInt8(at) ^ flip, at);
+      changed.writeUInt8(changed.readUInt8(index) ^ flip, index);
       try {
         expect(decompress(type, changed, 4096).length).toBeLessThanOrEqual(4096);
       } catch (error) {
@@ -130,9 +130,9 @@ describe('lz4', () => {
   test('verifies lz4 frame checksums', () => {
     const data = compressFrameSync(TEXT, { contentChecksum: true, blockChecksums: true });
     expect(decompress('lz4', data)).toEqual(TEXT);
-    for (const at of [6, data.length - 1]) {
+    for (const position of [6, data.length - 1]) {
       const changed = Buffer.from(data);
-      changed.writeUInt8(changed.readUInt8(at) ^ 1, at);
+      changed.writeUInt8(changed.readUInt8(position) ^ 1, position);
       expect(() => decompress('lz4', changed)).toThrow(errorNamed('CORRUPT_MESSAGE'));
     }
   });

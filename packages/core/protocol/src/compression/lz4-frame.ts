@@ -37,22 +37,22 @@ export function lz4ContentSize(data: Uint8Array, maxBytes: number): number {
   const header = readHeader(frame);
   if (header.contentSize !== undefined && header.contentSize > maxBytes)
     throw tooLargeWhenDecompressed('lz4', maxBytes);
-  let at = header.headerBytes;
+  let position = header.headerBytes;
   let total = 0;
   for (;;) {
-    if (at + 4 > frame.length) throw undecodable('lz4', 'the frame has no end mark');
-    const word = frame.readUInt32LE(at);
-    at += 4;
+    if (position + 4 > frame.length) throw undecodable('lz4', 'the frame has no end mark');
+    const word = frame.readUInt32LE(position);
+    position += 4;
     if (word === 0) break;
     const size = word % UNCOMPRESSED_BLOCK;
-    if (size > header.blockMaxBytes || size > frame.length - at) throw undecodable('lz4', 'a block is truncated');
-    const contentSize = word >= UNCOMPRESSED_BLOCK ? size : blockContentSize(frame, at, at + size);
+    if (size > header.blockMaxBytes || size > frame.length - position) throw undecodable('lz4', 'a block is truncated');
+    const contentSize = word >= UNCOMPRESSED_BLOCK ? size : blockContentSize(frame, position, position + size);
     if (contentSize > header.blockMaxBytes) throw undecodable('lz4', 'a block is larger than its frame allows');
     total += contentSize;
     if (total > maxBytes) throw tooLargeWhenDecompressed('lz4', maxBytes);
-    at += size + header.blockChecksumBytes;
+    position += size + header.blockChecksumBytes;
   }
-  if (at + header.contentChecksumBytes !== frame.length)
+  if (position + header.contentChecksumBytes !== frame.length)
     throw undecodable('lz4', 'the frame does not end at the end of the data');
   if (header.contentSize !== undefined && header.contentSize !== total) {
     throw undecodable('lz4', 'the declared content size is wrong');
@@ -83,31 +83,31 @@ function readHeader(frame: Buffer): Lz4FrameHeader {
 
 /** Returns the decompressed size of the sequences between `start` and `end`. */
 function blockContentSize(frame: Uint8Array, start: number, end: number): number {
-  let at = start;
+  let position = start;
   let size = 0;
-  while (at < end) {
-    const token = frame[at++] as number;
+  while (position < end) {
+    const token = frame[position++] as number;
     let literals = token >>> 4;
     if (literals === 15) {
       let more: number;
       do {
-        if (at >= end) throw undecodable('lz4', 'a literal length is truncated');
-        more = frame[at++] as number;
+        if (position >= end) throw undecodable('lz4', 'a literal length is truncated');
+        more = frame[position++] as number;
         literals += more;
       } while (more === 255);
     }
-    at += literals;
+    position += literals;
     size += literals;
     // The last sequence has literals only.
-    if (at === end) return size;
-    at += 2;
-    if (at > end) throw undecodable('lz4', 'a sequence is truncated');
+    if (position === end) return size;
+    position += 2;
+    if (position > end) throw undecodable('lz4', 'a sequence is truncated');
     let match = (token & 0x0f) + 4;
     if (match === 19) {
       let more: number;
       do {
-        if (at >= end) throw undecodable('lz4', 'a match length is truncated');
-        more = frame[at++] as number;
+        if (position >= end) throw undecodable('lz4', 'a match length is truncated');
+        more = frame[position++] as number;
         match += more;
       } while (more === 255);
     }

@@ -22,8 +22,8 @@ const MAX_EXPANSION = 64 / 3;
 export function snappyCompress(data: Uint8Array): Buffer {
   const { compressSync } = snappy();
   const parts: Buffer[] = [XERIAL_HEADER];
-  for (let at = 0; at < data.length; at += XERIAL_BLOCK_BYTES) {
-    const block = compressSync(data.subarray(at, at + XERIAL_BLOCK_BYTES));
+  for (let position = 0; position < data.length; position += XERIAL_BLOCK_BYTES) {
+    const block = compressSync(data.subarray(position, position + XERIAL_BLOCK_BYTES));
     const length = Buffer.allocUnsafe(4);
     length.writeUInt32BE(block.length);
     parts.push(length, block);
@@ -51,14 +51,14 @@ function xerialBlocks(data: Uint8Array): Uint8Array[] {
   const view = Buffer.from(data.buffer, data.byteOffset, data.length);
   if (view.readUInt32BE(12) !== 1) throw undecodable('snappy', 'this version of the xerial framing is not supported');
   const blocks: Uint8Array[] = [];
-  let at = XERIAL_HEADER.length;
-  while (at < view.length) {
-    if (at + 4 > view.length) throw undecodable('snappy', 'a block length is truncated');
-    const length = view.readUInt32BE(at);
-    at += 4;
-    if (length > view.length - at) throw undecodable('snappy', 'a block is truncated');
-    blocks.push(view.subarray(at, at + length));
-    at += length;
+  let position = XERIAL_HEADER.length;
+  while (position < view.length) {
+    if (position + 4 > view.length) throw undecodable('snappy', 'a block length is truncated');
+    const length = view.readUInt32BE(position);
+    position += 4;
+    if (length > view.length - position) throw undecodable('snappy', 'a block is truncated');
+    blocks.push(view.subarray(position, position + length));
+    position += length;
   }
   return blocks;
 }

@@ -33,30 +33,30 @@ export function walkZstdFrame(data: Uint8Array, maxBytes: number): ZstdFrame {
   const header = readHeader(frame);
   const { contentSize } = header;
   if (contentSize !== undefined && contentSize > maxBytes) throw tooLargeWhenDecompressed('zstd', maxBytes);
-  let at = header.headerBytes;
+  let position = header.headerBytes;
   let atLeast = 0;
   let upperBound = 0;
   let isLast = false;
   while (!isLast) {
-    if (at + 3 > frame.length) throw undecodable('zstd', 'the frame has no last block');
-    const word = frame.readUIntLE(at, 3);
-    at += 3;
+    if (position + 3 > frame.length) throw undecodable('zstd', 'the frame has no last block');
+    const word = frame.readUIntLE(position, 3);
+    position += 3;
     isLast = (word & 1) === 1;
     const size = word >>> 3;
     if (size > header.blockMaxBytes) throw undecodable('zstd', 'a block is larger than its frame allows');
     switch ((word >>> 1) & 3) {
       case 0: // raw
-        at += size;
+        position += size;
         atLeast += size;
         upperBound += size;
         break;
       case 1: // one byte, repeated
-        at += 1;
+        position += 1;
         atLeast += size;
         upperBound += size;
         break;
       case 2: // compressed
-        at += size;
+        position += size;
         upperBound += header.blockMaxBytes;
         break;
       default:
@@ -64,7 +64,7 @@ export function walkZstdFrame(data: Uint8Array, maxBytes: number): ZstdFrame {
     }
     if (atLeast > maxBytes) throw tooLargeWhenDecompressed('zstd', maxBytes);
   }
-  if (at + header.checksumBytes !== frame.length)
+  if (position + header.checksumBytes !== frame.length)
     throw undecodable('zstd', 'the frame does not end at the end of the data');
   if (contentSize !== undefined && contentSize > upperBound)
     throw undecodable('zstd', 'the frame declares more bytes than it holds');

@@ -88,10 +88,10 @@ function writeMessage(writer: protobuf.Writer, value: unknown, shape: Shape, pla
   for (const [name, member] of Object.entries(value)) {
     const field = shape.byName.get(name);
     if (field === undefined || member === null) continue;
-    const at = place === '' ? name : `${place}.${name}`;
-    if (!field.isRepeated) writeValue(writer, member, field, at, depth);
-    else if (!Array.isArray(member)) throw invalidValue(at, 'an array');
-    else writeValues(writer, member, field, at, depth);
+    const childPath = place === '' ? name : `${place}.${name}`;
+    if (!field.isRepeated) writeValue(writer, member, field, childPath, depth);
+    else if (!Array.isArray(member)) throw invalidValue(childPath, 'an array');
+    else writeValues(writer, member, field, childPath, depth);
   }
 }
 

@@ -60,8 +60,8 @@ const shapes = new Map<string, { byNumber: Map<number, Field>; byName: Map<strin
 
 /** Looks up a message by name, such as `logs.v1.LogsData`. */
 export function shapeOf(message: string): Shape {
-  const known = shapes.get(message);
-  if (known !== undefined) return known;
+  const existing = shapes.get(message);
+  if (existing !== undefined) return existing;
   const shape = { byNumber: new Map<number, Field>(), byName: new Map<string, Field>() };
   // Register the shape before resolving its fields, because message types can be recursive.
   shapes.set(message, shape);

@@ -9,7 +9,7 @@ const PROTO = path.join(__dirname, '../../../../../proto');
 const root = new protobuf.Root();
 root.resolvePath = (_, target) => path.join(PROTO, target);
 root.loadSync(
-  ['logs', 'metrics', 'trace'].map((one) => `opentelemetry/proto/collector/${one}/v1/${one}_service.proto`),
+  ['logs', 'metrics', 'trace'].map((item) => `opentelemetry/proto/collector/${item}/v1/${item}_service.proto`),
 );
 const TYPES = {
   logs: root.lookupType('opentelemetry.proto.collector.logs.v1.ExportLogsServiceRequest'),

@@ -42,9 +42,9 @@ function* fieldsOf(bytes: Uint8Array): Generator<{ number: number; raw: Uint8Arr
 
 /** The messages in field `number`. */
 export function messagesIn(bytes: Uint8Array, number: number): Uint8Array[] {
-  const found: Uint8Array[] = [];
-  for (const { number: one, content } of fieldsOf(bytes)) if (one === number && content) found.push(content);
-  return found;
+  const results: Uint8Array[] = [];
+  for (const { number: one, content } of fieldsOf(bytes)) if (one === number && content) results.push(content);
+  return results;
 }
 
 function opened(bytes: Uint8Array): { readonly own: Uint8Array; readonly inner: readonly Uint8Array[] } {
@@ -64,8 +64,8 @@ export function hasItems(resources: readonly Uint8Array[]): boolean {
 
 export function itemsOf(resources: readonly Uint8Array[]): TelemetryItem[] {
   const items: TelemetryItem[] = [];
-  for (const one of resources) {
-    const resource = opened(one);
+  for (const currentResource of resources) {
+    const resource = opened(currentResource);
     for (const within of resource.inner) {
       const scope = opened(within);
       for (const bytes of scope.inner) items.push({ resource: resource.own, scope: scope.own, bytes });
@@ -88,13 +88,13 @@ function runs(
   items: readonly TelemetryItem[],
   of: (item: TelemetryItem) => Uint8Array,
 ): (readonly [Uint8Array, readonly TelemetryItem[]])[] {
-  const found: [Uint8Array, TelemetryItem[]][] = [];
+  const results: [Uint8Array, TelemetryItem[]][] = [];
   for (const item of items) {
-    const last = found.at(-1);
+    const last = results.at(-1);
     if (last?.[0] === of(item)) last[1].push(item);
-    else found.push([of(item), [item]]);
+    else results.push([of(item), [item]]);
   }
-  return found;
+  return results;
 }
 
 /** Encodes resources as one LogsData, MetricsData or TracesData message, which is also a valid export request. */
@@ -123,6 +123,6 @@ export function traceIdOf(span: Uint8Array): string {
 
 /** Returns a resource's encoded attributes in a canonical order, independent of the sender's. */
 export function attributesOf(resource: Uint8Array): readonly Uint8Array[] {
-  const attributes = messagesIn(resource, RESOURCE).flatMap((one) => messagesIn(one, ATTRIBUTES));
+  const attributes = messagesIn(resource, RESOURCE).flatMap((item) => messagesIn(item, ATTRIBUTES));
   return attributes.sort((one, other) => Buffer.compare(one, other));
 }

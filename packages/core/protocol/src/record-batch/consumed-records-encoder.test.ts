@@ -9,7 +9,7 @@ const FRAME = { tag: (3 << 3) | 2, headBytes: 7, tailBytes: 5 };
 
 function batch(baseOffset: number, records: readonly Record[], compression: CompressionType = 'none'): Buffer {
   const builder = new BatchBuilder({ compression, maxBytes: 4 << 20, maxBatchBytes: 4 << 20 });
-  for (const each of records) expect(builder.tryAppend(each)).toBe(true);
+  for (const currentRecord of records) expect(builder.tryAppend(currentRecord)).toBe(true);
   const built = builder.build();
   patchBatch(built, 0, { baseOffset, partitionLeaderEpoch: 4 });
   return built;

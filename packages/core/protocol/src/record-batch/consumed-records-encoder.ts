@@ -77,7 +77,7 @@ export class ConsumedRecordsEncoder {
   /** Set if the pending record is too large to send. */
   #placeholder: v1.ConsumedRecord | undefined;
   /** The position of the next batch. */
-  #at = 0;
+  #cursor = 0;
   #reader: RecordReader | undefined;
   #position: number;
   #leaderEpoch = -1;
@@ -104,20 +104,20 @@ export class ConsumedRecordsEncoder {
     if (!this.#isPending && this.#pendingError !== undefined) throw this.#pendingError.error;
     const { headBytes, tailBytes, tag } = frame;
     let buffer: Buffer = Buffer.allocUnsafe(headBytes + this.#capacityFor(limits) + tailBytes);
-    let at = headBytes;
+    let position = headBytes;
     let records = 0;
     let bytes = 0;
     while (this.#isPending && records < limits.maxRecords && bytes < limits.maxBytes) {
       const span = this.#span;
       const placeholder = this.#placeholder && v1.ConsumedRecord.encode(this.#placeholder).finish();
       const weight = placeholder?.length ?? weightOf(span);
-      const end = at + RECORD_OVERHEAD_BYTES + weight + (placeholder === undefined ? overheadOf(span) : 0);
+      const end = position + RECORD_OVERHEAD_BYTES + weight + (placeholder === undefined ? overheadOf(span) : 0);
       if (records > 0 && end - headBytes > CHUNK_BYTES) break;
-      buffer = withCapacity(buffer, at, end + tailBytes);
-      at =
+      buffer = withCapacity(buffer, position, end + tailBytes);
+      position =
         placeholder === undefined
-          ? writeRecord(buffer, at, tag, span, this.#content)
-          : writeBytes(buffer, at, tag, Buffer.from(placeholder), 0, placeholder.length);
+          ? writeRecord(buffer, position, tag, span, this.#content)
+          : writeBytes(buffer, position, tag, Buffer.from(placeholder), 0, placeholder.length);
       records += 1;
       bytes += weight;
       this.#position = span.offset + 1;
@@ -129,7 +129,7 @@ export class ConsumedRecordsEncoder {
     return {
       buffer,
       start: headBytes,
-      end: at,
+      end: position,
       records,
       bytes,
       nextOffset: this.#position,
@@ -175,16 +175,16 @@ export class ConsumedRecordsEncoder {
   /** Opens the next batch that has records. Returns undefined at the end, or if a placeholder is pending. */
   #open(): RecordReader | undefined {
     const { batches } = this.#source;
-    while (this.#at < batches.length) {
-      const at = this.#at;
-      const header = readBatchHeader(batches, at);
-      validateBatch(batches, at);
-      this.#at += header.sizeInBytes;
+    while (this.#cursor < batches.length) {
+      const position = this.#cursor;
+      const header = readBatchHeader(batches, position);
+      validateBatch(batches, position);
+      this.#cursor += header.sizeInBytes;
       if (isSkipped(header, this.#source.from)) {
         this.#leaderEpoch = header.partitionLeaderEpoch;
         continue;
       }
-      const opened = openOrPlaceholder(batches, at, header, this.#source.maxRecordBytes !== undefined);
+      const opened = openOrPlaceholder(batches, position, header, this.#source.maxRecordBytes !== undefined);
       if (opened instanceof RecordReader) {
         this.#reader = opened;
         return opened;
@@ -205,7 +205,7 @@ export class ConsumedRecordsEncoder {
   #capacityFor({ maxBytes, maxRecords }: EncodeLimits): number {
     const reader = this.#reader;
     if (!this.#isPending || reader === undefined) return 0;
-    const left = this.#source.batches.length - this.#at + reader.content.length;
+    const left = this.#source.batches.length - this.#cursor + reader.content.length;
     const grown = left * (1 + (GROWTH_BYTES * reader.header.recordCount) / reader.content.length);
     const allowed = maxBytes + weightOf(this.#span) + maxRecords * RECORD_OVERHEAD_BYTES;
     return Math.ceil(Math.min(grown + RECORD_OVERHEAD_BYTES, CHUNK_BYTES, allowed));
@@ -236,13 +236,13 @@ function withCapacity(buffer: Buffer, used: number, needed: number): Buffer {
 function writeRecord(buffer: Buffer, start: number, tag: number, span: RecordSpan, content: Buffer): number {
   const { offset, timestamp, keyAt, keyLength, valueAt, valueLength, headers } = span;
   buffer[start] = tag;
-  let at = writeUnsigned(buffer, start + 1, sizeOf(span));
-  if (offset !== 0) at = writeNumber(buffer, at, OFFSET_TAG, offset);
-  if (timestamp !== 0) at = writeNumber(buffer, at, TIMESTAMP_TAG, timestamp);
-  if (keyLength >= 0) at = writeBytes(buffer, at, KEY_TAG, content, keyAt, keyLength);
-  if (valueLength >= 0) at = writeBytes(buffer, at, VALUE_TAG, content, valueAt, valueLength);
-  for (const header of headers) at = writeHeader(buffer, at, header);
-  return at;
+  let position = writeUnsigned(buffer, start + 1, sizeOf(span));
+  if (offset !== 0) position = writeNumber(buffer, position, OFFSET_TAG, offset);
+  if (timestamp !== 0) position = writeNumber(buffer, position, TIMESTAMP_TAG, timestamp);
+  if (keyLength >= 0) position = writeBytes(buffer, position, KEY_TAG, content, keyAt, keyLength);
+  if (valueLength >= 0) position = writeBytes(buffer, position, VALUE_TAG, content, valueAt, valueLength);
+  for (const header of headers) position = writeHeader(buffer, position, header);
+  return position;
 }
 
 function sizeOf({ offset, timestamp, keyLength, valueLength, headers }: RecordSpan): number {
@@ -266,19 +266,19 @@ function sizeOfHeader({ key, value }: RecordHeader): number {
 
 function writeHeader(buffer: Buffer, start: number, header: RecordHeader): number {
   buffer[start] = HEADER_TAG;
-  let at = writeUnsigned(buffer, start + 1, sizeOfHeader(header));
+  let position = writeUnsigned(buffer, start + 1, sizeOfHeader(header));
   const keyBytes = Buffer.byteLength(header.key);
   if (keyBytes > 0) {
-    buffer[at] = HEADER_KEY_TAG;
-    at = writeUnsigned(buffer, at + 1, keyBytes);
-    at += buffer.write(header.key, at, keyBytes, 'utf8');
+    buffer[position] = HEADER_KEY_TAG;
+    position = writeUnsigned(buffer, position + 1, keyBytes);
+    position += buffer.write(header.key, position, keyBytes, 'utf8');
   }
   const { value } = header;
-  if (value === null) return at;
-  buffer[at] = HEADER_VALUE_TAG;
-  at = writeUnsigned(buffer, at + 1, value.length);
-  buffer.set(value, at);
-  return at + value.length;
+  if (value === null) return position;
+  buffer[position] = HEADER_VALUE_TAG;
+  position = writeUnsigned(buffer, position + 1, value.length);
+  buffer.set(value, position);
+  return position + value.length;
 }
 
 function writeNumber(buffer: Buffer, at: number, tag: number, value: number): number {
@@ -310,21 +310,21 @@ export function sizeOfUnsigned(value: number): number {
  * capacity.
  */
 export function writeUnsigned(bytes: Uint8Array, start: number, value: number): number {
-  let at = start;
+  let position = start;
   if (value < 0) {
-    for (; at < start + NEGATIVE_BYTES - 1; at += 1) bytes[at] = 0xff;
-    bytes[at] = 0x01;
-    return at + 1;
+    for (; position < start + NEGATIVE_BYTES - 1; position += 1) bytes[position] = 0xff;
+    bytes[position] = 0x01;
+    return position + 1;
   }
   let rest = value;
   while (rest >= INT32_BOUND) {
-    bytes[at++] = (rest % 0x80) | 0x80;
+    bytes[position++] = (rest % 0x80) | 0x80;
     rest = Math.floor(rest / 0x80);
   }
   while (rest >= 0x80) {
-    bytes[at++] = (rest & 0x7f) | 0x80;
+    bytes[position++] = (rest & 0x7f) | 0x80;
     rest >>>= 7;
   }
-  bytes[at++] = rest;
-  return at;
+  bytes[position++] = rest;
+  return position;
 }

@@ -53,13 +53,13 @@ export function* consumedRecords(
   let records: v1.ConsumedRecord[] = [];
   let bytes = 0;
   for (let end = 0; end < batches.length; ) {
-    const at = end;
-    const header = readBatchHeader(batches, at);
+    const position = end;
+    const header = readBatchHeader(batches, position);
     end += header.sizeInBytes;
     if (header.isControl) continue;
     // `validateBatch` would read the header again, so it is called only to report a mismatch.
-    if (checkCrcs && computeCrc(batches, at, header.sizeInBytes) !== header.crc) validateBatch(batches, at);
-    const reader = openOrPlaceholder(batches, at, header, maxRecordBytes < Infinity);
+    if (checkCrcs && computeCrc(batches, position, header.sizeInBytes) !== header.crc) validateBatch(batches, position);
+    const reader = openOrPlaceholder(batches, position, header, maxRecordBytes < Infinity);
     if (!(reader instanceof RecordReader)) {
       if (reader.offset >= from && reader.offset < until) records.push({ ...reader, topic, partition });
       continue;

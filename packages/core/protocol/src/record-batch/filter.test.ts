@@ -11,7 +11,7 @@ const bytes = fc.constantFrom('', 'a', 'ab', 'abc', 'b').map((text) => Buffer.fr
 const name = fc.constantFrom('x', 'y');
 const record = fc.record({
   key: fc.option(bytes),
-  value: fc.option(bytes.map((one) => Buffer.from(one.toString().repeat(100)))),
+  value: fc.option(bytes.map((item) => Buffer.from(item.toString().repeat(100)))),
   headers: fc.array(fc.record({ key: name, value: fc.option(bytes) }), { maxLength: 3 }),
   timestamp: fc.nat(),
 });
@@ -38,7 +38,7 @@ function isWanted({ key, keyPrefix, headers }: v1.RecordFilter, one: StoredRecor
   return headers.every(has);
 }
 
-const recordsOf = (batches: Buffer) => [...splitBatches(batches)].flatMap((one) => decodeRecords(one.bytes));
+const recordsOf = (batches: Buffer) => [...splitBatches(batches)].flatMap((item) => decodeRecords(item.bytes));
 
 test('a filtered read has exactly the matching records, valid checksums and the original last offset', () => {
   fc.assert(
@@ -46,7 +46,7 @@ test('a filtered read has exactly the matching records, valid checksums and the 
       let baseOffset = 0;
       const built = batches.map(({ compression, records }, partitionLeaderEpoch) => {
         const builder = new BatchBuilder({ compression, maxBytes: 1_000_000 });
-        for (const one of records) builder.tryAppend(one);
+        for (const currentRecord of records) builder.tryAppend(currentRecord);
         const encoded = builder.build();
         patchBatch(encoded, 0, { baseOffset, partitionLeaderEpoch });
         baseOffset += records.length;
@@ -54,10 +54,10 @@ test('a filtered read has exactly the matching records, valid checksums and the 
       });
       const input = Buffer.concat(built);
       const result = filterBatches(input, wanted, true);
-      const expected = recordsOf(input).filter((one) => isWanted(wanted, one));
+      const expected = recordsOf(input).filter((item) => isWanted(wanted, item));
       expect(recordsOf(result.batches)).toEqual(expected);
       expect(result.isEmpty).toBe(expected.length === 0);
-      const headers = [...splitBatches(result.batches)].map((one) => validateBatch(one.bytes));
+      const headers = [...splitBatches(result.batches)].map((item) => validateBatch(item.bytes));
       expect(headers.at(-1)).toMatchObject({ lastOffset: baseOffset - 1, partitionLeaderEpoch: batches.length - 1 });
     }),
     { seed: 60, numRuns: 500 },

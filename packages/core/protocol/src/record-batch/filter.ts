@@ -93,7 +93,7 @@ function matches({ key, keyPrefix, headers }: v1.RecordFilter, span: RecordSpan,
   }
   return headers.every(({ key: name, value }) =>
     span.headers.some(
-      (one) => one.key === name && (value === undefined || (one.value !== null && value.equals(one.value))),
+      (header) => header.key === name && (value === undefined || (header.value !== null && value.equals(header.value))),
     ),
   );
 }

@@ -103,8 +103,8 @@ function mutate(bytes: Buffer, random: Random): Buffer {
 
 const MUTATIONS: readonly Mutation[] = [
   function flipBit(bytes, random) {
-    const at = random.below(bytes.length);
-    bytes.writeUInt8(bytes.readUInt8(at) ^ (1 << random.below(8)), at);
+    const position = random.below(bytes.length);
+    bytes.writeUInt8(bytes.readUInt8(position) ^ (1 << random.below(8)), position);
     return bytes;
   },
   function writeByte(bytes, random) {
@@ -112,8 +112,8 @@ const MUTATIONS: readonly Mutation[] = [
     return bytes;
   },
   function writeField(bytes, random) {
-    const at = pick(random, INT32_FIELDS);
-    if (at + 4 <= bytes.length) bytes.writeInt32BE(pick(random, INTERESTING_INTS), at);
+    const fieldOffset = pick(random, INT32_FIELDS);
+    if (fieldOffset + 4 <= bytes.length) bytes.writeInt32BE(pick(random, INTERESTING_INTS), fieldOffset);
     return bytes;
   },
   function writeAttributes(bytes, random) {

@@ -123,10 +123,10 @@ test('rejects any flipped bit, except in the two fields outside the CRC', () => 
   const batch = batchOf(['some value', 'another']);
   fc.assert(
     fc.property(fc.integer({ min: 8 * 8, max: batch.length * 8 - 1 }), (bit) => {
-      const at = bit >> 3;
-      if (at >= 12 && at < 16) return;
+      const byteIndex = bit >> 3;
+      if (byteIndex >= 12 && byteIndex < 16) return;
       const flipped = Buffer.from(batch);
-      flipped.writeUInt8(flipped.readUInt8(at) ^ (1 << (bit & 7)), at);
+      flipped.writeUInt8(flipped.readUInt8(byteIndex) ^ (1 << (bit & 7)), byteIndex);
       expect(() => validateBatch(flipped)).toThrow(
         expect.objectContaining({ errorName: expect.stringMatching(/^(CORRUPT_|UNSUPPORTED_)/) as string }) as Error,
       );
@@ -143,19 +143,19 @@ test('rejects an oversized batch before computing its CRC', () => {
 });
 
 describe('several batches in one buffer', () => {
-  const one = batchOf(['a']);
+  const batch = batchOf(['a']);
   const two = batchOf(['b', 'c']);
-  const both = Buffer.concat([one, two]);
+  const both = Buffer.concat([batch, two]);
 
   test('splits a buffer into its batches, and visits them in order', () => {
     const slices = [...splitBatches(both)];
-    expect(slices.map((slice) => slice.at)).toEqual([0, one.length]);
-    expect(slices.map((slice) => slice.bytes)).toEqual([one, two]);
+    expect(slices.map((slice) => slice.at)).toEqual([0, batch.length]);
+    expect(slices.map((slice) => slice.bytes)).toEqual([batch, two]);
     const visited: [number, number][] = [];
     forEachBatch(both, (header, at) => visited.push([at, header.recordCount]));
     expect(visited).toEqual([
       [0, 1],
-      [one.length, 2],
+      [batch.length, 2],
     ]);
     expect([...splitBatches(Buffer.alloc(0))]).toEqual([]);
   });

@@ -140,11 +140,11 @@ export function* splitBatches(buffer: Buffer): Generator<BatchSlice, void, undef
 
 /** Like `splitBatches`, but without allocating slices. For hot paths. */
 export function forEachBatch(buffer: Buffer, visit: (header: BatchHeader, at: number) => void): void {
-  let at = 0;
-  while (at < buffer.length) {
-    const header = readBatchHeader(buffer, at);
-    visit(header, at);
-    at += header.sizeInBytes;
+  let position = 0;
+  while (position < buffer.length) {
+    const header = readBatchHeader(buffer, position);
+    visit(header, position);
+    position += header.sizeInBytes;
   }
 }
 
@@ -153,11 +153,11 @@ export function forEachBatch(buffer: Buffer, visit: (header: BatchHeader, at: nu
  */
 export function countRecords(buffer: Buffer): number {
   let records = 0;
-  for (let at = 0; at + layout.RECORDS_AT <= buffer.length; ) {
-    const batchLength = buffer.readInt32BE(at + layout.BATCH_LENGTH_AT);
+  for (let position = 0; position + layout.RECORDS_AT <= buffer.length; ) {
+    const batchLength = buffer.readInt32BE(position + layout.BATCH_LENGTH_AT);
     if (batchLength + layout.LENGTH_OVERHEAD_BYTES < layout.RECORDS_AT) break;
-    records += buffer.readInt32BE(at + layout.RECORD_COUNT_AT);
-    at += batchLength + layout.LENGTH_OVERHEAD_BYTES;
+    records += buffer.readInt32BE(position + layout.RECORD_COUNT_AT);
+    position += batchLength + layout.LENGTH_OVERHEAD_BYTES;
   }
   return records;
 }
@@ -168,11 +168,11 @@ export function countRecords(buffer: Buffer): number {
  */
 export function lastLeaderEpoch(buffer: Buffer): number {
   let epoch = -1;
-  for (let at = 0; at + layout.RECORDS_AT <= buffer.length; ) {
-    const batchLength = buffer.readInt32BE(at + layout.BATCH_LENGTH_AT);
+  for (let position = 0; position + layout.RECORDS_AT <= buffer.length; ) {
+    const batchLength = buffer.readInt32BE(position + layout.BATCH_LENGTH_AT);
     if (batchLength + layout.LENGTH_OVERHEAD_BYTES < layout.RECORDS_AT) return -1;
-    epoch = buffer.readInt32BE(at + layout.PARTITION_LEADER_EPOCH_AT);
-    at += batchLength + layout.LENGTH_OVERHEAD_BYTES;
+    epoch = buffer.readInt32BE(position + layout.PARTITION_LEADER_EPOCH_AT);
+    position += batchLength + layout.LENGTH_OVERHEAD_BYTES;
   }
   return epoch;
 }

@@ -38,8 +38,8 @@ export function openOrPlaceholder(
   } catch (error) {
     if (!acceptsPlaceholders || !(error instanceof BarnabasError) || error.errorName !== 'MESSAGE_TOO_LARGE')
       throw error;
-    const what = `The batch at offsets ${baseOffset} to ${lastOffset} decompresses to more than ${DEFAULT_MAX_DECOMPRESSED_BYTES} bytes`;
-    return placeholder(lastOffset, baseTimestamp, what);
+    const description = `The batch at offsets ${baseOffset} to ${lastOffset} decompresses to more than ${DEFAULT_MAX_DECOMPRESSED_BYTES} bytes`;
+    return placeholder(lastOffset, baseTimestamp, description);
   }
 }
 

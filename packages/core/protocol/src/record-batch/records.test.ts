@@ -22,7 +22,7 @@ function record(value: string | null, timestamp = NOW): Record {
 
 function build(records: readonly Record[], compression: CompressionType = 'none'): Buffer {
   const builder = new BatchBuilder({ compression, maxBytes: 1 << 20 });
-  for (const each of records) expect(builder.tryAppend(each)).toBe(true);
+  for (const currentRecord of records) expect(builder.tryAppend(currentRecord)).toBe(true);
   return builder.build();
 }
 
@@ -106,18 +106,18 @@ interface Fields {
 
 function encode(fields: Fields): Buffer {
   const body = Buffer.alloc(100);
-  let at = 1;
-  at = writeVarlong(body, at, fields.timestampDelta ?? 0);
-  at = writeVarint(body, at, fields.offsetDelta ?? 0);
-  at = writeVarint(body, at, fields.keyLength ?? 1);
-  if ((fields.keyLength ?? 1) > 0) body[at++] = 0x6b;
-  at = writeVarint(body, at, fields.valueLength ?? 1);
-  if ((fields.valueLength ?? 1) > 0) body[at++] = 0x76;
-  at = writeVarint(body, at, fields.headerCount ?? 0);
-  for (const byte of fields.tail ?? []) body[at++] = byte;
+  let position = 1;
+  position = writeVarlong(body, position, fields.timestampDelta ?? 0);
+  position = writeVarint(body, position, fields.offsetDelta ?? 0);
+  position = writeVarint(body, position, fields.keyLength ?? 1);
+  if ((fields.keyLength ?? 1) > 0) body[position++] = 0x6b;
+  position = writeVarint(body, position, fields.valueLength ?? 1);
+  if ((fields.valueLength ?? 1) > 0) body[position++] = 0x76;
+  position = writeVarint(body, position, fields.headerCount ?? 0);
+  for (const byte of fields.tail ?? []) body[position++] = byte;
   const length = Buffer.alloc(5);
-  const lengthBytes = writeVarint(length, 0, fields.length ?? at);
-  return Buffer.concat([length.subarray(0, lengthBytes), body.subarray(0, at)]);
+  const lengthBytes = writeVarint(length, 0, fields.length ?? position);
+  return Buffer.concat([length.subarray(0, lengthBytes), body.subarray(0, position)]);
 }
 
 /** Wraps hand-built records in a batch with a valid CRC. */
@@ -210,7 +210,7 @@ test('rejects a record count that the compressed bytes cannot hold, before alloc
 test('decodes a batch with offset gaps from compaction', () => {
   const batch = around([encode({ offsetDelta: 2 }), encode({ offsetDelta: 7 })]);
   batch.writeInt32BE(9, 23);
-  expect(decodeRecords(batch).map((each) => each.offset)).toEqual([2, 7]);
+  expect(decodeRecords(batch).map((item) => item.offset)).toEqual([2, 7]);
 });
 
 describe('BatchBuilder', () => {

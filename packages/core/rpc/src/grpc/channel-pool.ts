@@ -40,8 +40,8 @@ export class GrpcChannelPool {
 
   #withCapacity(): GrpcChannel {
     const { maxStreamsPerConnection: limit } = this.limits;
-    const known = [this.#first, ...this.#extraChannels].find(({ openStreams }) => openStreams < limit);
-    if (known !== undefined) return known;
+    const existing = [this.#first, ...this.#extraChannels].find(({ openStreams }) => openStreams < limit);
+    if (existing !== undefined) return existing;
     const channel = this.#connection();
     this.#extraChannels.push(channel);
     return channel;

@@ -240,10 +240,10 @@ describe('callers', () => {
     const server = await start({ identity: { name: 'CLIENT', isForClients: true } });
     await server.unary(record(''), { onBehalfOf: client, headers: NODE_HEADERS });
     await server.unary(record(''), { headers: NODE_HEADERS });
-    const own = { principal: 'User:ANONYMOUS', listener: 'CLIENT', address: '127.0.0.1', gateway: undefined };
+    const ownCaller = { principal: 'User:ANONYMOUS', listener: 'CLIENT', address: '127.0.0.1', gateway: undefined };
     expect(callers).toEqual([
-      { ...own, clientId: 'letters' },
-      { ...own, clientId: 'gateway-1' },
+      { ...ownCaller, clientId: 'letters' },
+      { ...ownCaller, clientId: 'gateway-1' },
     ]);
   });
 

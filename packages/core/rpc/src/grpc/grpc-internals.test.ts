@@ -146,7 +146,7 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
     await start({});
     const received: string[] = [];
     const turns = new Set<number>();
-    const ended = deferred<void>();
+    const endSignal = deferred<void>();
     let turn = 0;
     const count = (): void => {
       turn += 1;
@@ -159,7 +159,7 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
           turns.add(turn);
           for (const startedAt = performance.now(); performance.now() - startedAt < 2; );
         },
-        onEnd: () => ended.resolve(),
+        onEnd: () => endSignal.resolve(),
         onClose() {},
       });
     const stream = call('Chat');
@@ -168,7 +168,7 @@ describe('a server, as seen by a plain HTTP/2 client', () => {
     const sent = Array.from({ length: 40 }, (_, i) => `${i}`);
     const messages = sent.map((value) => v1.Record.encode(v1.Record.create({ value: Buffer.from(value) })).finish());
     stream.end(Buffer.concat(messages.map(frame)));
-    await ended.promise;
+    await endSignal.promise;
     stream.close();
     expect(received).toEqual(sent);
     // There are 80 ms of work. Each turn has a budget of 5 ms, which it exceeds by at most one message.

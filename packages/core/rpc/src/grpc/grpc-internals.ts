@@ -132,8 +132,8 @@ const pings = new WeakMap<Http2Session, Promise<void>>();
 export function pingPeer(call: object): Promise<void> {
   const { session } = streamOf(call);
   if (session === undefined || session.destroyed) return Promise.reject(callerDisconnected());
-  const known = pings.get(session);
-  if (known !== undefined) return known;
+  const existing = pings.get(session);
+  if (existing !== undefined) return existing;
   const ping = new Promise<void>((resolve, reject) => {
     const isSent = session.ping((error) => (error === null ? resolve() : reject(callerDisconnected())));
     if (!isSent) reject(callerDisconnected());

@@ -56,13 +56,13 @@ class TimeSlice {
   }
 }
 
-const turn = new TimeSlice();
+const timeSlice = new TimeSlice();
 
 export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
   #buffered = 0;
   /** `write` has returned false, so `onDrain` must be called. */
   #rejected = false;
-  #ended = false;
+  #hasEnded = false;
   #paused = false;
   /** Paused until the next event loop turn. */
   #yielding = false;
@@ -90,7 +90,7 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
 
   /** This end has sent its status, or has half-closed. */
   protected get isEnded(): boolean {
-    return this.#ended;
+    return this.#hasEnded;
   }
 
   /** Called when a message arrives, before it is delivered or discarded. */
@@ -149,7 +149,7 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
   }
 
   get #isWritable(): boolean {
-    return this.parts.writable !== undefined && !this.over && !this.eventsSuppressed && !this.#ended;
+    return this.parts.writable !== undefined && !this.over && !this.eventsSuppressed && !this.#hasEnded;
   }
 
   protected send(bytes: Buffer): boolean {
@@ -167,8 +167,8 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
   }
 
   end(error?: BarnabasError): void {
-    if (this.over || this.#ended) return;
-    this.#ended = true;
+    if (this.over || this.#hasEnded) return;
+    this.#hasEnded = true;
     this.sendEnd(error);
   }
 
@@ -202,7 +202,7 @@ export abstract class GrpcStream extends StreamEnd<unknown, unknown> {
     this.heartbeats?.received();
     this.onArrival(isDiscarded);
     if (!isDiscarded) this.receive(message);
-    if (turn.isOver) this.#yield();
+    if (timeSlice.isOver) this.#yield();
   }
 
   #yield(): void {

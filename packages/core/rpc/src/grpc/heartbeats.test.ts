@@ -20,7 +20,7 @@ import { serve } from './server.js';
 
 test('every stream of the public API has heartbeats, with the same encoding in both directions', () => {
   const services = Object.values(v1).filter(
-    (one) => typeof one === 'object' && 'methods' in one,
+    (item) => typeof item === 'object' && 'methods' in item,
   ) as ServiceDefinition[];
   const streams = services.flatMap(({ fullName, methods }) =>
     Object.values(methods).flatMap((method) => (method.responseStream ? [{ fullName, ...method }] : [])),

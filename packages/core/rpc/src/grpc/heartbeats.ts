@@ -41,9 +41,9 @@ function repeatedFetchState(): HeartbeatSource {
   const batches = Buffer.alloc(0);
   return {
     observe(message: v1.FetchResponse) {
-      for (const one of [message, ...(message.more?.responses ?? [])]) {
-        if (one.ended) states.delete(one.subscriptionId);
-        else states.set(one.subscriptionId, { ...one, batches, more: undefined });
+      for (const response of [message, ...(message.more?.responses ?? [])]) {
+        if (response.ended) states.delete(response.subscriptionId);
+        else states.set(response.subscriptionId, { ...response, batches, more: undefined });
       }
     },
     next() {

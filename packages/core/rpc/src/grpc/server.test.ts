@@ -36,8 +36,8 @@ describe('a server', () => {
 
   test('fails with INVALID_CONFIG if its address is already in use', async () => {
     server = await serve({ listen, services });
-    const again = serve({ listen: { host: '127.0.0.1', port: server.port }, services });
-    await expect(again).rejects.toMatchObject({
+    const secondServer = serve({ listen: { host: '127.0.0.1', port: server.port }, services });
+    await expect(secondServer).rejects.toMatchObject({
       errorName: 'INVALID_CONFIG',
       message: expect.stringContaining('EADDRINUSE'),
     });
@@ -111,7 +111,7 @@ describe('a server', () => {
     const { tryShutdown } = Server.prototype;
     const shutdown = jest.spyOn(Server.prototype, 'tryShutdown').mockImplementation(function (this: Server, done) {
       const { http2Servers } = this as unknown as { http2Servers: Map<object, { sessions: Set<Http2Session> }> };
-      const sessions = [...http2Servers.values()].flatMap((one) => [...one.sessions]);
+      const sessions = [...http2Servers.values()].flatMap((item) => [...item.sessions]);
       expect(sessions).toHaveLength(1);
       for (const session of sessions) session.destroy();
       tryShutdown.call(this, done);

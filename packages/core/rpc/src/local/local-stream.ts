@@ -37,7 +37,7 @@ abstract class LocalEnd extends StreamEnd<unknown, unknown> {
   #isDraining = false;
   /** The peer's `write` returned false, and it is waiting for a drain. */
   #isDrainPending = false;
-  #ended = false;
+  #hasEnded = false;
   /** The inbox accepts no more messages. */
   #isInboxClosed = false;
 
@@ -56,7 +56,7 @@ abstract class LocalEnd extends StreamEnd<unknown, unknown> {
   }
 
   write(message: unknown): boolean {
-    if (this.over || this.#ended) return true;
+    if (this.over || this.#hasEnded) return true;
     const bytes = estimateBytes(message);
     if (bytes > this.limits.maxMessageBytes) {
       this.abortStream(this.classify(tooLarge(bytes, this.limits.maxMessageBytes)));
@@ -80,8 +80,8 @@ abstract class LocalEnd extends StreamEnd<unknown, unknown> {
 
   /** Marks this end as finished writing. */
   protected markEnded(): boolean {
-    const first = !this.#ended;
-    this.#ended = true;
+    const first = !this.#hasEnded;
+    this.#hasEnded = true;
     return first && !this.over;
   }
 

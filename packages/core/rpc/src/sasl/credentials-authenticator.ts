@@ -40,8 +40,8 @@ export class CredentialsAuthenticator implements Authenticator {
       throw noCredentials();
     }
     const key = createHash('sha256').update(authorization).digest('base64');
-    const known = this.#verified.get(key);
-    if (known?.isValid() === true) return known;
+    const existing = this.#verified.get(key);
+    if (existing?.isValid() === true) return existing;
     this.#verified.delete(key);
     const running = this.#checking.get(key);
     if (running !== undefined) return running;
@@ -71,7 +71,9 @@ export class CredentialsAuthenticator implements Authenticator {
     const space = authorization.indexOf(' ');
     const scheme = authorization.slice(0, Math.max(0, space)).toLowerCase();
     const value = authorization.slice(space + 1).trim();
-    const mechanism = this.mechanisms.find((one) => one.scheme === scheme && one.takes?.(value) !== false);
+    const mechanism = this.mechanisms.find(
+      (candidate) => candidate.scheme === scheme && candidate.takes?.(value) !== false,
+    );
     if (mechanism === undefined) throw notAuthenticated();
     const identity = await mechanism.authenticate(value);
     if (this.#verified.size >= MAX_REMEMBERED) this.#verified.clear();

@@ -40,18 +40,18 @@ const ESCAPE = /\\(?:([0-3][0-7]{0,2}|[4-7][0-7]?)|(.))/g;
 const ESCAPES: Readonly<Record<string, string>> = { a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' };
 
 class JaasReader {
-  #at = 0;
+  #position = 0;
 
   constructor(private readonly text: string) {}
 
   isAtEnd(): boolean {
     this.#match(BLANKS);
-    return this.#at === this.text.length;
+    return this.#position === this.text.length;
   }
 
   consume(sign: string): boolean {
-    if (this.isAtEnd() || this.text[this.#at] !== sign) return false;
-    this.#at += 1;
+    if (this.isAtEnd() || this.text[this.#position] !== sign) return false;
+    this.#position += 1;
     return true;
   }
 
@@ -74,10 +74,10 @@ class JaasReader {
   }
 
   #match(pattern: RegExp): RegExpExecArray | undefined {
-    pattern.lastIndex = this.#at;
+    pattern.lastIndex = this.#position;
     const match = pattern.exec(this.text);
     if (match === null) return undefined;
-    this.#at = pattern.lastIndex;
+    this.#position = pattern.lastIndex;
     return match;
   }
 }

@@ -31,8 +31,8 @@ const json =
     response.writeHead(status, { connection: 'close' }).end(JSON.stringify(fields));
 
 async function headers(settings: SecuritySettings) {
-  const given = { 'security.protocol': 'SASL_PLAINTEXT', 'sasl.mechanism': 'OAUTHBEARER', ...settings };
-  const [login] = clientSecurity({ 'sasl.oauthbearer.token.endpoint.url': url, ...given }).interceptors;
+  const mergedConfig = { 'security.protocol': 'SASL_PLAINTEXT', 'sasl.mechanism': 'OAUTHBEARER', ...settings };
+  const [login] = clientSecurity({ 'sasl.oauthbearer.token.endpoint.url': url, ...mergedConfig }).interceptors;
   await login?.ready?.('', { client: () => undefined } as never);
   await login?.ready?.('', { client: () => undefined } as never);
   return login?.headers('');

@@ -50,7 +50,7 @@ export class PlainMechanism {
     if (stored === undefined || users === undefined) throw notAuthenticated();
     return {
       ...authenticatedBy(users, user),
-      isValid: () => users.credentialsOf(user).some((one) => one.storedKey.equals(stored.storedKey)),
+      isValid: () => users.credentialsOf(user).some((candidate) => candidate.storedKey.equals(stored.storedKey)),
     };
   }
 

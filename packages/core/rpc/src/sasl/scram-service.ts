@@ -137,7 +137,7 @@ export class ScramService implements Mechanism {
   async #authenticate({ mechanism: name, message, state }: v1.AuthenticateRequest): Promise<v1.AuthenticateResponse> {
     const { kerberos, mechanisms } = this.options;
     if (name === 'GSSAPI' && kerberos !== undefined) return { ...(await kerberos.accept(message)), state: '' };
-    const mechanism = mechanisms.find((one) => one === name);
+    const mechanism = mechanisms.find((candidate) => candidate === name);
     if (mechanism === undefined) {
       const taken = kerberos === undefined ? mechanisms : [...mechanisms, 'GSSAPI'];
       throw new BarnabasError(
@@ -233,7 +233,7 @@ export class ScramService implements Mechanism {
   }
 
   #credential(user: string, mechanism: ScramMechanism): ScramCredential | undefined {
-    return this.options.users.credentialsOf(user).find((one) => one.mechanism === mechanism);
+    return this.options.users.credentialsOf(user).find((candidate) => candidate.mechanism === mechanism);
   }
 
   /** Gives an unknown user a stable salt for each mechanism, just as a real user has. */

@@ -115,7 +115,7 @@ test('requires the final SCRAM message to repeat the GS2 header, and ignores ext
     const clientKey = hmac('SCRAM-SHA-256', salted, 'Client Key');
     const withoutProof = `c=${Buffer.from(repeated).toString('base64')},r=${nonce}${more}`;
     const signature = hmac('SCRAM-SHA-256', credential.storedKey, `${first.bare},${response},${withoutProof}`);
-    const proof = Buffer.from(clientKey.map((byte, at) => byte ^ (signature[at] ?? 0))).toString('base64');
+    const proof = Buffer.from(clientKey.map((byte, index) => byte ^ (signature[index] ?? 0))).toString('base64');
     const exchange = { header: first.header, clientFirstBare: first.bare, serverFirst: response };
     return serverFinal(credential, exchange, `${withoutProof},p=${proof}`);
   };

@@ -12,9 +12,9 @@ export function claimedGroups(claims: Readonly<Record<string, unknown>>, name: s
     throw tooMany(`The token refers to another service for the claim "${name}" instead of listing the groups`);
   }
   const listed: readonly unknown[] =
-    typeof value === 'string' ? value.split(',').map((one) => one.trim()) : Array.isArray(value) ? value : [];
+    typeof value === 'string' ? value.split(',').map((item) => item.trim()) : Array.isArray(value) ? value : [];
   // The conversion replaces lone surrogates, which cannot be sent in a header.
-  const names = listed.flatMap((one) => (typeof one === 'string' && one !== '' ? Buffer.from(one).toString() : []));
+  const names = listed.flatMap((item) => (typeof item === 'string' && item !== '' ? Buffer.from(item).toString() : []));
   const groups = [...new Set(names)].sort();
   if (encodeGroups(groups).length <= MAX_GROUPS_BYTES) return groups;
   throw tooMany(`The ${groups.length} groups in the claim "${name}" exceed the limit of ${MAX_GROUPS_BYTES} bytes`);

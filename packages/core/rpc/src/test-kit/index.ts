@@ -156,5 +156,5 @@ export class StreamRecorder<In, Out> {
 
 /** Resolves after several event loop iterations, by which time in-process messages have been delivered. */
 export async function settled(): Promise<void> {
-  for (let turn = 0; turn < 20; turn += 1) await new Promise((resolve) => setImmediate(resolve));
+  for (let round = 0; round < 20; round += 1) await new Promise((resolve) => setImmediate(resolve));
 }

@@ -44,9 +44,9 @@ function parseRules(text: string): readonly Rule[] {
   const rules: Rule[] = [];
   RULE.lastIndex = 0;
   while (RULE.lastIndex < text.length) {
-    const at = RULE.lastIndex;
+    const position = RULE.lastIndex;
     const match = RULE.exec(text);
-    if (match === null) throw malformed(text.slice(at));
+    if (match === null) throw malformed(text.slice(position));
     const [, isDefault, pattern = '', replacement = '', letters = ''] = match;
     try {
       rules.push({
@@ -55,7 +55,7 @@ function parseRules(text: string): readonly Rule[] {
         letterCase: letters as Rule['letterCase'],
       });
     } catch (error) {
-      throw malformed(text.slice(at), error);
+      throw malformed(text.slice(position), error);
     }
   }
   if (rules.length === 0) throw malformed(text);

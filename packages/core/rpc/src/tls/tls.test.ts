@@ -28,11 +28,11 @@ const clientKey = makeCertificate({ commonName: 'surveyor', days: 30 }, authorit
 
 const stores: CertificateStore[] = [];
 const store = (sources: CertificateSources, more: { timers?: VirtualTime; refreshMs?: number } = {}) => {
-  const made = new CertificateStore({ name: 'TEST', sources, timers: new VirtualTime(), ...more });
-  stores.push(made);
-  return made;
+  const certificateStore = new CertificateStore({ name: 'TEST', sources, timers: new VirtualTime(), ...more });
+  stores.push(certificateStore);
+  return certificateStore;
 };
-const own = (key: typeof serverKey): CertificateSources => ({
+const sourcesOf = (key: typeof serverKey): CertificateSources => ({
   certificateChain: key.certificate,
   key: key.key,
   truststoreCertificates: authority.certificate,
@@ -78,13 +78,13 @@ async function expectRejected(promise: Promise<unknown>): Promise<BarnabasError>
 afterEach(async () => {
   connector?.close();
   await server?.stop(0);
-  for (const one of stores.splice(0)) one.close();
+  for (const currentStore of stores.splice(0)) currentStore.close();
   callers.length = 0;
   connector = server = undefined;
 });
 
 test('connects to a server with a certificate from a trusted CA, by address and by host name', async () => {
-  await listen({ certificates: store(own(serverKey)) });
+  await listen({ certificates: store(sourcesOf(serverKey)) });
   const certificates = store({ truststoreCertificates: authority.certificate });
   expect(text(await client({ certificates }).unary(record('by address')))).toBe('by address');
   expect(text(await client({ certificates }, 'localhost').unary(record('by name')))).toBe('by name');
@@ -92,7 +92,7 @@ test('connects to a server with a certificate from a trusted CA, by address and 
 });
 
 test('fails to connect with an untrusted CA, a wrong host name, or plaintext', async () => {
-  await listen({ certificates: store(own(serverKey)) });
+  await listen({ certificates: store(sourcesOf(serverKey)) });
   const certificates = store({ truststoreCertificates: other.certificate });
   expect((await expectRejected(client({ certificates }).unary(record('')))).errorName).toBe('NETWORK_EXCEPTION');
   const trusted = store({ truststoreCertificates: authority.certificate });
@@ -106,8 +106,8 @@ test('fails to connect with an untrusted CA, a wrong host name, or plaintext', a
 test('derives the principal from the client certificate’s subject and the mapping rules', async () => {
   const mapper = new PrincipalMapper('RULE:^CN=([^,]+).*$/$1/U,DEFAULT');
   const identity = { name: 'SECURE', principalOf: (subject: string) => mapper.principalOf(subject) };
-  await listen({ certificates: store(own(serverKey)), clientAuth: 'required' }, identity);
-  await client({ certificates: store(own(clientKey)) }).unary(record(''));
+  await listen({ certificates: store(sourcesOf(serverKey)), clientAuth: 'required' }, identity);
+  await client({ certificates: store(sourcesOf(clientKey)) }).unary(record(''));
   expect(callers[0]).toMatchObject({ principal: 'User:SURVEYOR', listener: 'SECURE', gateway: undefined });
   const without = store({ truststoreCertificates: authority.certificate });
   await expectRejected(client({ certificates: without }).unary(record('')));
@@ -116,16 +116,16 @@ test('derives the principal from the client certificate’s subject and the mapp
 
 test('with optional client authentication, accepts no certificate but rejects an untrusted one', async () => {
   const identity = { name: 'SECURE', principalOf: (subject: string) => `User:${subject}` };
-  await listen({ certificates: store(own(serverKey)), clientAuth: 'requested' }, identity);
+  await listen({ certificates: store(sourcesOf(serverKey)), clientAuth: 'requested' }, identity);
   await client({ certificates: store({ truststoreCertificates: authority.certificate }) }).unary(record(''));
   expect(callers[0]?.principal).toBe('User:ANONYMOUS');
   const untrusted = makeCertificate({ commonName: 'stranger', days: 1 }, other);
-  const error = await expectRejected(client({ certificates: store(own(untrusted)) }).unary(record('')));
+  const error = await expectRejected(client({ certificates: store(sourcesOf(untrusted)) }).unary(record('')));
   expect(error.errorName).toBe('SASL_AUTHENTICATION_FAILED');
 });
 
 test('negotiates only the enabled TLS versions', async () => {
-  await listen({ certificates: store(own(serverKey)), versions: ['TLSv1.3'] });
+  await listen({ certificates: store(sourcesOf(serverKey)), versions: ['TLSv1.3'] });
   const certificates = store({ truststoreCertificates: authority.certificate });
   await expectRejected(client({ certificates, versions: ['TLSv1.2'] }).unary(record('')));
   expect(text(await client({ certificates, versions: ['TLSv1.3'] }).unary(record('new')))).toBe('new');
@@ -136,7 +136,7 @@ test.each<[CipherSuite, string]>([
   ['TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256', 'TLSv1.2'],
   ['TLS_CHACHA20_POLY1305_SHA256', 'TLSv1.3'],
 ])('negotiates only the configured cipher suite %s', async (suite, version) => {
-  await listen({ certificates: store(own(serverKey)), cipherSuites: [suite] });
+  await listen({ certificates: store(sourcesOf(serverKey)), cipherSuites: [suite] });
   const socket = connectTls({ port: server?.port, ca: authority.certificate, ALPNProtocols: ['h2'] });
   await once(socket, 'secureConnect');
   expect([socket.getCipher().standardName, socket.getProtocol()]).toEqual([suite, version]);
@@ -148,14 +148,14 @@ test.each<[CipherSuite, string]>([
 
 test('a listener for both TLS and plaintext identifies each caller, and stops with both connected', async () => {
   const identity = { name: 'MOVING', principalOf: (subject: string) => `User:${subject}` };
-  await listen({ certificates: store(own(serverKey)), clientAuth: 'required', acceptsPlaintext: true }, identity);
+  await listen({ certificates: store(sourcesOf(serverKey)), clientAuth: 'required', acceptsPlaintext: true }, identity);
   const plain = createConnector();
   const chat = new StreamRecorder(plain.channel(`127.0.0.1:${server?.port}`).client(TestDefinition).chat());
   try {
     chat.stream.write(record('in plaintext'));
     await chat.until(() => chat.messages.length === 1);
     expect(text(await client(undefined).unary(record('plain')))).toBe('plain');
-    expect(text(await client({ certificates: store(own(clientKey)) }).unary(record('secure')))).toBe('secure');
+    expect(text(await client({ certificates: store(sourcesOf(clientKey)) }).unary(record('secure')))).toBe('secure');
     expect(callers.map(({ principal }) => principal)).toEqual(['User:ANONYMOUS', 'User:CN=surveyor']);
     const without = store({ truststoreCertificates: authority.certificate });
     await expectRejected(client({ certificates: without }).unary(record('')));
@@ -218,7 +218,7 @@ describe('certificate renewal', () => {
     write(serverKey);
     const warnings: string[] = [];
     const days: number[] = [];
-    const made = new CertificateStore({
+    const certificateStore = new CertificateStore({
       name: 'TEST',
       sources: { keystoreLocation: file },
       timers: new VirtualTime(),
@@ -231,9 +231,9 @@ describe('certificate renewal', () => {
       },
     });
     writeFileSync(file, '');
-    made.refresh();
-    made.refresh();
-    made.close();
+    certificateStore.refresh();
+    certificateStore.refresh();
+    certificateStore.close();
     expect(warnings).toEqual([expect.stringContaining('contains no PEM certificate')]);
     expect(days[0]).toBeGreaterThan(29.9);
     expect(days[0]).toBeLessThan(30);

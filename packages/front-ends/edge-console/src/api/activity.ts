@@ -110,10 +110,10 @@ async function disksOf(view: CallerView, sinceMs: number): Promise<readonly Disk
 export async function topicRates(view: Pick<CallerView, 'history'>, now: number) {
   const recent = await historyOf(view, { subject: v1.HistorySubject.TOPIC, sinceMs: now - RATE_WINDOW_MS });
   const rateOf = (values: Values | undefined) => {
-    const known = (values ?? []).filter((value) => value !== null);
+    const nonNullValues = (values ?? []).filter((value) => value !== null);
     // The last interval is still in progress.
     const seconds = Math.max(10, (now - recent.startMs) / 1_000);
-    return known.reduce((sum, value) => sum + value, 0) / seconds;
+    return nonNullValues.reduce((sum, value) => sum + value, 0) / seconds;
   };
   return new Map(
     [...recent.series].map(([topic, metrics]) => [
@@ -145,16 +145,16 @@ async function slowestGroups(view: CallerView, sinceMs: number, now: number) {
     historyOf(view, { subject: v1.HistorySubject.GROUP, sinceMs: now - RATE_WINDOW_MS }),
     view.client.admin().listGroups(),
   ]);
-  const known = new Map(listed.map((item) => [item.groupId, item]));
+  const groupsById = new Map(listed.map((item) => [item.groupId, item]));
   const lagging = [...recent.series]
     .map(([groupId, metrics]) => ({ groupId, lag: newestOf(metrics.get('lag')) ?? 0 }))
-    .filter(({ groupId, lag }) => lag > 0 && known.has(groupId))
+    .filter(({ groupId, lag }) => lag > 0 && groupsById.has(groupId))
     .sort((a, b) => b.lag - a.lag);
   const names = lagging.slice(0, TOP_COUNT).map(({ groupId }) => groupId);
   const history =
     names.length === 0 ? undefined : await historyOf(view, { subject: v1.HistorySubject.GROUP, names, sinceMs });
   const shown = lagging.slice(0, TOP_COUNT).map(({ groupId, lag }) => {
-    const { state = '', members = 0 } = known.get(groupId) ?? {};
+    const { state = '', members = 0 } = groupsById.get(groupId) ?? {};
     const { lags, committed } = progressIn(recent, groupId);
     const verdict = paceVerdict(state, members, { lag, ...groupRates(lags, committed, recent.intervalMs) });
     return { groupId, lag, lags: history?.series.get(groupId)?.get('lag') ?? [], verdict };

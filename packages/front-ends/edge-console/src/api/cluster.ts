@@ -85,8 +85,10 @@ async function overview(admin: Admin) {
 
 /** The partitions that their leaders report as offline. Empty if the caller is not authorized to query them. */
 export async function offlineOf(admin: Admin): Promise<ReadonlySet<string>> {
-  const found = await part(listOfflinePartitions(admin));
-  return new Set('value' in found ? found.value.map(({ topic, partition }) => nameOf(topic, partition)) : []);
+  const offlinePartitions = await part(listOfflinePartitions(admin));
+  return new Set(
+    'value' in offlinePartitions ? offlinePartitions.value.map(({ topic, partition }) => nameOf(topic, partition)) : [],
+  );
 }
 
 /** Counts the problems by kind. */

@@ -17,8 +17,8 @@ export const pages: Readonly<Record<string, Page>> = {
   groups: (view) => groups(view),
   /** The lag in records of the requested groups, by group id. */
   lags: async ({ client }, parameters) => {
-    const found = await client.admin().groupLag(parameters.names('groups', MAX_LAGS));
-    return Object.fromEntries(found.map(({ groupId, partitions }) => [groupId, sumOf(partitions)]));
+    const lags = await client.admin().groupLag(parameters.names('groups', MAX_LAGS));
+    return Object.fromEntries(lags.map(({ groupId, partitions }) => [groupId, sumOf(partitions)]));
   },
   group: (view, parameters) => group(view, parameters.text('group')),
   streams: ({ client }) => applications(client.admin()),
@@ -213,17 +213,17 @@ async function applications(admin: Admin) {
   for (const { name } of topics) {
     if (!INTERNAL.test(name)) continue;
     // Find the longest group id that is a prefix of the topic name.
-    for (let at = name.lastIndexOf('-'); at > 0; at = name.lastIndexOf('-', at - 1)) {
-      const owner = name.slice(0, at);
+    for (let index = name.lastIndexOf('-'); index > 0; index = name.lastIndexOf('-', index - 1)) {
+      const owner = name.slice(0, index);
       if (!ids.has(owner)) continue;
       internal.set(owner, [...(internal.get(owner) ?? []), name]);
       break;
     }
   }
-  const found = await part(admin.groupLag([...internal.keys()].slice(0, MAX_LAGS)));
-  if (!('value' in found)) return found;
+  const lags = await part(admin.groupLag([...internal.keys()].slice(0, MAX_LAGS)));
+  if (!('value' in lags)) return lags;
   return {
-    value: found.value.map(({ groupId: id, state, members, partitions }) => ({
+    value: lags.value.map(({ groupId: id, state, members, partitions }) => ({
       applicationId: id,
       state,
       lag: sumOf(partitions),

@@ -14,8 +14,10 @@ export const pages: Readonly<Record<string, Page>> = {
     const listed = await admin.list();
     const ids = listed.slice(0, MAX_DESCRIBED).map(({ groupId }) => groupId);
     const described = await part(ids.length === 0 ? Promise.resolve([]) : admin.describe(ids));
-    const known = new Map('value' in described ? described.value.map((item) => [item.groupId, item] as const) : []);
-    return listed.map((item) => ({ ...item, ...depthOf(known.get(item.groupId)) }));
+    const groupsById = new Map(
+      'value' in described ? described.value.map((item) => [item.groupId, item] as const) : [],
+    );
+    return listed.map((item) => ({ ...item, ...depthOf(groupsById.get(item.groupId)) }));
   },
   queue: ({ client }, parameters) => queue(client.admin(), parameters.text('group')),
 };

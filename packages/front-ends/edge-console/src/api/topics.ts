@@ -18,11 +18,11 @@ export const pages: Readonly<Record<string, Page>> = {
   /** Record counts for topics that brokers have not used since they started. Counting opens their logs. */
   'topic-records': async ({ client }, parameters) => {
     const admin = client.admin();
-    const found = await mapConcurrently(parameters.names('topics', MAX_COUNTED), 2, async (name) => {
+    const results = await mapConcurrently(parameters.names('topics', MAX_COUNTED), 2, async (name) => {
       const { partitions } = await topic(admin, name);
       return [name, sizesOf(partitions)] as const;
     });
-    return Object.fromEntries(found);
+    return Object.fromEntries(results);
   },
   topic: ({ client }, parameters) => topic(client.admin(), parameters.text('topic')),
   'topic-traffic': async (view, parameters) => {
@@ -92,10 +92,10 @@ async function topics(view: CallerView) {
     part(admin.describeReplicas()),
     part(topicRates(view, now)),
   ]);
-  const known = new Map<string, PartitionReplicas[]>();
+  const cache = new Map<string, PartitionReplicas[]>();
   for (const item of 'value' in replicas ? replicas.value : []) {
-    const existing = known.get(item.topic);
-    if (existing === undefined) known.set(item.topic, [item]);
+    const existing = cache.get(item.topic);
+    if (existing === undefined) cache.set(item.topic, [item]);
     else existing.push(item);
   }
   const support = await supportTopicsAmong(
@@ -103,7 +103,7 @@ async function topics(view: CallerView) {
     all.map((item) => item.name),
   );
   return all.map((item) => {
-    const states = known.get(item.name) ?? [];
+    const states = cache.get(item.name) ?? [];
     const isOffline = (state: PartitionReplicas) => offlineReason(state) !== undefined;
     const offline = new Set(states.filter(isOffline).map(({ partition: at }) => `${item.name}-${at}`));
     const pace = 'value' in rates ? (rates.value.get(item.name) ?? { records: 0, bytes: 0 }) : undefined;
@@ -218,7 +218,7 @@ async function consumers(client: BarnabasClient, topicName: string) {
     topic: topicName,
     partition: partition.partition,
   }));
-  const found = await mapConcurrently(
+  const results = await mapConcurrently(
     groups.slice(0, MAX_GROUPS),
     MAX_CONCURRENT_REQUESTS,
     async ({ groupId, state, members }) => {
@@ -252,5 +252,5 @@ async function consumers(client: BarnabasClient, topicName: string) {
       ];
     },
   );
-  return { groups: found.flat(), isComplete: groups.length <= MAX_GROUPS };
+  return { groups: results.flat(), isComplete: groups.length <= MAX_GROUPS };
 }

@@ -31,8 +31,10 @@ test('a cookie is rejected if it was modified, renamed, or sealed for another se
   const { cookie } = stored({ principal: 'User:ann' });
   const read = (text: string, name = 'session', more = {}) =>
     new SealedCookies({ ...settings, ...more }).get({ headers: { cookie: text } }, name);
-  for (let at = 'session.0='.length; at < cookie.length - 1; at++) {
-    expect(read(cookie.slice(0, at) + (cookie[at] === 'A' ? 'B' : 'A') + cookie.slice(at + 1))).toBeUndefined();
+  for (let index = 'session.0='.length; index < cookie.length - 1; index++) {
+    expect(
+      read(cookie.slice(0, index) + (cookie[index] === 'A' ? 'B' : 'A') + cookie.slice(index + 1)),
+    ).toBeUndefined();
   }
   expect(read(cookie.replace('session', 'pending'), 'pending')).toBeUndefined();
   expect(read(cookie, 'session', { secret: 't'.repeat(32) })).toBeUndefined();

@@ -160,11 +160,15 @@ const COMMANDS: readonly (readonly [RegExp, Command])[] = [
   [
     /^SHOW\s+(TIME\s+ZONE|TRANSACTION\s+ISOLATION\s+LEVEL|(?!(?:STREAMS|TABLES|QUERIES|FUNCTIONS)$)[\w.]+)$/i,
     ([, name = ''], { settings }) => {
-      const known = /^time\s/i.test(name) ? 'TimeZone' : /^transaction\s/i.test(name) ? 'transaction_isolation' : name;
+      const canonicalName = /^time\s/i.test(name)
+        ? 'TimeZone'
+        : /^transaction\s/i.test(name)
+          ? 'transaction_isolation'
+          : name;
       return completedRun(
-        [{ name: known, type: TEXT }],
+        [{ name: canonicalName, type: TEXT }],
         [
-          { kind: 'row', row: [settings.get(known)] },
+          { kind: 'row', row: [settings.get(canonicalName)] },
           { kind: 'end', tag: 'SHOW' },
         ],
       );
@@ -226,8 +230,8 @@ const COMMANDS: readonly (readonly [RegExp, Command])[] = [
 /** Returns undefined if the statement is not one of these commands. */
 export function commandOf(text: string): ((context: CommandContext) => Run | Promise<Run>) | undefined {
   for (const [pattern, command] of COMMANDS) {
-    const found = pattern.exec(text);
-    if (found !== null) return (context) => command(found, context);
+    const match = pattern.exec(text);
+    if (match !== null) return (context) => command(match, context);
   }
   return undefined;
 }

@@ -78,11 +78,11 @@ export class Connection {
       await this.#serve(session);
       this.#out.end();
     } catch (error) {
-      const known = toPostgresError(error);
+      const knownError = toPostgresError(error);
       if (!socket.destroyed) {
-        logger.info('Closed a PostgreSQL client connection', { address: peer.address, reason: known.message });
+        logger.info('Closed a PostgreSQL client connection', { address: peer.address, reason: knownError.message });
       }
-      this.end(new PostgresError(known.sqlState, known.message, { ...known.details, isFatal: true }));
+      this.end(new PostgresError(knownError.sqlState, knownError.message, { ...knownError.details, isFatal: true }));
     } finally {
       timeout.cancel();
       await this.#session?.close();

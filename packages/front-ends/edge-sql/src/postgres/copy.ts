@@ -112,11 +112,15 @@ function optionsIn(text: string, start: number): ReadonlyMap<string, string> {
   const isNew = text[start] === '(';
   const end = isNew ? closing(text, start + 1) : text.length;
   const pattern = isNew ? OPTION : OLD_OPTION;
-  for (let at = isNew ? start + 1 : start; text.slice(at, end).trim() !== ''; at = pattern.lastIndex) {
-    pattern.lastIndex = at;
+  for (
+    let position = isNew ? start + 1 : start;
+    text.slice(position, end).trim() !== '';
+    position = pattern.lastIndex
+  ) {
+    pattern.lastIndex = position;
     const [, word, second, third] = pattern.exec(text.slice(0, end)) ?? [];
     const [name, value] = isNew ? [word, second ?? 'true'] : [word ?? second, third ?? 'true'];
-    if (name === undefined || !OPTIONS.has(name.toLowerCase())) throw invalid('unknown COPY option', at);
+    if (name === undefined || !OPTIONS.has(name.toLowerCase())) throw invalid('unknown COPY option', position);
     if (/^(csv|binary)$/i.test(name)) found.set('format', name);
     else found.set(name.toLowerCase(), plain(value));
   }
@@ -180,7 +184,7 @@ const texts = (columns: readonly Column[], values: readonly unknown[]): readonly
   });
 
 function lineOf(values: readonly (string | null)[], { isCsv, delimiter, nullText, quote, escape }: Format): string {
-  const shown = values.map((value) => {
+  const displayed = values.map((value) => {
     if (value === null) return nullText;
     if (!isCsv) {
       return value
@@ -194,5 +198,5 @@ function lineOf(values: readonly (string | null)[], { isCsv, delimiter, nullText
       ? value
       : `${quote}${value.replace(/[^]/g, (item) => (item === quote || item === escape ? escape + item : item))}${quote}`;
   });
-  return `${shown.join(delimiter)}\n`;
+  return `${displayed.join(delimiter)}\n`;
 }

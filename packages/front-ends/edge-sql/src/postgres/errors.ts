@@ -93,16 +93,16 @@ export function toPostgresError(error: unknown, text = ''): PostgresError {
   if (error instanceof RangeError && error.message.includes('call stack')) {
     return new PostgresError(SQLSTATE.tooDeep, 'the expression is nested too deeply');
   }
-  const known: BarnabasError = toBarnabasError(error);
-  const { line, column, missing } = known.facts ?? {};
-  const state = MISSING[String(missing)] ?? STATES[known.errorName] ?? SQLSTATE.fault;
-  if (typeof line !== 'number' || typeof column !== 'number') return new PostgresError(state, known.message);
+  const knownError: BarnabasError = toBarnabasError(error);
+  const { line, column, missing } = knownError.facts ?? {};
+  const state = MISSING[String(missing)] ?? STATES[knownError.errorName] ?? SQLSTATE.fault;
+  if (typeof line !== 'number' || typeof column !== 'number') return new PostgresError(state, knownError.message);
   const before = text.split('\n').slice(0, line - 1);
   const at = before.reduce((sum, { length }) => sum + length + 1, column - 1);
   // The client displays the position itself.
   return new PostgresError(
     state,
-    known.message.replace(/^line \d+, column \d+, at (?:"(?:[^"\\]|\\.)*"|the end): /, ''),
+    knownError.message.replace(/^line \d+, column \d+, at (?:"(?:[^"\\]|\\.)*"|the end): /, ''),
     { at },
   );
 }

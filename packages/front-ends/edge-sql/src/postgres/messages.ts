@@ -88,10 +88,10 @@ export function dataRow(columns: readonly Column[], values: readonly unknown[], 
   row.write('D', 'latin1');
   row.writeInt32BE(length - 1, 1);
   row.writeUInt16BE(columns.length, HEADER_BYTES);
-  let at = HEADER_BYTES + 2;
+  let position = HEADER_BYTES + 2;
   for (const bytes of encoded) {
-    at = row.writeInt32BE(bytes?.length ?? -1, at);
-    if (bytes !== null) at += bytes.copy(row, at);
+    position = row.writeInt32BE(bytes?.length ?? -1, position);
+    if (bytes !== null) position += bytes.copy(row, position);
   }
   return row;
 }

@@ -94,22 +94,22 @@ export function parameterOf(
 ): ParameterValue {
   const element = SCALARS.find(({ arrayOid }) => arrayOid === oid);
   if (element !== undefined) return arrayParameter(element.oid, isBinary, bytes, number, zone);
-  const known = TYPES.get(oid);
-  if (known === undefined) {
+  const match = TYPES.get(oid);
+  if (match === undefined) {
     throw new PostgresError(
       SQLSTATE.notSupported,
       `parameter $${number} has the unsupported type OID ${oid}; send it as text`,
     );
   }
-  const type = inZone({ kind: known.type, ...(known.isLocal === true && { as: 'utc' }) } as SqlType, zone);
+  const type = inZone({ kind: match.type, ...(match.isLocal === true && { as: 'utc' }) } as SqlType, zone);
   if (bytes === null) return { type, value: null };
-  if (known.type === 'NULL') return { type, value: utf8(bytes), read: (target) => coerceToType(utf8(bytes), target) };
-  const value = isBinary ? parseBinary(known, bytes) : parseText(known, type, utf8(bytes));
+  if (match.type === 'NULL') return { type, value: utf8(bytes), read: (target) => coerceToType(utf8(bytes), target) };
+  const value = isBinary ? parseBinary(match, bytes) : parseText(match, type, utf8(bytes));
   if (value !== undefined) return { type, value };
   const reason = isBinary ? `${bytes.length} bytes` : JSON.stringify(utf8(bytes).slice(0, 100));
   throw new PostgresError(
     isBinary ? SQLSTATE.invalidBinary : SQLSTATE.invalidText,
-    `parameter $${number} is not a valid ${known.type}: ${reason}`,
+    `parameter $${number} is not a valid ${match.type}: ${reason}`,
   );
 }
 

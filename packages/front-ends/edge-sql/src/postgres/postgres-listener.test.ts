@@ -15,7 +15,7 @@ let results: (signal: AbortSignal) => AsyncGenerator<Answer, void> = () => list(
 /** The parameter values of the last statement. */
 let values: readonly unknown[] = [];
 let input = 0;
-let ended = 0;
+let endedCount = 0;
 
 const COLUMNS: Answer = {
   kind: 'columns',
@@ -41,7 +41,7 @@ async function* endless(): AsyncGenerator<Answer, void> {
       if (input % 10 === 0) await new Promise((resolve) => setImmediate(resolve));
     }
   } finally {
-    ended += 1;
+    endedCount += 1;
   }
 }
 
@@ -49,7 +49,7 @@ async function* endless(): AsyncGenerator<Answer, void> {
 async function* silent(signal: AbortSignal): AsyncGenerator<Answer, void> {
   yield COLUMNS;
   await new Promise<void>((resolve) => signal.addEventListener('abort', () => resolve()));
-  ended += 1;
+  endedCount += 1;
 }
 
 const environment = {
@@ -79,7 +79,7 @@ beforeAll(async () => {
 });
 afterEach(() => {
   for (const { socket } of clients.splice(0)) socket.destroy();
-  [input, ended] = [0, 0];
+  [input, endedCount] = [0, 0];
 });
 afterAll(() => listener?.close());
 
@@ -211,7 +211,7 @@ test('a streaming query pauses while the client does not read, and ends when it 
   client.socket.resume();
   await until(() => input > waiting + 100);
   client.socket.destroy();
-  await until(() => ended === 1);
+  await until(() => endedCount === 1);
 });
 
 test('a client disconnect cancels a query that has returned no rows yet', async () => {
@@ -220,7 +220,7 @@ test('a client disconnect cancels a query that has returned no rows yet', async 
   client.send('Q', 'SELECT * FROM clicks EMIT CHANGES');
   await client.until('T');
   client.socket.destroy();
-  await until(() => ended === 1);
+  await until(() => endedCount === 1);
 });
 
 test('a CancelRequest cancels the running statement only if its key matches', async () => {
@@ -240,7 +240,7 @@ test('a CancelRequest cancels the running statement only if its key matches', as
   wrong.writeUInt8(wrong.readUInt8(7) ^ 1, 7);
   await cancel(wrong);
   await flushEventLoop();
-  expect(ended).toBe(0);
+  expect(endedCount).toBe(0);
   await cancel(key);
   expect(errorOf(await client.until('Z')).C).toBe('57014');
   results = () => list([['ann', 1]]);

@@ -17,13 +17,13 @@ const COMMENTS = /^(?:\s+|--[^\n]*(?:\n|$)|\/\*[\s\S]*?\*\/)+/;
 
 /** Omits empty statements. */
 export function statementsIn(query: string): readonly StatementText[] {
-  const found: StatementText[] = [];
+  const results: StatementText[] = [];
   let [start, at] = [0, 0];
   const end = (): void => {
     const whole = query.slice(start, at);
     const blank = COMMENTS.exec(whole)?.[0].length ?? 0;
     const text = whole.slice(blank).trimEnd();
-    if (text !== '') found.push({ text, start: start + blank });
+    if (text !== '') results.push({ text, start: start + blank });
   };
   while (at < query.length) {
     if (query[at] === ';') {
@@ -35,7 +35,7 @@ export function statementsIn(query: string): readonly StatementText[] {
     at += lengthAt(ENCLOSED, query, at) || lengthAt(PLAIN, query, at) || 1;
   }
   end();
-  return found;
+  return results;
 }
 
 function lengthAt(pattern: RegExp, text: string, at: number): number {

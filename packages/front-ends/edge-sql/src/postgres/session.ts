@@ -191,11 +191,11 @@ export class Session {
   };
 
   #fail(error: unknown, query = '', statement?: StatementText): void {
-    const known = toPostgresError(error, statement?.text);
-    if (known.details.isFatal === true) throw known;
+    const knownError = toPostgresError(error, statement?.text);
+    if (knownError.details.isFatal === true) throw knownError;
     if (this.state === 'T') this.#context.state = 'E';
     const source = statement === undefined ? undefined : { text: query, shift: statement.start };
-    this.parts.out.write(send.errorResponse(known, source));
+    this.parts.out.write(send.errorResponse(knownError, source));
   }
 
   async #query(query: string): Promise<void> {
@@ -416,14 +416,14 @@ export class Session {
   }
 
   #preparedAs(name: string): Prepared {
-    const found = this.#prepared.get(name);
-    if (found !== undefined) return found;
+    const entry = this.#prepared.get(name);
+    if (entry !== undefined) return entry;
     throw new PostgresError(SQLSTATE.noStatement, `prepared statement ${JSON.stringify(name)} does not exist`);
   }
 
   #portal(name: string): Portal {
-    const found = this.#portals.get(name);
-    if (found !== undefined) return found;
+    const entry = this.#portals.get(name);
+    if (entry !== undefined) return entry;
     throw new PostgresError(SQLSTATE.noCursor, `cursor or portal ${JSON.stringify(name)} does not exist`);
   }
 

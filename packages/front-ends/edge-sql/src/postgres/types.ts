@@ -49,8 +49,8 @@ function timeText(value: unknown, offset = '+00'): string {
     .replace('T', ' ')
     .replace(/\.(\d*?)0+$/, (_, digits: string) => (digits === '' ? '' : `.${digits}`));
   // Years before 1 are written as BC, and years after 9999 keep all their digits.
-  const shown = String(year > 0 ? year : 1 - year).padStart(4, '0');
-  return `${shown}${rest}${offset}${year > 0 ? '' : ' BC'}`;
+  const displayed = String(year > 0 ? year : 1 - year).padStart(4, '0');
+  return `${displayed}${rest}${offset}${year > 0 ? '' : ' BC'}`;
 }
 
 function define(
@@ -180,8 +180,8 @@ export function arrayOf(element: PostgresType): PostgresType {
 export function typeOf(type: SqlType, zone?: string): PostgresType {
   const zoned = (item: PostgresType) => (item === TIMESTAMPTZ && zone !== undefined ? instantsIn(zone) : item);
   const { oid } = numbersOf(type);
-  const known = SCALARS.find((scalar) => scalar.oid === oid);
-  if (known !== undefined && (known !== JSON_TYPE || type.kind === 'JSON')) return zoned(known);
+  const match = SCALARS.find((scalar) => scalar.oid === oid);
+  if (match !== undefined && (match !== JSON_TYPE || type.kind === 'JSON')) return zoned(match);
   const element = SCALARS.find(({ arrayOid }) => arrayOid === oid);
   if (element !== undefined) return arrayOf(zoned(element));
   return { ...JSON_TYPE, ...textual((value) => stringifyJson(toJson(value, type))) };

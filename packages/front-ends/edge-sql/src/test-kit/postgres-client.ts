@@ -89,12 +89,12 @@ export class PostgresClient {
 
   /** Reads messages up to and including one of this type, or until the connection closes. */
   async until(type: string): Promise<readonly Received[]> {
-    const found: Received[] = [];
+    const results: Received[] = [];
     for (let item = await this.next(); item !== undefined; item = await this.next()) {
-      found.push(item);
+      results.push(item);
       if (item.type === type) break;
     }
-    return found;
+    return results;
   }
 
   async query(text: string): Promise<readonly Received[]> {
@@ -115,11 +115,11 @@ export const errorOf = (messages: readonly Received[]): Readonly<Record<string, 
 /** Returns the values of a DataRow as text. */
 export function valuesOf({ body }: Received): readonly (string | null)[] {
   const values: (string | null)[] = [];
-  for (let at = 2; at < body.length; ) {
-    const length = body.readInt32BE(at);
-    at += 4;
-    values.push(length === -1 ? null : body.toString('utf8', at, at + length));
-    at += Math.max(0, length);
+  for (let position = 2; position < body.length; ) {
+    const length = body.readInt32BE(position);
+    position += 4;
+    values.push(length === -1 ? null : body.toString('utf8', position, position + length));
+    position += Math.max(0, length);
   }
   return values;
 }

@@ -48,9 +48,9 @@ export class Parameters {
 
   oneOf<T extends string>(name: string, values: readonly [T, ...T[]]): T {
     const value = this.optional(name) ?? values[0];
-    const found = values.find((item) => item === value);
-    if (found === undefined) throw invalidRequest(`${name} must be ${values.join(' or ')}`);
-    return found;
+    const foundValue = values.find((item) => item === value);
+    if (foundValue === undefined) throw invalidRequest(`${name} must be ${values.join(' or ')}`);
+    return foundValue;
   }
 
   /** A JSON array of strings. */

@@ -18,7 +18,7 @@ let received: unknown[];
 let reply: object;
 let forbidden: ReadonlySet<string>;
 const EMPTY_METADATA = { topicName: () => undefined, leaderOf: () => undefined, partitionsOf: () => 0 };
-let known: KafkaMetadata;
+let metadata: KafkaMetadata;
 const service = new Proxy(
   {},
   {
@@ -33,7 +33,7 @@ const channel = { client: () => service } as unknown as Channel;
 function send<Key extends RequestKey>(key: Key, request: MessageInput<Requests[Key]>, version?: number) {
   const permits = ({ operation }: Access) => !forbidden.has(operation);
   const client = { software: { name: 'apache-kafka-java', version: '4.4.0' }, permits, nowMs: () => 0 };
-  const ports = { channel, cluster: new ClusterView({ host: 'here', port: 1 }, known), ...client };
+  const ports = { channel, cluster: new ClusterView({ host: 'here', port: 1 }, metadata), ...client };
   return sendRequestTo(ADMIN_HANDLERS, ports, key, request, version);
 }
 
@@ -59,7 +59,7 @@ function metric(name: string, kind: number, points: readonly (readonly [value: n
 
 beforeEach(() => {
   received = [];
-  known = EMPTY_METADATA;
+  metadata = EMPTY_METADATA;
   forbidden = new Set();
 });
 
@@ -89,10 +89,10 @@ test('translates AlterClientQuotas to an entity path, and DescribeClientQuotas t
 
   reply = { quotas: [{ entity: [{ entityType: 'user' }], values: { request_percentage: 50 } }] };
   const components = [0, 1, 2].map((matchType) => ({ entityType: 'user', matchType, match: 'ann' }));
-  const found = await send(KEYS.describeClientQuotas, { components, strict: true });
+  const response = await send(KEYS.describeClientQuotas, { components, strict: true });
   const matches = [{ $case: 'name', name: 'ann' }, { $case: 'default', default: true }, undefined];
   expect(received[1]).toMatchObject({ filters: matches.map((match) => ({ entityType: 'user', match })), strict: true });
-  expect(found.entries).toEqual([
+  expect(response.entries).toEqual([
     { entity: [{ entityType: 'user', entityName: null }], values: [{ key: 'request_percentage', value: 50 }] },
   ]);
 });
@@ -151,7 +151,7 @@ test('CreateTopics rejects a gap in the replica assignments, and a null config v
     { name: 'b', configs: [{ name: 'cleanup.policy', value: null }] },
   ];
   const brokers = { own: { id: 1, rack: '' }, all: () => [], isComplete: () => true };
-  known = { ...EMPTY_METADATA, brokers };
+  metadata = { ...EMPTY_METADATA, brokers };
   expect((await send(KEYS.createTopics, { topics })).topics).toMatchObject([
     {
       errorCode: v1.ErrorCode.INVALID_REPLICA_ASSIGNMENT,
@@ -234,8 +234,8 @@ test('AddRaftVoter rejects a request with another cluster ID', async () => {
 
 test('ListTransactions filters transactional IDs by a regular expression', async () => {
   reply = { transactions: ['orders-1', 'bills-1'].map((transactionalId) => ({ transactionalId })), errors: [] };
-  const found = await send(KEYS.listTransactions, { transactionalIdPattern: 'orders-.*' });
-  expect(found.transactionStates).toMatchObject([{ transactionalId: 'orders-1' }]);
+  const response = await send(KEYS.listTransactions, { transactionalIdPattern: 'orders-.*' });
+  expect(response.transactionStates).toMatchObject([{ transactionalId: 'orders-1' }]);
   const rejected = await send(KEYS.listTransactions, { transactionalIdPattern: '(' });
   expect(rejected.errorCode).toBe(v1.ErrorCode.INVALID_REGULAR_EXPRESSION);
 });

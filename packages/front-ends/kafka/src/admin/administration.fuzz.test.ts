@@ -16,8 +16,8 @@ const rejectingChannel: Channel = {
 const cases = Object.entries<Api>(API).flatMap(([name, { key, version, oldest = version, flexible = Infinity }]) => {
   const handler = ADMIN_HANDLERS.get(key);
   if (handler === undefined) return [];
-  return Array.from({ length: version - oldest + 1 }, (_, at) => {
-    const current = oldest + at;
+  return Array.from({ length: version - oldest + 1 }, (_, index) => {
+    const current = oldest + index;
     return { name, version: current, handler, isFlexible: current >= flexible };
   });
 });

@@ -13,8 +13,10 @@ export const describeCluster: RequestHandler<typeof KEYS.describeCluster> = asyn
   const { endpointType } = request;
   if (endpointType !== BROKERS) return { endpointType, ...errorFields(NO_CONTROLLERS) };
   const metadata = channel.client(v1.MetadataServiceDefinition);
-  const found = await metadata.getMetadata(v1.GetMetadataRequest.create({ brokersOnly: true })).catch(codeAndMessageOf);
-  if ('code' in found) return errorFields(found);
+  const response = await metadata
+    .getMetadata(v1.GetMetadataRequest.create({ brokersOnly: true }))
+    .catch(codeAndMessageOf);
+  if ('code' in response) return errorFields(response);
   const fenced = request.includeFencedBrokers ? (cluster.metadata.brokers?.fenced?.() ?? []) : [];
   const others = fenced.filter(({ id }) => id !== cluster.own.id);
   const brokers = [...cluster.nodes, ...others].map((node) => {
@@ -24,7 +26,7 @@ export const describeCluster: RequestHandler<typeof KEYS.describeCluster> = asyn
   const clusterAuthorizedOperations = request.includeClusterAuthorizedOperations
     ? authorizedClusterOperations(ports)
     : undefined;
-  return { clusterId: found.clusterId, controllerId: cluster.controllerId, brokers, clusterAuthorizedOperations };
+  return { clusterId: response.clusterId, controllerId: cluster.controllerId, brokers, clusterAuthorizedOperations };
 };
 
 const NO_CONTROLLERS = {

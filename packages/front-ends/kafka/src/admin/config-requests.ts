@@ -203,7 +203,7 @@ async function withoutStaticKeys(
 ): Promise<readonly v1.AlterConfigOp[]> {
   const broker = { type: BROKER, name: await anyBroker(ports.channel) };
   const { settings } = await settingsOf(ports, broker, undefined);
-  const isStatic = ({ key }: v1.AlterConfigOp) => settings.some((one) => one.key === key && one.readOnly);
+  const isStatic = ({ key }: v1.AlterConfigOp) => settings.some((setting) => setting.key === key && setting.readOnly);
   const { key } = ops.find((op) => isStatic(op) && op.type !== AlterConfigOpType.DELETE) ?? {};
   if (key === undefined) return ops.filter((op) => !isStatic(op));
   const millisecondKey = MILLISECOND_KEYS.get(key.replace(/minutes$/, 'hours'));
@@ -225,8 +225,8 @@ const [BROKER, GROUP] = [4, 32];
 export const TOPIC = 2;
 
 function typeOf(type: number): v1.ConfigResourceType {
-  const known = TYPES.get(type);
-  if (known !== undefined) return known;
+  const match = TYPES.get(type);
+  if (match !== undefined) return match;
   throw new BarnabasError('INVALID_REQUEST', `Configuration of resource type ${type} is not supported`);
 }
 
@@ -267,7 +267,7 @@ export async function settingsOf(
         ...entry,
         value,
         source,
-        synonyms: places.filter((one) => one.value !== null || one.source !== DEFAULT),
+        synonyms: places.filter((item) => item.value !== null || item.source !== DEFAULT),
       };
     });
     // For the cluster-wide default, Kafka returns only the keys that are set.

@@ -37,24 +37,24 @@ const FIRST_VERSION_WITH_TYPES = 5;
 
 /** Clients query every broker and merge the responses, so only its coordinator lists a group. */
 export const listGroups: RequestHandler<typeof KEYS.listGroups> = async ({ channel, version, cluster }, request) => {
-  const found = await channel
+  const response = await channel
     .client(v1.GroupServiceDefinition)
     .listGroups({ states: [] })
     .catch((error: unknown) => ({ groups: [], errors: [codeAndMessageOf(error)] }));
-  const listed = found.groups.map(({ groupId, protocolType, state, notReady }) => {
+  const listed = response.groups.map(({ groupId, protocolType, state, notReady }) => {
     const newer = protocolType === '' ? CONSUMER : protocolType === STREAMS_PROTOCOL_TYPE ? STREAMS : undefined;
     const groupType = version >= FIRST_VERSION_WITH_TYPES ? (newer ?? CLASSIC) : CLASSIC;
-    const known = (groupType === CLASSIC ? STATES : CONSUMER_GROUP_STATES).get(state) ?? '';
-    const groupState = notReady === true ? 'NotReady' : known;
+    const existing = (groupType === CLASSIC ? STATES : CONSUMER_GROUP_STATES).get(state) ?? '';
+    const groupState = notReady === true ? 'NotReady' : existing;
     return { groupId, protocolType: protocolType || CONSUMERS, groupType, groupState };
   });
   // Older clients do not know about share groups.
   if (version >= FIRST_VERSION_WITH_TYPES) listed.push(...(await listedShares(channel)));
   const isWanted = (filter: readonly string[], name: string): boolean =>
-    filter.length === 0 || filter.some((one) => one.toLowerCase() === name.toLowerCase());
+    filter.length === 0 || filter.some((candidate) => candidate.toLowerCase() === name.toLowerCase());
   const { statesFilter, typesFilter } = request;
   return {
-    errorCode: found.errors[0]?.code,
+    errorCode: response.errors[0]?.code,
     groups: listed.filter(
       ({ groupId, groupState, groupType }) =>
         isWanted(statesFilter, groupState) &&
@@ -95,9 +95,9 @@ const FIRST_VERSION_WITH_NOT_FOUND = 6;
 
 export const describeGroups: RequestHandler<typeof KEYS.describeGroups> = async (ports, request) => {
   const { channel, version } = ports;
-  const found = await describedGroups(channel, [...request.groups]);
+  const groups = await describedGroups(channel, [...request.groups]);
   return {
-    groups: found.map(({ groupId, state, members, assignor, error, ...group }) => {
+    groups: groups.map(({ groupId, state, members, assignor, error, ...group }) => {
       const isMissing = error?.code === v1.ErrorCode.GROUP_ID_NOT_FOUND;
       const protocolType = isMissing ? '' : group.protocolType || CONSUMERS;
       return {
@@ -139,9 +139,9 @@ const [CLASSIC_MEMBER, CONSUMER_MEMBER] = [0, 1];
 
 /** Describes groups of type `Consumer`. Clients fall back to DescribeGroups for other types. */
 export const describeConsumerGroups: RequestHandler<typeof KEYS.consumerGroupDescribe> = async (ports, request) => {
-  const found = await describedGroups(ports.channel, [...request.groupIds]);
+  const groups = await describedGroups(ports.channel, [...request.groupIds]);
   return {
-    groups: found.map(({ groupId, protocolType, state, epoch, targetEpoch, assignor, members, error }) => {
+    groups: groups.map(({ groupId, protocolType, state, epoch, targetEpoch, assignor, members, error }) => {
       if (error !== undefined) return { groupId, ...errorFields(error) };
       if (protocolType !== '') {
         const message = `Group ${groupId} uses the classic protocol, in which the members assign the partitions`;

@@ -21,13 +21,13 @@ export const electLeaders: RequestHandler<typeof KEYS.electLeaders> = async (
   const topics = topicPartitions?.map(({ topic, partitions }) => ({ topic, partitions: [...partitions] })) ?? [];
   if (topicPartitions?.length === 0) return { replicaElectionResults: [] };
   const type = electionType === UNCLEAN ? ElectionType.UNCLEAN : ElectionType.PREFERRED;
-  const found = await channel
+  const response = await channel
     .client(v1.AdminServiceDefinition)
     .electLeaders({ type, topics, timeoutMs })
     .catch(codeAndMessageOf);
-  if ('code' in found) return { errorCode: found.code };
+  if ('code' in response) return { errorCode: response.code };
   return {
-    replicaElectionResults: groupByTopic(found.results).map(({ topic, partitions }) => ({
+    replicaElectionResults: groupByTopic(response.results).map(({ topic, partitions }) => ({
       topic,
       partitionResult: partitions.map(({ partition: partitionId, error }) => ({ partitionId, ...errorFields(error) })),
     })),
@@ -75,13 +75,13 @@ export const listPartitionReassignments: RequestHandler<typeof KEYS.listPartitio
   if (topics?.length === 0) return { topics: [] };
   const requested =
     topics?.map(({ name: topic, partitionIndexes }) => ({ topic, partitions: [...partitionIndexes] })) ?? [];
-  const found = await channel
+  const response = await channel
     .client(v1.AdminServiceDefinition)
     .listPartitionReassignments({ topics: requested })
     .catch(codeAndMessageOf);
-  if ('code' in found) return errorFields(found);
+  if ('code' in response) return errorFields(response);
   return {
-    topics: groupByTopic(found.reassignments).map(({ topic: name, partitions }) => ({
+    topics: groupByTopic(response.reassignments).map(({ topic: name, partitions }) => ({
       name,
       partitions: partitions.map(({ partition: partitionIndex, ...replicas }) => ({ partitionIndex, ...replicas })),
     })),
@@ -126,11 +126,11 @@ export const describeTopicPartitions: RequestHandler<typeof KEYS.describeTopicPa
 ) => {
   const { channel, cluster } = ports;
   const requested = topics.length === 0 ? null : topics.map(({ name }) => ({ name, topicId: '' }));
-  const found = await fetchTopicMetadata(channel, requested, false);
-  const serving = new Set(found.brokers.filter(({ fenced }) => !fenced).map(({ id }) => id));
+  const response = await fetchTopicMetadata(channel, requested, false);
+  const serving = new Set(response.brokers.filter(({ fenced }) => !fenced).map(({ id }) => id));
   let left = Math.min(MAX_PARTITIONS, responsePartitionLimit > 0 ? responsePartitionLimit : MAX_PARTITIONS);
   const described = [];
-  for (const topic of found.topics.toSorted((one, other) => (one.name < other.name ? -1 : 1))) {
+  for (const topic of response.topics.toSorted((one, other) => (one.name < other.name ? -1 : 1))) {
     if (cursor !== null && topic.name < cursor.topicName) continue;
     const from = topic.name === cursor?.topicName ? cursor.partitionIndex : 0;
     const partitions = topic.partitions.slice(from, from + left);

@@ -79,11 +79,11 @@ async function changeVoters(
   change: () => Promise<unknown>,
 ) {
   try {
-    const own = clusterId === null ? null : (await admin.describeQuorum({})).clusterId;
-    if (clusterId !== own) {
+    const ownClusterId = clusterId === null ? null : (await admin.describeQuorum({})).clusterId;
+    if (clusterId !== ownClusterId) {
       return errorFields({
         code: INCONSISTENT_CLUSTER_ID,
-        message: `Cluster ID ${clusterId} in the request does not match this cluster's ID ${own}`,
+        message: `Cluster ID ${clusterId} in the request does not match this cluster's ID ${ownClusterId}`,
       });
     }
     await change();

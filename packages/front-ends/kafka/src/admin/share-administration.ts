@@ -57,14 +57,16 @@ export const describeShareOffsets: RequestHandler<typeof KEYS.describeShareGroup
     groups: request.groups.map(({ groupId, topics }, index) => {
       const { partitions: known = [], error } = groups[index] ?? {};
       if (error !== undefined) return { groupId, ...errorFields(error) };
-      const wanted = topics?.map(({ topicName, partitions }) => ({ topic: topicName, partitions }));
+      const requestedTopics = topics?.map(({ topicName, partitions }) => ({ topic: topicName, partitions }));
       return {
         groupId,
-        topics: (wanted ?? partitionsByTopic(known)).map(({ topic, partitions }) => ({
+        topics: (requestedTopics ?? partitionsByTopic(known)).map(({ topic, partitions }) => ({
           topicName: topic,
           topicId: ids.get(topic)?.topicId,
           partitions: partitions.map((partitionIndex) => {
-            const place = known.find((one) => one.topic === topic && one.partition === partitionIndex);
+            const place = known.find(
+              (candidate) => candidate.topic === topic && candidate.partition === partitionIndex,
+            );
             // -1: the group has not consumed it yet.
             return { partitionIndex, startOffset: place?.startOffset ?? -1, leaderEpoch: -1, lag: place?.depth ?? -1 };
           }),

@@ -57,12 +57,12 @@ export async function alterShareSettings(
 ): Promise<void> {
   let config = (await described(channel, groupId))?.config ?? v1.ShareGroupSettings.create();
   for (const { key, type, value } of ops) {
-    const known = KEYS.get(key);
-    if (known === undefined) continue;
+    const match = KEYS.get(key);
+    if (match === undefined) continue;
     const isSet = type === v1.AlterConfigOpType.SET;
     const defaults = v1.ShareGroupSettings.create();
-    if (known.field !== 'autoOffsetReset') {
-      config = { ...config, [known.field]: isSet ? valueOf(key, known, value) : defaults[known.field] };
+    if (match.field !== 'autoOffsetReset') {
+      config = { ...config, [match.field]: isSet ? valueOf(key, match, value) : defaults[match.field] };
     } else if (isSet && !isShareReset(value)) {
       throw new BarnabasError(
         'INVALID_CONFIG',

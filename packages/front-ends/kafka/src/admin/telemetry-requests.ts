@@ -25,14 +25,14 @@ export const getTelemetrySubscriptions: RequestHandler<typeof KEYS.getTelemetryS
 ) => {
   const newInstanceId = () => Buffer.from(randomUUID().replaceAll('-', ''), 'hex').toString('base64url');
   const clientInstanceId = request.clientInstanceId || newInstanceId();
-  const found = await push(ports, { clientInstanceId, metrics: [], terminating: false });
+  const response = await push(ports, { clientInstanceId, metrics: [], terminating: false });
   return {
-    errorCode: found.code,
+    errorCode: response.code,
     clientInstanceId,
-    subscriptionId: subscriptionOf(found),
-    pushIntervalMs: found.pushIntervalMs,
+    subscriptionId: subscriptionOf(response),
+    pushIntervalMs: response.pushIntervalMs,
     telemetryMaxBytes: MAX_BYTES,
-    requestedMetrics: found.requestedMetrics.map((name) => (name === ALL ? ALL : `${PREFIX}${name}`)),
+    requestedMetrics: response.requestedMetrics.map((name) => (name === ALL ? ALL : `${PREFIX}${name}`)),
   };
 };
 
@@ -45,10 +45,10 @@ export const pushTelemetry: RequestHandler<typeof KEYS.pushTelemetry> = async (p
       .map(({ name, value }) => ({ name: name.replace(PREFIX, ''), value }))
       .sort((one, other) => (one.name < other.name ? -1 : 1))
       .slice(0, MAX_METRICS);
-    const found = await push(ports, { clientInstanceId, metrics, terminating });
+    const response = await push(ports, { clientInstanceId, metrics, terminating });
     // After this error, the client fetches the current subscription.
-    const isStale = found.code === 0 && !terminating && subscriptionOf(found) !== subscriptionId;
-    return { errorCode: isStale ? UNKNOWN_SUBSCRIPTION_ID : found.code };
+    const isStale = response.code === 0 && !terminating && subscriptionOf(response) !== subscriptionId;
+    return { errorCode: isStale ? UNKNOWN_SUBSCRIPTION_ID : response.code };
   } catch (error) {
     return { errorCode: codeAndMessageOf(error).code };
   }

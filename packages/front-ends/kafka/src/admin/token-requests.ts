@@ -65,13 +65,13 @@ const toExpiryResponse = (changed: { readonly code: number } | { readonly expiry
 export const describeTokens: RequestHandler<typeof KEYS.describeDelegationToken> = async (ports, { owners }) => {
   const tokens = tokensOf(ports);
   // The tokens of all owners, or only the caller's if it is not authorized to see the others.
-  const found = await tokens
+  const response = await tokens
     .describeDelegationTokens({ all: true })
     .catch(() => tokens.describeDelegationTokens({ all: false }))
     .catch(codeAndMessageOf);
-  if ('code' in found) return { errorCode: found.code };
+  if ('code' in response) return { errorCode: response.code };
   const wanted = owners && new Set(owners.map(textOf));
-  const all = found.tokens.filter(({ owner }) => wanted?.has(owner) ?? true);
+  const all = response.tokens.filter(({ owner }) => wanted?.has(owner) ?? true);
   return {
     tokens: all.map((token) => ({
       ...toKafka(token),

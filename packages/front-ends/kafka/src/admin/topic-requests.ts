@@ -57,7 +57,7 @@ export const createTopics: RequestHandler<typeof KEYS.createTopics> = async (
 ) => {
   const { channel, version, cluster } = ports;
   const valid = topics.filter((topic) => validationErrorOf(topic, cluster.hasBrokers) === undefined);
-  const wanted = valid.map(({ name, numPartitions, replicationFactor, configs, assignments }) =>
+  const newTopics = valid.map(({ name, numPartitions, replicationFactor, configs, assignments }) =>
     v1.NewTopic.create({
       name,
       assignments: assignments
@@ -70,8 +70,8 @@ export const createTopics: RequestHandler<typeof KEYS.createTopics> = async (
   );
   const { results, throttleTimeMs } = await channel
     .client(v1.AdminServiceDefinition)
-    .createTopics({ topics: wanted, timeoutMs, validateOnly })
-    .catch((error: unknown) => ({ results: wanted.map(() => errorResult(error)), throttleTimeMs: 0 }));
+    .createTopics({ topics: newTopics, timeoutMs, validateOnly })
+    .catch((error: unknown) => ({ results: newTopics.map(() => errorResult(error)), throttleTimeMs: 0 }));
   return {
     throttleTimeMs,
     topics: await Promise.all(
@@ -162,11 +162,11 @@ export const createPartitions: RequestHandler<typeof KEYS.createPartitions> = as
   return {
     throttleTimeMs,
     results: topics.map((topic) => {
-      const at = valid.indexOf(topic);
+      const index = valid.indexOf(topic);
       const error =
-        at < 0
+        index < 0
           ? MANUAL_ASSIGNMENT_UNSUPPORTED
-          : quotaErrorFor(version, FIRST_VERSION_WITH_QUOTA_ERROR.createPartitions, results[at]?.error);
+          : quotaErrorFor(version, FIRST_VERSION_WITH_QUOTA_ERROR.createPartitions, results[index]?.error);
       return { name: topic.name, ...errorFields(error) };
     }),
   };

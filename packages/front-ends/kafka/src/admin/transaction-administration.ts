@@ -32,7 +32,7 @@ export const listTransactions: RequestHandler<typeof KEYS.listTransactions> = as
       unknownStateFilters,
       transactionStates: transactions
         .filter(({ transactionalId }) => pattern?.matches(transactionalId) ?? true)
-        .filter((one) => cluster.isListedHere(TRANSACTION_STATE_TOPIC, one.transactionalId))
+        .filter((transaction) => cluster.isListedHere(TRANSACTION_STATE_TOPIC, transaction.transactionalId))
         .map(({ transactionalId, producerId, state }) => {
           return { transactionalId, producerId, transactionState: STATES.get(state) };
         }),
@@ -77,11 +77,11 @@ export const describeProducers: RequestHandler<typeof KEYS.describeProducers> = 
   if (partitions.length === 0) return {};
   const errorResultFor = (error: unknown) =>
     partitions.map((place) => v1.PartitionProducers.create({ ...place, ...errorResult(error) }));
-  const found = await channel
+  const response = await channel
     .client(v1.TransactionServiceDefinition)
     .describeProducers({ partitions })
     .catch((error: unknown) => ({ partitions: errorResultFor(error) }));
-  const next = inOrder(found.partitions);
+  const next = inOrder(response.partitions);
   return {
     topics: topics.map(({ name, partitionIndexes }) => ({
       name,
@@ -108,14 +108,14 @@ export const abortHangingTransaction: RequestHandler<typeof KEYS.writeTxnMarkers
     return error?.code ?? 0;
   };
   const responses = markers.map(async ({ producerId, transactionResult: isCommit, topics }) => {
-    const ended = topics.map(async ({ name, partitionIndexes }) => {
+    const topicResults = topics.map(async ({ name, partitionIndexes }) => {
       const partitions = partitionIndexes.map(async (partitionIndex) => {
         const errorCode = isCommit ? v1.ErrorCode.INVALID_REQUEST : await abort(name, partitionIndex, producerId);
         return { partitionIndex, errorCode };
       });
       return { name, partitions: await Promise.all(partitions) };
     });
-    return { producerId, topics: await Promise.all(ended) };
+    return { producerId, topics: await Promise.all(topicResults) };
   });
   return { markers: await Promise.all(responses) };
 };

@@ -18,13 +18,13 @@ export const describeUserScramCredentials: RequestHandler<typeof KEYS.describeUs
   { users },
 ) => {
   const names = users?.map(({ name }) => name) ?? [];
-  const found = await channel
+  const response = await channel
     .client(v1.AuthenticationServiceDefinition)
     .describeUsers({ names })
     .catch(codeAndMessageOf);
-  if ('code' in found) return errorFields(found);
+  if ('code' in response) return errorFields(response);
   const byName = new Map(
-    found.users.filter((user) => user.credentials.length > 0).map((user) => [user.name, user.credentials]),
+    response.users.filter((user) => user.credentials.length > 0).map((user) => [user.name, user.credentials]),
   );
   const requested = names.length === 0 ? [...byName.keys()] : names;
   return {

@@ -66,7 +66,7 @@ const NODE_ID = 1;
 const NONE: readonly KafkaNode[] = [];
 
 export class ClusterView {
-  #known: { readonly all: readonly KafkaNode[]; readonly nodes: readonly KafkaNode[] } | undefined;
+  #cachedNodes: { readonly all: readonly KafkaNode[]; readonly nodes: readonly KafkaNode[] } | undefined;
 
   /** `here` is this node's advertised address. */
   constructor(
@@ -95,12 +95,12 @@ export class ClusterView {
     const gateways = this.metadata.gateways?.();
     if (gateways !== undefined) return gateways.all;
     const all = this.metadata.brokers?.all() ?? NONE;
-    if (this.#known?.all !== all) {
+    if (this.#cachedNodes?.all !== all) {
       const { own } = this;
       const nodes = [own, ...all.filter(({ id }) => id !== own.id)].toSorted((a, b) => a.id - b.id);
-      this.#known = { all, nodes };
+      this.#cachedNodes = { all, nodes };
     }
-    return this.#known.nodes;
+    return this.#cachedNodes.nodes;
   }
 
   /** The node that clients contact for partitions that this broker leads; undefined if there is no leader. */

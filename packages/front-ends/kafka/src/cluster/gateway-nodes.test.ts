@@ -3,7 +3,7 @@ import { knownGateways } from './gateway-nodes.js';
 import { rendezvousNode } from './rendezvous.js';
 import { ClusterView } from './cluster-view.js';
 
-const at = (number: number): Address => ({ host: `gateway-${number}`, port: 9092 });
+const gatewayAddress = (number: number): Address => ({ host: `gateway-${number}`, port: 9092 });
 const EMPTY_METADATA = { topicName: () => undefined, leaderOf: () => undefined, partitionsOf: () => 0 };
 const NAMES = Array.from({ length: 3_000 }, (_, number) => `clicks/${number}`);
 
@@ -12,19 +12,19 @@ const seenAt = (own: Address, alive: () => readonly Address[]) =>
 const nodesOf = (...addresses: readonly [Address, ...Address[]]) => seenAt(addresses[0], () => addresses).nodes;
 
 test('a gateway is broker 1 until it discovers another, and then keeps an ID derived from its address', () => {
-  let alive = [at(1)];
-  const cluster = seenAt(at(1), () => alive);
-  expect(cluster.nodes).toMatchObject([{ id: 1, ...at(1) }]);
-  alive = [at(2), at(1)];
+  let alive = [gatewayAddress(1)];
+  const cluster = seenAt(gatewayAddress(1), () => alive);
+  expect(cluster.nodes).toMatchObject([{ id: 1, ...gatewayAddress(1) }]);
+  alive = [gatewayAddress(2), gatewayAddress(1)];
   const { own } = cluster;
-  expect(cluster.nodes).toEqual(nodesOf(at(2), at(1)));
+  expect(cluster.nodes).toEqual(nodesOf(gatewayAddress(2), gatewayAddress(1)));
   expect(cluster.nodes).toContainEqual(own);
   alive = [];
   expect(cluster.nodes).toEqual([own]);
 });
 
 test('gateway IDs and partition placement stay the same across releases', () => {
-  const nodes = nodesOf(at(1), at(2), at(3));
+  const nodes = nodesOf(gatewayAddress(1), gatewayAddress(2), gatewayAddress(3));
   expect(nodes.map(({ id, host }) => `${id} ${host}`)).toEqual([
     '174619 gateway-1',
     '179990 gateway-3',
@@ -38,12 +38,12 @@ test('gateway IDs and partition placement stay the same across releases', () => 
 });
 
 test('addresses with colliding hashes get different IDs', () => {
-  const [first, ...others] = Array.from({ length: 3_000 }, (_, number) => at(number));
-  expect(new Set(nodesOf(first ?? at(0), ...others).map(({ id }) => id)).size).toBe(3_000);
+  const [first, ...others] = Array.from({ length: 3_000 }, (_, number) => gatewayAddress(number));
+  expect(new Set(nodesOf(first ?? gatewayAddress(0), ...others).map(({ id }) => id)).size).toBe(3_000);
 });
 
 test('each gateway gets an even share of partitions, and keeps them when another gateway leaves', () => {
-  const nodes = nodesOf(at(1), at(2), at(3));
+  const nodes = nodesOf(gatewayAddress(1), gatewayAddress(2), gatewayAddress(3));
   for (const node of nodes) {
     const own = NAMES.filter((name) => rendezvousNode(name, nodes) === node);
     expect(Math.abs(own.length - 1_000)).toBeLessThan(100);
@@ -53,7 +53,7 @@ test('each gateway gets an even share of partitions, and keeps them when another
 });
 
 test('exactly one gateway lists each group and each broker’s log directories', () => {
-  const alive = [at(1), at(2), at(3)];
+  const alive = [gatewayAddress(1), gatewayAddress(2), gatewayAddress(3)];
   const clusters = alive.map((own) => seenAt(own, () => alive));
   for (let number = 0; number < 20; number++) {
     const listing = clusters.filter((cluster) => cluster.isListedHere('groups', `g${number}`));
@@ -63,9 +63,9 @@ test('exactly one gateway lists each group and each broker’s log directories',
 });
 
 test('a draining gateway advertises only the others, but still lists its own groups', () => {
-  const [all, others] = [[at(1), at(2)], [at(2)]];
-  const [before, leaving] = [seenAt(at(1), () => all), seenAt(at(1), () => others)];
-  expect(leaving.nodes).toMatchObject([{ id: leaving.controllerId, ...at(2) }]);
+  const [all, others] = [[gatewayAddress(1), gatewayAddress(2)], [gatewayAddress(2)]];
+  const [before, leaving] = [seenAt(gatewayAddress(1), () => all), seenAt(gatewayAddress(1), () => others)];
+  expect(leaving.nodes).toMatchObject([{ id: leaving.controllerId, ...gatewayAddress(2) }]);
   expect(NAMES.filter((name) => leaving.isListedHere('groups', name) !== before.isListedHere('groups', name))).toEqual(
     [],
   );

@@ -22,12 +22,15 @@ export function knownGateways(own: Address, alive: () => readonly Address[]): ()
   return () => {
     if (addresses === alive()) return gateways;
     addresses = alive();
-    const others = addresses.filter((one) => !isOwn(one));
+    const others = addresses.filter((address) => !isOwn(address));
     if (gateways === undefined && others.length === 0) return undefined;
     const nodes = nodesAt([own, ...others]);
     // A gateway that is leaving remains advertised if there is no other.
     const isNamed = others.length === 0 || addresses.some(isOwn);
-    gateways = { own: present(nodes.find(isOwn), 'this gateway'), all: nodes.filter((one) => isNamed || !isOwn(one)) };
+    gateways = {
+      own: present(nodes.find(isOwn), 'this gateway'),
+      all: nodes.filter((node) => isNamed || !isOwn(node)),
+    };
     return gateways;
   };
 }

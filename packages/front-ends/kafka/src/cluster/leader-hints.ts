@@ -14,10 +14,10 @@ export class LeaderHints {
 
   /** The leader hint for one partition of a response. */
   of(errorCode: number, topic: string, partition: number) {
-    const found = MOVED.has(errorCode) ? this.cluster.newLeader(topic, partition) : undefined;
-    if (found === undefined) return {};
-    this.#nodes.set(found.node.id, found.node);
-    return { currentLeader: { leaderId: found.node.id, leaderEpoch: found.epoch } };
+    const newLeader = MOVED.has(errorCode) ? this.cluster.newLeader(topic, partition) : undefined;
+    if (newLeader === undefined) return {};
+    this.#nodes.set(newLeader.node.id, newLeader.node);
+    return { currentLeader: { leaderId: newLeader.node.id, leaderEpoch: newLeader.epoch } };
   }
 
   /** The endpoints of the leaders named in the hints. */

@@ -20,10 +20,10 @@ const UNKNOWN_EPOCH = -1;
 export const metadata: RequestHandler<typeof KEYS.metadata> = async (ports, request) => {
   const { channel, version, cluster } = ports;
   const topics = version < FIRST_VERSION_WITH_NULL_TOPICS && request.topics?.length === 0 ? null : request.topics;
-  const found = await fetchTopicMetadata(channel, topics, request.allowAutoTopicCreation).catch(codeAndMessageOf);
-  if ('code' in found) return errorResponse(found, cluster, topics);
-  const serving = new Set(found.brokers.filter(({ fenced }) => !fenced).map(({ id }) => id));
-  const known = found.topics.map(({ error, name, topicId, internal: isInternal, partitions }) => ({
+  const response = await fetchTopicMetadata(channel, topics, request.allowAutoTopicCreation).catch(codeAndMessageOf);
+  if ('code' in response) return errorResponse(response, cluster, topics);
+  const serving = new Set(response.brokers.filter(({ fenced }) => !fenced).map(({ id }) => id));
+  const known = response.topics.map(({ error, name, topicId, internal: isInternal, partitions }) => ({
     errorCode: error?.code ?? 0,
     name,
     topicId,
@@ -34,12 +34,12 @@ export const metadata: RequestHandler<typeof KEYS.metadata> = async (ports, requ
         : undefined,
     partitions: partitions.map((partition) => partitionOf(name, partition, cluster, serving)),
   }));
-  const ids = new Set(found.topics.map(({ topicId }) => topicId));
+  const ids = new Set(response.topics.map(({ topicId }) => topicId));
   const unknown = topics?.filter(({ topicId }) => topicId !== '' && !ids.has(topicId)) ?? [];
   const missing = unknown.map(({ topicId }) => ({ errorCode: ErrorCode.UNKNOWN_TOPIC_ID, name: null, topicId }));
   return {
     brokers: brokersOf(cluster),
-    clusterId: found.clusterId,
+    clusterId: response.clusterId,
     controllerId: cluster.controllerId,
     clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
       ? authorizedClusterOperations(ports)
@@ -88,10 +88,10 @@ export async function fetchTopicMetadata(
   const ids = new Set(topics?.flatMap(({ topicId }) => (topicId === '' ? [] : topicId)));
   // An empty list of names would return all topics.
   const brokersOnly = topics !== null && names.length === 0;
-  const found = await client.getMetadata({ topics: names, brokersOnly, allowAutoTopicCreation });
-  if (ids.size === 0) return found;
+  const response = await client.getMetadata({ topics: names, brokersOnly, allowAutoTopicCreation });
+  if (ids.size === 0) return response;
   const all = await client.getMetadata(v1.GetMetadataRequest.create({}));
-  return { ...found, topics: [...found.topics, ...all.topics.filter(({ topicId }) => ids.has(topicId))] };
+  return { ...response, topics: [...response.topics, ...all.topics.filter(({ topicId }) => ids.has(topicId))] };
 }
 
 /** FindCoordinator: from this version on, a request can contain several keys. */

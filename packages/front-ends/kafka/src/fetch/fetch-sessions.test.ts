@@ -10,13 +10,13 @@ beforeEach(() => {
   sessions = new FetchSessions(() => ++ids);
 });
 
-function ask(
+function fetchRequest(
   sessionId: number,
   sessionEpoch: number,
   partitions: readonly number[],
   forgotten: readonly number[] = [],
 ) {
-  const of = (partition: number) => ({
+  const fetchPartition = (partition: number) => ({
     partition,
     currentLeaderEpoch: 0,
     fetchOffset: 0,
@@ -37,7 +37,7 @@ function ask(
     isolationLevel: 0,
     sessionId,
     sessionEpoch,
-    topics: partitions.length === 0 ? [] : [{ topic: 't', topicId: '', partitions: partitions.map(of) }],
+    topics: partitions.length === 0 ? [] : [{ topic: 't', topicId: '', partitions: partitions.map(fetchPartition) }],
     forgottenTopicsData: forgotten.length === 0 ? [] : [{ topic: 't', topicId: '', partitions: forgotten }],
   });
 }
@@ -49,33 +49,33 @@ const turnOf = (turn: FetchTurn | FetchRefusal): FetchTurn => {
 const partitionsOf = (turn: FetchTurn | FetchRefusal) => turnOf(turn).named.map(({ partition }) => partition);
 
 test('an incremental fetch lists only the added and forgotten partitions', () => {
-  expect(ask(0, 0, [0, 1, 2])).toMatchObject({ sessionId: 1, isIncremental: false });
-  expect(ask(1, 1, [])).toEqual({ sessionId: 1, isIncremental: true, named: [], forgotten: [] });
-  expect(ask(1, 2, [3], [1])).toMatchObject({ named: [{ key: 't/3' }], forgotten: ['t/1'] });
+  expect(fetchRequest(0, 0, [0, 1, 2])).toMatchObject({ sessionId: 1, isIncremental: false });
+  expect(fetchRequest(1, 1, [])).toEqual({ sessionId: 1, isIncremental: true, named: [], forgotten: [] });
+  expect(fetchRequest(1, 2, [3], [1])).toMatchObject({ named: [{ key: 't/3' }], forgotten: ['t/1'] });
 });
 
 test('rejects an unknown session ID or a wrong session epoch, and lets the client start a new session', () => {
-  expect(ask(7, 1, [])).toEqual({ errorCode: 70 });
-  ask(0, 0, [0]);
-  expect(ask(1, 2, [])).toEqual({ errorCode: 71 });
-  expect(partitionsOf(ask(1, 1, [0]))).toEqual([0]);
-  expect(turnOf(ask(1, 0, [4])).sessionId).toBe(2);
-  expect(ask(1, 2, [])).toEqual({ errorCode: 70 });
+  expect(fetchRequest(7, 1, [])).toEqual({ errorCode: 70 });
+  fetchRequest(0, 0, [0]);
+  expect(fetchRequest(1, 2, [])).toEqual({ errorCode: 71 });
+  expect(partitionsOf(fetchRequest(1, 1, [0]))).toEqual([0]);
+  expect(turnOf(fetchRequest(1, 0, [4])).sessionId).toBe(2);
+  expect(fetchRequest(1, 2, [])).toEqual({ errorCode: 70 });
 });
 
 test('closes a fetch session that exceeds the partition limit', () => {
   const many = (from: number) => Array.from({ length: 6_000 }, (_, index) => from + index);
-  expect(turnOf(ask(0, 0, many(0))).sessionId).toBe(1);
-  expect(ask(1, 1, many(6_000))).toEqual({ errorCode: 70 });
-  expect(ask(1, 2, [])).toEqual({ errorCode: 70 });
-  const all = turnOf(ask(0, 0, [...many(0), ...many(6_000)]));
+  expect(turnOf(fetchRequest(0, 0, many(0))).sessionId).toBe(1);
+  expect(fetchRequest(1, 1, many(6_000))).toEqual({ errorCode: 70 });
+  expect(fetchRequest(1, 2, [])).toEqual({ errorCode: 70 });
+  const all = turnOf(fetchRequest(0, 0, [...many(0), ...many(6_000)]));
   expect([all.sessionId, all.named.length]).toEqual([0, 12_000]);
 });
 
 test('session epoch -1 closes the session and makes a full fetch', () => {
-  ask(0, 0, [0]);
-  const last = turnOf(ask(1, -1, [1, 2]));
+  fetchRequest(0, 0, [0]);
+  const last = turnOf(fetchRequest(1, -1, [1, 2]));
   expect([last.sessionId, partitionsOf(last)]).toEqual([0, [1, 2]]);
   expect(last.isIncremental).toBe(false);
-  expect(ask(1, 1, [])).toEqual({ errorCode: 70 });
+  expect(fetchRequest(1, 1, [])).toEqual({ errorCode: 70 });
 });

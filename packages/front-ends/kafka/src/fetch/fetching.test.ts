@@ -67,7 +67,11 @@ function fetch(
       topics: [{ topic: 't', topicId: '', partitions: named }],
       forgottenTopicsData: [{ topic: 't', topicId: '', partitions: forgotten }],
     } as unknown as Parameters<Fetching['fetch']>[0]);
-    return responses?.[0]?.partitions?.map((one) => [one.partitionIndex, one.records?.length, one.errorCode]);
+    return responses?.[0]?.partitions?.map((partition) => [
+      partition.partitionIndex,
+      partition.records?.length,
+      partition.errorCode,
+    ]);
   };
   return { time, leaders, answer, told, next };
 }

@@ -61,8 +61,10 @@ test('forwards a lookup whose leader has no Kafka listener, and keeps the order 
   const received: ReceivedCall[] = [];
   const partitions = [0, 1].map((partition) => ({ partition, currentLeaderEpoch: -1, leaderEpoch: 2 }));
   const response = await offsetForLeaderEpoch(ports(received), { replicaId: -1, topics: [{ topic: 't', partitions }] });
-  const found = { errorCode: 0, leaderEpoch: 3, endOffset: 17 };
-  expect(response.topics).toEqual([{ topic: 't', partitions: [0, 1].map((partition) => ({ partition, ...found })) }]);
+  const epochEnd = { errorCode: 0, leaderEpoch: 3, endOffset: 17 };
+  expect(response.topics).toEqual([
+    { topic: 't', partitions: [0, 1].map((partition) => ({ partition, ...epochEnd })) },
+  ]);
   const spec = { $case: 'endOfEpoch', endOfEpoch: 2 };
   expect(received.map(({ at, entries }) => [at, entries])).toEqual([
     ['own', [{ partition: 1, spec }]],

@@ -27,9 +27,9 @@ function readerOf(...sizes: readonly number[]): PartitionReader {
 }
 
 function offsetsIn({ pieces }: ReturnType<PartitionReader['take']>): readonly number[] {
-  const found: number[] = [];
-  forEachBatch(Buffer.concat(pieces), ({ baseOffset }) => found.push(baseOffset));
-  return found;
+  const results: number[] = [];
+  forEachBatch(Buffer.concat(pieces), ({ baseOffset }) => results.push(baseOffset));
+  return results;
 }
 
 test('returns the batches that fit the byte limit, but always at least one', () => {

@@ -67,10 +67,14 @@ export class ConsumerMembers {
       return { ...member, assignment: hasChanged ? { topicPartitions: toPartitions(assignment.partitions) } : null };
     } catch (error) {
       this.#sentVersions.delete(id);
-      const known = heartbeatErrorOf(error);
+      const knownError = heartbeatErrorOf(error);
       // Fence a member with a stale epoch only if its owned partitions show that it missed more than one response.
-      const mayHaveMissed = known.errorName === 'FENCED_MEMBER_EPOCH' && owned === undefined;
-      return { ...errorFields(codeAndMessageOf(mayHaveMissed ? asRetriable(known) : known)), memberId, memberEpoch };
+      const mayHaveMissed = knownError.errorName === 'FENCED_MEMBER_EPOCH' && owned === undefined;
+      return {
+        ...errorFields(codeAndMessageOf(mayHaveMissed ? asRetriable(knownError) : knownError)),
+        memberId,
+        memberEpoch,
+      };
     }
   }
 }

@@ -58,7 +58,7 @@ const join = (at: GroupMembers, memberId: string, own: readonly OfTopic<number>[
     subscription: { topics: ['clicks'], owned: own },
     isOpen: () => true,
   });
-const again = { errorName: 'REBALANCE_IN_PROGRESS' };
+const rebalanceError = { errorName: 'REBALANCE_IN_PROGRESS' };
 
 beforeEach(() => {
   received.length = 0;
@@ -72,7 +72,7 @@ test('a member that moves to another gateway rejoins and gets its partitions imm
   const next = gateway();
   expect(next.has('readers', memberId)).toBe(true);
   const stranger = next.get('readers', memberId, generation);
-  await expect(next.heartbeat(groups, stranger)).rejects.toMatchObject(again);
+  await expect(next.heartbeat(groups, stranger)).rejects.toMatchObject(rebalanceError);
   expect(() => next.assignmentOf(stranger)).toThrow('Rejoin');
   // The member can still commit what it has consumed so far.
   const member = { groupId: 'readers', memberId, generation, instanceId: '' };

@@ -94,14 +94,14 @@ export class GroupMembers {
     },
   ): Promise<GroupMember> {
     const { groupId, instanceId, clientId, clientHost, rebalanceTimeoutMs, subscription } = request;
-    const known = request.memberId === '' ? undefined : this.get(groupId, request.memberId);
+    const existingMember = request.memberId === '' ? undefined : this.get(groupId, request.memberId);
     // A member from another gateway first gets an empty assignment, revokes its partitions, and rejoins. Otherwise:
     //   1. M reads p, and its gateway stops. Meanwhile p is reassigned to member N, which waits for M to release it.
     //   2. M joins here as a new member that owns nothing, so N gets p while M is still reading it.
-    if (known?.joinedElsewhere === true && subscription.owned.some(({ partitions }) => partitions.length > 0))
-      return known;
-    const isNew = known === undefined || known.joinedElsewhere;
-    const member = isNew ? { ...newIncarnation(groupId, clientId, known), instanceId } : known;
+    if (existingMember?.joinedElsewhere === true && subscription.owned.some(({ partitions }) => partitions.length > 0))
+      return existingMember;
+    const isNew = existingMember === undefined || existingMember.joinedElsewhere;
+    const member = isNew ? { ...newIncarnation(groupId, clientId, existingMember), instanceId } : existingMember;
     member.sessionTimeoutMs = request.sessionTimeoutMs;
     const topics = [...subscription.topics];
     const { assignor = '' } = request;
@@ -110,7 +110,7 @@ export class GroupMembers {
     const isFree = owns(first, subscription.owned);
     if (isFree) this.#apply(member, first);
     let received = await (isNew
-      ? this.#begin(groups, member, fields, known !== undefined)
+      ? this.#begin(groups, member, fields, existingMember !== undefined)
       : this.#sendHeartbeat(groups, member, fields));
     for (let round = 1; round < MAX_ROUNDS && received !== undefined && owns(received, subscription.owned); round++) {
       this.#apply(member, received);
@@ -241,11 +241,11 @@ export class GroupMembers {
     });
     const { error, memberEpoch, assignment } = await groups.consumerGroupHeartbeat(request);
     if (error !== undefined) {
-      const known = errorFromProto(error);
-      const isLost = ['UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH'].includes(known.errorName);
-      if (!isLost) throw known;
+      const knownError = errorFromProto(error);
+      const isLost = ['UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH'].includes(knownError.errorName);
+      if (!isLost) throw knownError;
       this.#members.delete(idOf(member));
-      throw new BarnabasError('UNKNOWN_MEMBER_ID', known.message);
+      throw new BarnabasError('UNKNOWN_MEMBER_ID', knownError.message);
     }
     member.epoch = memberEpoch;
     return assignment === undefined || assignment.version === applied.version ? undefined : assignment;
@@ -254,11 +254,11 @@ export class GroupMembers {
 
 /** Whether the coordinator has partitions for a member, or is about to compute an assignment. */
 async function expectsPartitions(groups: Groups, member: GroupMember): Promise<boolean> {
-  const found = await groups.describeGroups({ groupIds: [member.groupId] }).catch(() => undefined);
-  const group = found?.groups[0];
+  const response = await groups.describeGroups({ groupIds: [member.groupId] }).catch(() => undefined);
+  const group = response?.groups[0];
   if (group === undefined || group.error !== undefined) return false;
-  const own = group.members.find(({ memberId }) => memberId === memberIdAtCoordinator(member));
-  return group.state === v1.GroupState.ASSIGNING || (own !== undefined && own.target.length > 0);
+  const ownMember = group.members.find(({ memberId }) => memberId === memberIdAtCoordinator(member));
+  return group.state === v1.GroupState.ASSIGNING || (ownMember !== undefined && ownMember.target.length > 0);
 }
 
 /** Whether the id belongs to a classic protocol client, on this gateway or another. */
@@ -297,7 +297,7 @@ function memberOf(groupId: string, memberId: string, incarnation: number, epoch 
 
 function owns({ partitions }: Assignment, owned: readonly OfTopic<number>[]): boolean {
   const assigned = new Set(partitions.map(({ topic, partition }) => `${topic}/${partition}`));
-  return owned.every(({ topic, partitions: some }) => some.every((one) => assigned.has(`${topic}/${one}`)));
+  return owned.every(({ topic, partitions: some }) => some.every((item) => assigned.has(`${topic}/${item}`)));
 }
 
 const idOf = ({ groupId, memberId }: Pick<GroupMember, 'groupId' | 'memberId'>): string => `${groupId}\n${memberId}`;

@@ -61,12 +61,12 @@ export function committerOf(members: GroupMembers, member: ClassicMember): Commi
   const { groupId, memberId, generation, instanceId } = member;
   if (generation < 0) return undefined;
   if (!members.has(groupId, memberId)) return { memberId, memberEpoch: generation, incarnation: 0, instanceId };
-  const own = members.get(groupId, memberId, generation);
+  const ownMember = members.get(groupId, memberId, generation);
   return {
-    memberId: memberIdAtCoordinator(own),
-    memberEpoch: own.epoch,
-    incarnation: own.incarnation,
-    instanceId: own.instanceId,
+    memberId: memberIdAtCoordinator(ownMember),
+    memberEpoch: ownMember.epoch,
+    incarnation: ownMember.incarnation,
+    instanceId: ownMember.instanceId,
   };
 }
 
@@ -116,14 +116,18 @@ async function toPartitions(ports: OffsetPorts, group: Group, requireStable: boo
   try {
     // A request without topics asks for all of the group's offsets.
     const isEmpty = requested?.length === 0;
-    const found = isEmpty ? [] : await ports.offsets.fetch(groupId, requested ?? [], { ...member, requireStable });
-    const next = inOrder(found);
-    const wanted = topics?.map(({ name, topicId, partitionIndexes }) => {
+    const offsets = isEmpty ? [] : await ports.offsets.fetch(groupId, requested ?? [], { ...member, requireStable });
+    const next = inOrder(offsets);
+    const requestedTopics = topics?.map(({ name, topicId, partitionIndexes }) => {
       return { name, topicId, partitions: partitionIndexes.flatMap(() => next() ?? []) };
     });
     const known = () =>
-      groupByTopic(found).map(({ topic: name, partitions }) => ({ name, topicId: partitions[0]?.topicId, partitions }));
-    const all = (wanted ?? known()).map((topic) => ({ ...topic, partitions: topic.partitions.map(toKafka) }));
+      groupByTopic(offsets).map(({ topic: name, partitions }) => ({
+        name,
+        topicId: partitions[0]?.topicId,
+        partitions,
+      }));
+    const all = (requestedTopics ?? known()).map((topic) => ({ ...topic, partitions: topic.partitions.map(toKafka) }));
     return { groupId, errorCode: 0, topics: all };
   } catch (error) {
     return { groupId, errorCode: codeOf(error), topics: [] };

@@ -65,8 +65,9 @@ export async function removeAssigned(groups: Groups, leaver: GroupPlace, failure
 async function memberAt(groups: Groups, { groupId, memberId, instanceId }: GroupPlace): Promise<string | undefined> {
   const [group] = (await groups.describeGroups({ groupIds: [groupId] })).groups;
   if (group?.protocolType !== '') return undefined;
-  return group.members.find((one) => (memberId === '' ? one.instanceId === instanceId : one.memberId === memberId))
-    ?.memberId;
+  return group.members.find((member) =>
+    memberId === '' ? member.instanceId === instanceId : member.memberId === memberId,
+  )?.memberId;
 }
 
 async function leave(groups: Groups, groupId: string, memberId: string, memberEpoch: number): Promise<void> {

@@ -76,11 +76,11 @@ export class StreamsMembers {
       };
     } catch (error) {
       this.#sentVersions.delete(id);
-      const known = heartbeatErrorOf(error);
+      const knownError = heartbeatErrorOf(error);
       // Fence a member with a stale epoch only if its tasks show that it missed more than one response.
-      const mayHaveMissed = known.errorName === 'FENCED_MEMBER_EPOCH' && activeTasks === null;
+      const mayHaveMissed = knownError.errorName === 'FENCED_MEMBER_EPOCH' && activeTasks === null;
       return {
-        ...errorFields(codeAndMessageOf(mayHaveMissed ? asRetriable(known) : known)),
+        ...errorFields(codeAndMessageOf(mayHaveMissed ? asRetriable(knownError) : knownError)),
         memberId,
         memberEpoch,
         status: null,
@@ -192,10 +192,10 @@ async function createInternalTopics(
   topics: readonly v1.StreamsInternalTopic[],
 ): Promise<string | undefined> {
   if (topics.length === 0) return undefined;
-  const wanted = topics.map(({ name, partitions, replicationFactor, configs }) =>
+  const newTopics = topics.map(({ name, partitions, replicationFactor, configs }) =>
     v1.NewTopic.create({ name, partitions, replicationFactor: replicationFactor || undefined, configs }),
   );
-  const request = { topics: wanted, timeoutMs: TIMEOUT_MS, validateOnly: false };
+  const request = { topics: newTopics, timeoutMs: TIMEOUT_MS, validateOnly: false };
   try {
     const { results } = await channel
       .client(v1.AdminServiceDefinition)

@@ -186,21 +186,21 @@ export function writeApiVersions(
 
 /** Regroups results, which are in request order, by topic. */
 export function byTopic<A, B>(topics: readonly OfTopic<A>[], responses: readonly B[]): OfTopic<B>[] {
-  let at = 0;
+  let position = 0;
   return topics.map(({ topic, partitions }) => {
-    const own = responses.slice(at, at + partitions.length);
-    at += partitions.length;
-    return { topic, partitions: own };
+    const ownResponses = responses.slice(position, position + partitions.length);
+    position += partitions.length;
+    return { topic, partitions: ownResponses };
   });
 }
 
 /** Groups a flat list by topic. */
 export function groupByTopic<T extends { readonly topic: string }>(all: readonly T[]): OfTopic<T>[] {
   const topics = new Map<string, T[]>();
-  for (const one of all) {
-    const known = topics.get(one.topic);
-    if (known === undefined) topics.set(one.topic, [one]);
-    else known.push(one);
+  for (const item of all) {
+    const existing = topics.get(item.topic);
+    if (existing === undefined) topics.set(item.topic, [item]);
+    else existing.push(item);
   }
   return [...topics].map(([topic, partitions]) => ({ topic, partitions }));
 }

@@ -11,14 +11,14 @@ function framed(frame: Buffer): Buffer {
 test('reassembles requests however the network splits them', () => {
   const random = new SeededRandom(7);
   for (let round = 0; round < 200; round++) {
-    const sent = Array.from({ length: 1 + random.below(6) }, (_, at) => Buffer.alloc(random.below(40), at + 1));
+    const sent = Array.from({ length: 1 + random.below(6) }, (_, index) => Buffer.alloc(random.below(40), index + 1));
     const bytes = Buffer.concat(sent.map(framed));
     const frames = new Frames();
     const received: Buffer[] = [];
-    for (let at = 0; at < bytes.length; ) {
-      const end = at + 1 + random.below(round % 2 === 0 ? 5 : 60);
-      frames.add(bytes.subarray(at, end));
-      at = end;
+    for (let position = 0; position < bytes.length; ) {
+      const end = position + 1 + random.below(round % 2 === 0 ? 5 : 60);
+      frames.add(bytes.subarray(position, end));
+      position = end;
       // Sometimes peek twice before taking a frame.
       if (random.below(2) === 0) frames.peek();
       for (let frame = frames.peek(); frame !== undefined && random.below(4) > 0; frame = frames.peek()) {

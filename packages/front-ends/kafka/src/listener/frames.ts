@@ -48,11 +48,11 @@ export class Frames {
       return first.subarray(0, bytes);
     }
     const whole = Buffer.allocUnsafeSlow(bytes);
-    for (let at = 0; at < bytes; ) {
+    for (let position = 0; position < bytes; ) {
       const piece = this.#pieces[0] ?? whole;
-      const part = piece.subarray(0, bytes - at);
-      whole.set(part, at);
-      at += part.length;
+      const part = piece.subarray(0, bytes - position);
+      whole.set(part, position);
+      position += part.length;
       this.#cut(piece, part.length);
     }
     return whole;

@@ -103,11 +103,11 @@ export class KafkaConnection {
   async #handle(header: Header, reader: KafkaReader, writer: KafkaWriter): Promise<KafkaWriter | undefined> {
     const { key, version, clientId } = header;
     if (key === API.apiVersions.key) return this.#apiVersions(header, reader, writer);
-    const known = SERVED.get(key);
-    if (known === undefined || version > known.version || version < (known.oldest ?? known.version)) {
+    const match = SERVED.get(key);
+    if (match === undefined || version > match.version || version < (match.oldest ?? match.version)) {
       throw new BarnabasError('UNSUPPORTED_VERSION', `Version ${version} of API key ${key} is not supported`);
     }
-    if (version >= (known.flexible ?? Infinity)) {
+    if (version >= (match.flexible ?? Infinity)) {
       // The tagged fields of the headers.
       reader.flexible().end();
       writer.flexible().end();

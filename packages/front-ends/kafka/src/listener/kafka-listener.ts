@@ -212,8 +212,8 @@ export class KafkaListener {
       connection.close();
     });
     const fail = (error: unknown) => {
-      const known = toBarnabasError(error);
-      if (!socket.destroyed) logger.info('Closed a Kafka client connection', { address, error: known });
+      const knownError = toBarnabasError(error);
+      if (!socket.destroyed) logger.info('Closed a Kafka client connection', { address, error: knownError });
       socket.destroy();
     };
     const frames = new Frames();

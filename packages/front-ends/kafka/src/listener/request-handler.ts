@@ -46,8 +46,8 @@ export const errorFields = (error: { readonly code: number; readonly message: st
 
 /** Iterates over results, which are in request order, to fill a response that groups them by topic. */
 export function inOrder<T>(results: readonly T[]): () => T | undefined {
-  let at = 0;
-  return () => results[at++];
+  let position = 0;
+  return () => results[position++];
 }
 
 /** Groups partition numbers by topic. */

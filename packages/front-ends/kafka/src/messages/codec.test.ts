@@ -44,15 +44,15 @@ const writeAny = (side: string, key: Key, version: number, message: unknown): Bu
 const ZERO_UUID = 'A'.repeat(22);
 
 /** Converts a decoded value to the JSON of Kafka's classes, which omit records and fields absent from a version. */
-function shown(value: unknown, like: unknown): unknown {
+function formatValue(value: unknown, like: unknown): unknown {
   if (Buffer.isBuffer(value)) return value.toString('base64');
-  if (Array.isArray(value) && Array.isArray(like)) return value.map((item, index) => shown(item, like[index]));
+  if (Array.isArray(value) && Array.isArray(like)) return value.map((item, index) => formatValue(item, like[index]));
   if (value === Number.MAX_SAFE_INTEGER) return 2 ** 63;
   if (value === '' && like === ZERO_UUID) return ZERO_UUID;
   if (typeof value !== 'object' || value === null || typeof like !== 'object' || like === null) return value;
   const result = Object.entries(like).map(([name, one]) => [
     name,
-    shown((value as Record<string, unknown>)[name], one),
+    formatValue((value as Record<string, unknown>)[name], one),
   ]);
   return Object.fromEntries(result);
 }
@@ -66,7 +66,7 @@ test.each(RECORDED)('decodes and encodes $side $key v$version exactly as Kafka d
   const { key, version, side, bytes, content } = one;
   const message = readAny(side, key, version, bytes);
   const expected = withoutRecords(content);
-  expect(shown(message, expected)).toEqual(expected);
+  expect(formatValue(message, expected)).toEqual(expected);
   expect(writeAny(side, key, version, message).toString('hex')).toBe(bytes.toString('hex'));
 });
 
@@ -75,8 +75,9 @@ test('round-trips every version of every message with default values', () => {
     for (let version = versions[0]; version <= versions[1]; version++) {
       for (const side of ['request', 'response']) {
         const bytes = writeAny(side, key as Key, version, {});
-        const again = writeAny(side, key as Key, version, readAny(side, key as Key, version, bytes));
-        if (!again.equals(bytes)) throw new Error(`${side} ${key} in version ${version}: ${again.toString('hex')}`);
+        const reencoded = writeAny(side, key as Key, version, readAny(side, key as Key, version, bytes));
+        if (!reencoded.equals(bytes))
+          throw new Error(`${side} ${key} in version ${version}: ${reencoded.toString('hex')}`);
       }
     }
   }
@@ -120,16 +121,16 @@ const MAX_VALUES_OF_BYTE = 40;
 test('decodes random bytes to an error or to a message of proportional size', () => {
   const random = new SeededRandom(1);
   for (let round = 0; round < runs(10_000); round++) {
-    const one = RECORDED[random.below(RECORDED.length)];
-    if (one === undefined) throw new Error('there are no recorded messages');
+    const recorded = RECORDED[random.below(RECORDED.length)];
+    if (recorded === undefined) throw new Error('there are no recorded messages');
     const bytes =
       random.below(2) === 0
-        ? Buffer.from(one.bytes)
+        ? Buffer.from(recorded.bytes)
         : Buffer.from(Array.from({ length: random.below(200) }, () => random.below(256)));
     for (let change = random.below(4); change > 0 && bytes.length > 0; change--)
       bytes[random.below(bytes.length)] = random.below(256);
     try {
-      const message = readAny(one.side, one.key, one.version, bytes);
+      const message = readAny(recorded.side, recorded.key, recorded.version, bytes);
       if (sizeOf(message) > (bytes.length + 1) * MAX_VALUES_OF_BYTE) throw new Error(bytes.toString('hex'));
     } catch (error) {
       if (!(error instanceof BarnabasError)) throw error;

@@ -83,8 +83,8 @@ const MAX_VERSIONS = 256;
 
 function cachedReader(side: Side, key: number, version: number): Read {
   const place = key * MAX_VERSIONS + version;
-  const known = READERS[side].get(place);
-  if (known !== undefined) return known;
+  const match = READERS[side].get(place);
+  if (match !== undefined) return match;
   const read = readerOf(supportedSchema(key, version)[side], { version, isFlexible: isFlexible(key, version) });
   READERS[side].set(place, read);
   return read;
@@ -92,8 +92,8 @@ function cachedReader(side: Side, key: number, version: number): Read {
 
 function cachedWriter(side: Side, key: number, version: number): Write {
   const place = key * MAX_VERSIONS + version;
-  const known = WRITERS[side].get(place);
-  if (known !== undefined) return known;
+  const match = WRITERS[side].get(place);
+  if (match !== undefined) return match;
   const write = writerOf(supportedSchema(key, version)[side], { version, isFlexible: isFlexible(key, version) });
   WRITERS[side].set(place, write);
   return write;

@@ -41,10 +41,10 @@ export function readerOf(fields: readonly FieldSchema[], encoding: Encoding): Re
     for (const { name, initial, read } of all) value[name] = read === undefined ? initial : read(reader);
     if (!encoding.isFlexible) return value;
     for (let left = reader.unsigned(); left > 0; left--) {
-      const known = byTag.get(reader.unsigned());
+      const existing = byTag.get(reader.unsigned());
       const size = reader.unsigned();
-      if (known?.tagged === undefined) reader.raw(size);
-      else value[known.name] = known.tagged(reader);
+      if (existing?.tagged === undefined) reader.raw(size);
+      else value[existing.name] = existing.tagged(reader);
     }
     return value;
   };

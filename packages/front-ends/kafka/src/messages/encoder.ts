@@ -24,9 +24,9 @@ const PLAIN: Readonly<Record<Exclude<FieldType, 'string' | 'bytes' | 'records' |
 };
 
 export function writerOf(fields: readonly FieldSchema[], encoding: Encoding): Write {
-  const own = fields.filter((field) => isInVersion(field, encoding));
-  const plain = own.filter(([, , { tag } = {}]) => tag === undefined).map((field) => partOf(field, encoding));
-  const tagged = own
+  const versionFields = fields.filter((field) => isInVersion(field, encoding));
+  const plain = versionFields.filter(([, , { tag } = {}]) => tag === undefined).map((field) => partOf(field, encoding));
+  const tagged = versionFields
     .flatMap((field) => {
       const tag = field[2]?.tag;
       return tag === undefined ? [] : [{ tag, field, ...partOf(field, encoding) }];
@@ -92,7 +92,7 @@ function fieldWriter([, type, { nullable = Infinity } = {}, fields = []]: FieldS
     return orNull((writer, value) => {
       const items = value as readonly unknown[];
       writeLength(writer, items.length);
-      for (const one of items) write(writer, one);
+      for (const currentItem of items) write(writer, currentItem);
     });
   }
   switch (item) {

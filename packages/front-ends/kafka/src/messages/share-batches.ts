@@ -26,7 +26,7 @@ export function batchesOf(pages: readonly v1.ShareGroupPage[]): ShareBatch[] {
     else batches.push({ firstOffset: offset, lastOffset: offset, deliveryState, deliveryCount });
   };
   for (const { page, finished, tries } of pages) {
-    const tried = new Map(tries.map((one) => [one.index, one]));
+    const tried = new Map(tries.map((item) => [item.index, item]));
     for (let index = 0; index < PAGE_RECORDS; index++) {
       const [offset, one] = [page * PAGE_RECORDS + index, tried.get(index)];
       if (isSet(finished, index)) add(offset, ACKNOWLEDGED, 1);
@@ -43,9 +43,9 @@ export function batchesOf(pages: readonly v1.ShareGroupPage[]): ShareBatch[] {
 export function withBatches(known: readonly v1.ShareGroupPage[], batches: readonly ShareBatch[]): v1.ShareGroupPage[] {
   const opened = ({ finished, tries }: Pick<v1.ShareGroupPage, 'finished' | 'tries'>) => ({
     finished: Buffer.concat([finished], PAGE_RECORDS / 8),
-    tries: new Map(tries.map((one) => [one.index, one])),
+    tries: new Map(tries.map((item) => [item.index, item])),
   });
-  const pages = new Map(known.map((one) => [one.page, opened(one)]));
+  const pages = new Map(known.map((item) => [item.page, opened(item)]));
   for (const { firstOffset, lastOffset, deliveryState, deliveryCount: deliveries } of batches) {
     for (let offset = firstOffset; offset <= lastOffset; offset++) {
       const [number, index] = [Math.floor(offset / PAGE_RECORDS), offset % PAGE_RECORDS];

@@ -25,13 +25,13 @@ export function encodeAcquiredRecords(records: readonly SharedRecord[]) {
 const isNext = (last: SharedRecord, one: SharedRecord): boolean => one.record.offset === last.record.offset + 1;
 
 function runs(all: readonly SharedRecord[], continuesRun: (last: SharedRecord, one: SharedRecord) => boolean) {
-  const found: SharedRecord[][] = [];
-  for (const one of all) {
-    const last = found.at(-1)?.at(-1);
-    if (last !== undefined && continuesRun(last, one)) found.at(-1)?.push(one);
-    else found.push([one]);
+  const results: SharedRecord[][] = [];
+  for (const item of all) {
+    const last = results.at(-1)?.at(-1);
+    if (last !== undefined && continuesRun(last, item)) results.at(-1)?.push(item);
+    else results.push([item]);
   }
-  return found;
+  return results;
 }
 
 /** A batch has consecutive offsets. */

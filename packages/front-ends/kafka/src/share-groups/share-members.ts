@@ -133,8 +133,8 @@ export class ShareMembers {
 async function assignedTo(topics: readonly string[], channel: Channel): Promise<readonly Assigned[]> {
   if (topics.length === 0) return [];
   const client = channel.client(v1.MetadataServiceDefinition);
-  const found = await client.getMetadata(v1.GetMetadataRequest.create({ topics: [...topics] }));
-  return found.topics.flatMap(({ topicId, partitions, error }) => {
+  const response = await client.getMetadata(v1.GetMetadataRequest.create({ topics: [...topics] }));
+  return response.topics.flatMap(({ topicId, partitions, error }) => {
     if (error?.code === v1.ErrorCode.TOPIC_AUTHORIZATION_FAILED) throw errorFromProto(error);
     return error === undefined ? [{ topicId, partitions: partitions.map(({ partition }) => partition) }] : [];
   });

@@ -38,17 +38,17 @@ export function parseAcknowledgements(topics: Topics): AcknowledgedPartition[] {
           `A request can acknowledge at most ${MAX_OFFSETS} records, and each batch must have either one acknowledgement type or one type per record`,
         );
       }
-      for (let at = 0; at < count; at++) {
-        const type = TYPES[types[types.length === 1 ? 0 : at] ?? -1];
+      for (let index = 0; index < count; index++) {
+        const type = TYPES[types[types.length === 1 ? 0 : index] ?? -1];
         if (type === undefined) throw new BarnabasError('INVALID_REQUEST', 'Unknown acknowledgement type');
-        const known = offsets.get(type);
-        if (known === undefined) offsets.set(type, [firstOffset + at]);
-        else known.push(firstOffset + at);
+        const existing = offsets.get(type);
+        if (existing === undefined) offsets.set(type, [firstOffset + index]);
+        else existing.push(firstOffset + index);
       }
     }
     return offsets;
   };
   return topics.flatMap(({ topicId, partitions }) =>
-    partitions.map((one) => ({ topicId, partition: one.partitionIndex, offsets: offsetsOf(one) })),
+    partitions.map((partition) => ({ topicId, partition: partition.partitionIndex, offsets: offsetsOf(partition) })),
   );
 }

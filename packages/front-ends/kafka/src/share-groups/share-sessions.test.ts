@@ -46,7 +46,7 @@ function shareConsume() {
         emit({ $case: 'acknowledged', acknowledged: { correlationId, refusedOffsets, error: undefined } });
       } else if (request?.$case === 'demand') {
         const { records: count, partitions } = request.demand;
-        wanted.push(...partitions.map((one) => `${one.topic} ${one.partitions.join()}`));
+        wanted.push(...partitions.map((partition) => `${partition.topic} ${partition.partitions.join()}`));
         if (count === 0 || ready.length === 0) return true;
         const records = ready.splice(0, count).map(({ offset, deliveryCount }) => {
           const value = Buffer.from(`v${offset}`);
@@ -87,7 +87,11 @@ async function fetch(at: ShareSessions, epoch: number, batches: readonly Batch[]
       values: [...splitBatches(Buffer.concat([records ?? []].flat()))].flatMap(({ bytes }) =>
         decodeRecords(bytes).map(({ offset, value }) => [offset, value?.toString()]),
       ),
-      acquired: acquiredRecords?.map((one) => [one.firstOffset, one.lastOffset, one.deliveryCount]),
+      acquired: acquiredRecords?.map((acquiredRecord) => [
+        acquiredRecord.firstOffset,
+        acquiredRecord.lastOffset,
+        acquiredRecord.deliveryCount,
+      ]),
     })),
   );
   return { code: response.errorCode, lockMs: response.acquisitionLockTimeoutMs, partitions };
@@ -195,7 +199,7 @@ test('keeps consuming one topic after another topic in the session is deleted', 
     const partitions = [0, 1].map((partitionIndex) => ({ partitionIndex, acknowledgementBatches }));
     const requested = [topicId, otherId].map((id) => ({ topicId: id, partitions }));
     const response = await at.fetch({ ...request(epoch, []), ...limits, topics: requested, forgottenTopicsData: [] });
-    return response.responses?.flatMap(({ partitions: all = [] }) => all.map((one) => one.acknowledgeErrorCode));
+    return response.responses?.flatMap(({ partitions: all = [] }) => all.map((item) => item.acknowledgeErrorCode));
   };
   await send(0, []);
   topics = [jobs];

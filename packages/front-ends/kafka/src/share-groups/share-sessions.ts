@@ -64,19 +64,19 @@ const INVALID_SHARE_SESSION_EPOCH = {
 
 export class ShareSessions {
   /** The sessions that this connection opened. Other connections may acknowledge in them. */
-  readonly #own = new Set<Session>();
+  readonly #ownSessions = new Set<Session>();
 
   constructor(private readonly ports: ShareSessionPorts) {}
 
   /** Called when the connection closes. */
   close(): void {
     const { sessions } = this.ports.members;
-    for (const session of this.#own) {
+    for (const session of this.#ownSessions) {
       session.stream?.cancel();
       const id = this.#idOf(session);
       if (sessions.get(id) === session) sessions.delete(id);
     }
-    this.#own.clear();
+    this.#ownSessions.clear();
   }
 
   async fetch(request: Requests[typeof KEYS.shareFetch]): Promise<MessageInput<Responses[typeof KEYS.shareFetch]>> {
@@ -97,8 +97,8 @@ export class ShareSessions {
     });
     this.#finish(request);
     const ids = new Map('topics' in session ? [...session.topics].map(([id, { name }]) => [name, id]) : []);
-    const fetched = records.map((one) => {
-      return { ...one, partition: one.record.partition, topicId: ids.get(one.record.topic) ?? '' };
+    const fetched = records.map((record) => {
+      return { ...record, partition: record.record.partition, topicId: ids.get(record.record.topic) ?? '' };
     });
     const places = new Map<string, { topic: string; partition: number }>();
     for (const { topicId, partition } of [...settled, ...fetched]) {
@@ -132,7 +132,7 @@ export class ShareSessions {
       settled = await this.#settle(open, requested);
     });
     this.#finish(request);
-    const responses = groupByTopic(settled.map((one) => ({ ...one, topic: one.topicId }))).map(
+    const responses = groupByTopic(settled.map((item) => ({ ...item, topic: item.topicId }))).map(
       ({ topic, partitions }) => ({
         topicId: topic,
         partitions: partitions.map(({ partition, code, message }) => {
@@ -152,19 +152,19 @@ export class ShareSessions {
     const [identity, epoch] = [memberOf(request), request.shareSessionEpoch];
     const { sessions } = this.ports.members;
     const id = this.#idOf(identity);
-    const known = sessions.get(id);
+    const existingSession = sessions.get(id);
     if (epoch === OPENING) {
-      known?.stream?.end();
+      existingSession?.stream?.end();
       const session = { ...identity, channel: this.ports.channel, epoch: 1, topics: new Map(), stream: undefined };
       sessions.set(id, session);
-      if (known !== undefined) this.#own.delete(known);
-      this.#own.add(session);
+      if (existingSession !== undefined) this.#ownSessions.delete(existingSession);
+      this.#ownSessions.add(session);
       return session;
     }
-    if (known === undefined) return SHARE_SESSION_NOT_FOUND;
-    if (epoch !== CLOSING && epoch !== known.epoch) return INVALID_SHARE_SESSION_EPOCH;
-    known.epoch = known.epoch === MAX_EPOCH ? 1 : known.epoch + 1;
-    return known;
+    if (existingSession === undefined) return SHARE_SESSION_NOT_FOUND;
+    if (epoch !== CLOSING && epoch !== existingSession.epoch) return INVALID_SHARE_SESSION_EPOCH;
+    existingSession.epoch = existingSession.epoch === MAX_EPOCH ? 1 : existingSession.epoch + 1;
+    return existingSession;
   }
 
   #finish(request: SessionRequest): void {
@@ -176,7 +176,7 @@ export class ShareSessions {
     if (session === undefined) return;
     session.stream?.end();
     session.stream = undefined;
-    this.#own.delete(session);
+    this.#ownSessions.delete(session);
   }
 
   /** Keeps users from accessing each other's sessions. */

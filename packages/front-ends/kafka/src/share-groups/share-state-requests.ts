@@ -65,7 +65,7 @@ async function forEachPartition<P extends { readonly partition: number }, R exte
   handler: (state: PartitionState, request: P, write: (state: PartitionState) => Promise<object>) => R | Promise<R>,
 ) {
   const client = channel.client(v1.ShareServiceDefinition);
-  let reading: Promise<v1.ShareGroupState> | undefined;
+  let pendingRead: Promise<v1.ShareGroupState> | undefined;
   const read = async (): Promise<v1.ShareGroupState> => {
     if (!permits({ operation: 'CLUSTER_ACTION', resourceType: 'CLUSTER', resourceName: CLUSTER_NAME })) {
       throw new BarnabasError(
@@ -78,7 +78,7 @@ async function forEachPartition<P extends { readonly partition: number }, R exte
     return state ?? v1.ShareGroupState.create({ groupId });
   };
   const handlePartition = async (topicId: string, request: P): Promise<R> => {
-    const group = await (reading ??= read());
+    const group = await (pendingRead ??= read());
     const { partition } = request;
     const topic = cluster.metadata.topicName(topicId);
     if (partition < 0)
@@ -89,9 +89,11 @@ async function forEachPartition<P extends { readonly partition: number }, R exte
         `Partition ${partition} of the topic with ID ${topicId} does not exist`,
       );
     }
-    const known = group.partitions.find((one) => one.topicId === topicId && one.partition === partition);
+    const existingPartition = group.partitions.find(
+      (candidate) => candidate.topicId === topicId && candidate.partition === partition,
+    );
     return handler(
-      known ?? { topic, topicId, partition, startOffset: NOT_STARTED, pages: [] },
+      existingPartition ?? { topic, topicId, partition, startOffset: NOT_STARTED, pages: [] },
       request,
       async (next) => {
         const { error } = await client.writeShareGroupState({ state: { ...group, partitions: [next] } });
@@ -103,12 +105,12 @@ async function forEachPartition<P extends { readonly partition: number }, R exte
   const results = [];
   for (const { topicId, partitions: requested } of topics) {
     const partitions = [];
-    for (const one of requested) {
-      const outcome = await handlePartition(topicId, one).then(
+    for (const requestedPartition of requested) {
+      const outcome = await handlePartition(topicId, requestedPartition).then(
         (fields) => ({ ...fields, ...NO_ERROR }),
         (error: unknown) => errorFields(codeAndMessageOf(error)),
       );
-      partitions.push({ partition: one.partition, ...outcome });
+      partitions.push({ partition: requestedPartition.partition, ...outcome });
     }
     results.push({ topicId, partitions });
   }

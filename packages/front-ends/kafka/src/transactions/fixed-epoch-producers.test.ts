@@ -15,7 +15,7 @@ function setUp(openedAtMs: number, delayMs: number) {
   const endTransaction = jest.fn(async () => v1.EndTransactionResponse.create());
   const describeTransactions = async () => {
     time.advance(delayMs);
-    const found = v1.DescribedTransaction.create({
+    const transaction = v1.DescribedTransaction.create({
       ...producer,
       producerEpoch: 3,
       beganEpoch: 0,
@@ -24,7 +24,7 @@ function setUp(openedAtMs: number, delayMs: number) {
       partitions: [{ topic: 'orders', partition: 0 }],
       openMicros: 1000 * (time.monotonic() - openedAtMs),
     });
-    return { transactions: [found] };
+    return { transactions: [transaction] };
   };
   const coordinator = { describeTransactions, endTransaction } as unknown as Coordinator;
   const kept = new FixedEpochProducers(time);

@@ -37,8 +37,8 @@ async function commit({ open, began }: { readonly open: number; readonly began: 
       return v1.CommitOffsetsResponse.create(isOpen ? { results: [{ error: undefined }] } : { error });
     },
     async describeTransactions() {
-      const found = { transactionalId: 'pay', producerId: 8, producerEpoch: open, beganEpoch: began };
-      return v1.DescribeTransactionsResponse.create({ transactions: [v1.DescribedTransaction.create(found)] });
+      const transaction = { transactionalId: 'pay', producerId: 8, producerEpoch: open, beganEpoch: began };
+      return v1.DescribeTransactionsResponse.create({ transactions: [v1.DescribedTransaction.create(transaction)] });
     },
   };
   const channel = { client: () => services } as unknown as Channel;

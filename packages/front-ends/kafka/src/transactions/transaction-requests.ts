@@ -119,8 +119,11 @@ export const addPartitions: RequestHandler<typeof KEYS.addPartitionsToTxn, Trans
     });
   };
   if (ports.version >= FIRST_BATCHED_VERSION) {
-    const all = request.transactions.map(async (one) => {
-      return { transactionalId: one.transactionalId, topicResults: await added(one, one.topics, one.verifyOnly) };
+    const all = request.transactions.map(async (transaction) => {
+      return {
+        transactionalId: transaction.transactionalId,
+        topicResults: await added(transaction, transaction.topics, transaction.verifyOnly),
+      };
     });
     return { resultsByTransaction: await Promise.all(all) };
   }

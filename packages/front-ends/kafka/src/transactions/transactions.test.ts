@@ -31,9 +31,9 @@ test('a client that receives a new epoch after each transaction can continue at 
 test('a client with a fixed epoch is mapped to the coordinator’s current epoch', async () => {
   const transactions = new KafkaTransactions();
   await transactions.init(service, 'pay', 1_000);
-  const ended = await transactions.end(service, 'pay', transactions.get('pay', 8, 0), { commit: true, learns: false });
-  expect(ended).toMatchObject({ clientEpoch: 0, epoch: 1 });
-  expect(transactions.get('pay', 8, 0)).toBe(ended);
+  const result = await transactions.end(service, 'pay', transactions.get('pay', 8, 0), { commit: true, learns: false });
+  expect(result).toMatchObject({ clientEpoch: 0, epoch: 1 });
+  expect(transactions.get('pay', 8, 0)).toBe(result);
   expect(() => transactions.get('pay', 7, 3)).toThrow(fenced);
 });
 

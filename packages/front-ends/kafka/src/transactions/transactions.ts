@@ -82,19 +82,19 @@ export class KafkaTransactions {
     before?: Pick<Producer, 'producerId' | 'epoch'>,
   ): Promise<Producer> {
     const identity = before && { producerId: before.producerId, producerEpoch: before.epoch };
-    const found = await transactions.initTransactions({
+    const response = await transactions.initTransactions({
       transactionalId,
       transactionTimeoutMs,
       keepsEpoch: true,
       ...identity,
     });
-    if (found.error !== undefined) throw errorFromProto(found.error);
-    return this.#keep(transactionalId, producerOf(found.producerId, found.producerEpoch, transactionTimeoutMs));
+    if (response.error !== undefined) throw errorFromProto(response.error);
+    return this.#keep(transactionalId, producerOf(response.producerId, response.producerEpoch, transactionTimeoutMs));
   }
 
   /** The identity that a recovering producer presents to the coordinator, which decides whether it is fenced. */
   claimOf({ transactionalId, producerId, producerEpoch }: ClaimedProducer): Pick<Producer, 'producerId' | 'epoch'> {
-    return this.#known(transactionalId, producerId, producerEpoch) ?? { producerId, epoch: producerEpoch };
+    return this.#knownProducer(transactionalId, producerId, producerEpoch) ?? { producerId, epoch: producerEpoch };
   }
 
   /**
@@ -102,22 +102,26 @@ export class KafkaTransactions {
    * another gateway is accepted.
    */
   get(transactionalId: string, producerId: number, clientEpoch: number): Producer {
-    const known = this.#producers.get(transactionalId);
-    if (known !== undefined && isClient(known, producerId, clientEpoch)) return known;
+    const existingProducer = this.#producers.get(transactionalId);
+    if (existingProducer !== undefined && isClient(existingProducer, producerId, clientEpoch)) return existingProducer;
     const producer = { ...producerOf(producerId, clientEpoch, TIMEOUT_MS), countsFromZero: true };
     const isNewer =
-      known === undefined ||
-      producerId > known.producerId ||
-      (producerId === known.producerId && clientEpoch > known.epoch);
+      existingProducer === undefined ||
+      producerId > existingProducer.producerId ||
+      (producerId === existingProducer.producerId && clientEpoch > existingProducer.epoch);
     if (isNewer) {
       const key = claimKey(transactionalId, producerId, clientEpoch);
       return this.#claims.get(key) ?? putBounded(this.#claims, key, producer);
     }
     // The client missed the response that ended its transaction, and is retrying.
-    if (known.countsFromZero && producerId === known.producerId && clientEpoch === known.epoch - 1) {
-      return { ...producer, connection: known.connection };
+    if (
+      existingProducer.countsFromZero &&
+      producerId === existingProducer.producerId &&
+      clientEpoch === existingProducer.epoch - 1
+    ) {
+      return { ...producer, connection: existingProducer.connection };
     }
-    throw replaced(transactionalId, producerId === known.producerId);
+    throw replaced(transactionalId, producerId === existingProducer.producerId);
   }
 
   /**
@@ -129,15 +133,15 @@ export class KafkaTransactions {
     transactions: Pick<Transactions, 'describeTransactions'>,
     { transactionalId, producerId, producerEpoch: clientEpoch }: ClaimedProducer,
   ): Promise<void> {
-    const known = this.#known(transactionalId, producerId, clientEpoch);
-    if (known !== undefined) known.hasCommitted = undefined;
+    const knownProducer = this.#knownProducer(transactionalId, producerId, clientEpoch);
+    if (knownProducer !== undefined) knownProducer.hasCommitted = undefined;
     const [found] = (await transactions.describeTransactions({ transactionalIds: [transactionalId] })).transactions;
     if (found?.error !== undefined) {
       if (found.error.code === ErrorCode.TRANSACTIONAL_ID_NOT_FOUND) throw replaced(transactionalId, false);
       throw errorFromProto(found.error);
     }
     if (found?.producerId !== producerId) throw replaced(transactionalId, false);
-    const { epoch = clientEpoch } = this.#known(transactionalId, producerId, clientEpoch) ?? {};
+    const { epoch = clientEpoch } = this.#knownProducer(transactionalId, producerId, clientEpoch) ?? {};
     if (found.beganEpoch !== clientEpoch && found.producerEpoch !== epoch) throw replaced(transactionalId, true);
     if (found.state !== TransactionState.PREPARE_COMMIT && found.state !== TransactionState.PREPARE_ABORT) return;
     throw new BarnabasError(
@@ -156,17 +160,21 @@ export class KafkaTransactions {
     rejected: Pick<Producer, 'clientId' | 'clientEpoch' | 'epoch'>,
   ): Promise<Producer | undefined> {
     const { clientId, clientEpoch, epoch } = rejected;
-    const known = this.#known(transactionalId, clientId, clientEpoch);
+    const knownProducer = this.#knownProducer(transactionalId, clientId, clientEpoch);
     // Another batch has already refreshed the epoch.
-    if (known !== undefined && known.epoch > epoch) return known;
+    if (knownProducer !== undefined && knownProducer.epoch > epoch) return knownProducer;
     const [found] = (await transactions.describeTransactions({ transactionalIds: [transactionalId] })).transactions;
     const isSameProducer =
       found?.error === undefined && found?.producerId === clientId && found.beganEpoch === clientEpoch;
     if (!isSameProducer || found.producerEpoch <= epoch) return undefined;
-    const current = this.#known(transactionalId, clientId, clientEpoch);
+    const current = this.#knownProducer(transactionalId, clientId, clientEpoch);
     if (current !== undefined && current.epoch >= found.producerEpoch) return current;
     const producer = producerOf(clientId, clientEpoch, found.timeoutMs);
-    return this.#keep(transactionalId, { ...producer, epoch: found.producerEpoch, connection: known?.connection ?? 0 });
+    return this.#keep(transactionalId, {
+      ...producer,
+      epoch: found.producerEpoch,
+      connection: knownProducer?.connection ?? 0,
+    });
   }
 
   /** Rewrites the batch's producer fields for the open transaction. */
@@ -205,33 +213,33 @@ export class KafkaTransactions {
       const outcome = commit ? 'aborted' : 'committed';
       throw new BarnabasError('INVALID_TXN_STATE', `The transaction of ${transactionalId} is already ${outcome}`);
     }
-    const ended = await transactions.endTransaction({ transactionalId, producerId, producerEpoch, commit });
-    if (ended.error !== undefined) {
-      const error = errorFromProto(ended.error);
+    const result = await transactions.endTransaction({ transactionalId, producerId, producerEpoch, commit });
+    if (result.error !== undefined) {
+      const error = errorFromProto(result.error);
       const renewed =
         learns || !isStale(error.code) ? undefined : await this.renewed(transactions, transactionalId, producer);
       if (renewed === undefined) throw error;
       return await this.end(transactions, transactionalId, renewed, { commit, learns });
     }
-    if (ended.producerEpoch < 0 && learns) return await this.init(transactions, transactionalId, transactionTimeoutMs);
+    if (result.producerEpoch < 0 && learns) return await this.init(transactions, transactionalId, transactionTimeoutMs);
     this.#claims.delete(claimKey(transactionalId, producer.clientId, producer.clientEpoch));
-    producer.producerId = ended.producerId;
-    producer.epoch = ended.producerEpoch;
+    producer.producerId = result.producerId;
+    producer.epoch = result.producerEpoch;
     producer.firsts.clear();
     producer.countsFromZero = learns;
     producer.hasCommitted = commit;
     if (learns) {
-      producer.clientId = ended.producerId;
-      producer.clientEpoch = ended.producerEpoch;
+      producer.clientId = result.producerId;
+      producer.clientEpoch = result.producerEpoch;
     }
     // Without an epoch for the next transaction, its batches are rejected and the client starts over.
-    if (ended.producerEpoch < 0) this.#producers.delete(transactionalId);
+    if (result.producerEpoch < 0) this.#producers.delete(transactionalId);
     else this.#keep(transactionalId, producer);
     return producer;
   }
 
   /** This node's state for exactly the producer that the client claims to be. */
-  #known(transactionalId: string, producerId: number, clientEpoch: number): Producer | undefined {
+  #knownProducer(transactionalId: string, producerId: number, clientEpoch: number): Producer | undefined {
     const last = this.#producers.get(transactionalId);
     if (last !== undefined && isClient(last, producerId, clientEpoch)) return last;
     return this.#claims.get(claimKey(transactionalId, producerId, clientEpoch));

@@ -112,12 +112,12 @@ const FUNCTIONS: ReadonlyMap<string, ConnectionFunction> = new Map(
     // %s inserts a value, %I an identifier and %L a literal.
     FORMAT: text(([pattern, ...values]) => {
       let next = 0;
-      const shown = String(pattern).replace(/%([sIL%])/g, (_, kind: string) => {
+      const displayed = String(pattern).replace(/%([sIL%])/g, (_, kind: string) => {
         if (kind === '%') return '%';
         const value = values[next++] ?? '';
         return kind === 's' ? String(value) : kind === 'I' ? quoted(value) : `'${String(value).replaceAll("'", "''")}'`;
       });
-      return shown;
+      return displayed;
     }),
     PARSE_IDENT: {
       type: listOf(VARCHAR),

@@ -72,10 +72,10 @@ export function typeNamed(text: string): PostgresTypeNumbers | undefined {
 
 /** Returns the name as FORMAT_TYPE displays it. */
 export function typeName(oid: number): string {
-  const found = POSTGRES_TYPES.find((numbers) => numbers.oid === oid);
-  if (found === undefined) return oid === 0 ? '-' : '???';
+  const postgresType = POSTGRES_TYPES.find((numbers) => numbers.oid === oid);
+  if (postgresType === undefined) return oid === 0 ? '-' : '???';
   const element = elementOf(oid);
-  return element === undefined ? displayName(found.name) : `${typeName(element.oid)}[]`;
+  return element === undefined ? displayName(postgresType.name) : `${typeName(element.oid)}[]`;
 }
 
 const BY_KIND: Partial<Record<SqlType['kind'], string>> = {
@@ -97,8 +97,8 @@ const JSON_NUMBERS = SCALAR_TYPES.find(({ name }) => name === 'json') as Postgre
 
 function scalarOf(of: SqlType): PostgresTypeNumbers | undefined {
   const variant = variantOf(of);
-  const own = SCALAR_TYPES.find(({ name }) => name === variant);
-  return own ?? SCALAR_TYPES.find(({ name }) => name === BY_KIND[of.kind]);
+  const ownScalarType = SCALAR_TYPES.find(({ name }) => name === variant);
+  return ownScalarType ?? SCALAR_TYPES.find(({ name }) => name === BY_KIND[of.kind]);
 }
 
 export function numbersOf(of: SqlType): PostgresTypeNumbers {

@@ -41,12 +41,12 @@ async function* withAuditEvent(
   responses: AsyncGenerator<Answer, void>,
 ): AsyncGenerator<Answer, void> {
   const first = await responses.next().catch((error: unknown) => {
-    const known = toCallerError(error, '');
+    const knownError = toCallerError(error, '');
     // The authorizer has recorded its own denials.
     const isRecorded =
       !(error instanceof ReservedName) &&
-      (known as { errorName?: string }).errorName?.endsWith('_AUTHORIZATION_FAILED');
-    if (isRecorded !== true) caller.audit?.(...change, known);
+      (knownError as { errorName?: string }).errorName?.endsWith('_AUTHORIZATION_FAILED');
+    if (isRecorded !== true) caller.audit?.(...change, knownError);
     throw error;
   });
   caller.audit?.(...change);

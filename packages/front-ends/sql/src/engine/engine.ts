@@ -323,10 +323,11 @@ export class SqlEngine {
       return;
     }
     if (statement.kind === 'describe') {
-      const found = definitions.find(
+      const definition = definitions.find(
         ({ relation: { name }, into }) => into === undefined && keyOf(name) === keyOf(statement.name),
       );
-      const relation = found?.relation ?? (await catalogOf(statement, definitions, caller, schemas))(statement.name);
+      const relation =
+        definition?.relation ?? (await catalogOf(statement, definitions, caller, schemas))(statement.name);
       if (relation === undefined)
         throw new BarnabasError('INVALID_REQUEST', `Stream, table or topic ${statement.name} does not exist`);
       yield* tableOf(
@@ -334,10 +335,10 @@ export class SqlEngine {
         relation.columns.map(({ name, type, isKey }) => [name, typeText(type), isKey ? 'key' : '']),
       );
       yield message(
-        found === undefined
+        definition === undefined
           ? `the columns are inferred from the latest records of topic ${relation.topic}; use CREATE STREAM to save this definition`
-          : showsSources(found, definitions)
-            ? found.statement
+          : showsSources(definition, definitions)
+            ? definition.statement
             : 'the definition is hidden because its query reads sources that you are not authorized to see',
       );
       return;
@@ -352,10 +353,10 @@ export class SqlEngine {
     }
     if (statement.what !== 'QUERIES') {
       const kind = statement.what === 'STREAMS' ? 'STREAM' : 'TABLE';
-      const shown = definitions.filter(({ relation, into }) => into === undefined && relation.kind === kind);
+      const displayed = definitions.filter(({ relation, into }) => into === undefined && relation.kind === kind);
       yield* tableOf(
         ['name', 'topic', 'format', 'made by'],
-        shown.map(({ relation, query }) => [
+        displayed.map(({ relation, query }) => [
           relation.name,
           relation.topic,
           relation.valueFormat,

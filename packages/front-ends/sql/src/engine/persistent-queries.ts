@@ -26,9 +26,9 @@ const WINDOW_RETENTION_MS = 7 * 86_400_000;
 export async function queried(statement: StatementOf<'create'>, parts: StatementParts): Promise<Definition> {
   const { name, of: kind, properties, as: select, at } = statement;
   if (select === undefined) throw new SqlError('expected AS', at);
-  const given = new WithProperties(properties);
+  const withProperties = new WithProperties(properties);
   const planned = checked(select, parts);
-  const topic = given.text('topic') ?? name;
+  const topic = withProperties.text('topic') ?? name;
   await assertNoCycle(planned, topic, parts, at);
   const maxPartitions = Math.max(...planned.sources.map(({ partitions }) => partitions));
   const created = relationOf(planned, {
@@ -36,16 +36,16 @@ export async function queried(statement: StatementOf<'create'>, parts: Statement
     name,
     topic,
     at,
-    partitions: given.count('partitions') ?? maxPartitions,
-    valueFormat: given.oneOf('format', VALUE_FORMATS) ?? 'json',
-    keyFormat: given.oneOf('key_format', KEY_FORMATS) ?? 'text',
+    partitions: withProperties.count('partitions') ?? maxPartitions,
+    valueFormat: withProperties.oneOf('format', VALUE_FORMATS) ?? 'json',
+    keyFormat: withProperties.oneOf('key_format', KEY_FORMATS) ?? 'text',
   });
-  const timestamp = given.timestampOf(created.columns);
+  const timestamp = withProperties.timestampOf(created.columns);
   const { client } = parts.caller;
   const schema = created.valueFormat === 'schema' ? await derivedSchema(created, client, at) : undefined;
   const partitions = await sinkTopic(
     created,
-    given,
+    withProperties,
     parts.caller,
     selectsOf(select).some(({ window }) => window !== undefined),
   );
@@ -55,7 +55,7 @@ export async function queried(statement: StatementOf<'create'>, parts: Statement
     ...(kind === 'TABLE' ? { select: NOT_FOR_OLDER_NODES, batched: text } : { select: text }),
     id: parts.newId(),
     isPaused: false,
-    from: given.oneOf('from', ['earliest', 'latest']) ?? 'earliest',
+    from: withProperties.oneOf('from', ['earliest', 'latest']) ?? 'earliest',
     reads: planned.sources.map((source) => keyOf(source.name)),
   } as const;
   return {
@@ -111,7 +111,7 @@ export async function insertSelect(statement: StatementOf<'insert-select'>, part
       'INSERT … SELECT can write only to a stream; use CREATE TABLE … AS SELECT to maintain a table',
       at,
     );
-  const given = new WithProperties(properties, 'insert');
+  const withProperties = new WithProperties(properties, 'insert');
   const planned = checked(select, parts);
   caller.require('WRITE', target.topic);
   rowsOf(planned, target, statement);
@@ -120,11 +120,11 @@ export async function insertSelect(statement: StatementOf<'insert-select'>, part
     select: parts.text,
     id: parts.newId(),
     isPaused: false,
-    from: given.oneOf('from', ['earliest', 'latest']) ?? 'earliest',
+    from: withProperties.oneOf('from', ['earliest', 'latest']) ?? 'earliest',
     reads: planned.sources.map((source) => keyOf(source.name)),
   } as const;
   const schemaVersion = await versionFor(target, caller.client, at);
-  const wanted = given.text('query_id');
+  const wanted = withProperties.text('query_id');
   if (wanted !== undefined) assertMayUseName(creatorOf(caller), wanted, target.topic, parts.ownership);
   const name = await parts.change((state) => {
     assertUnchanged([into, ...query.reads], parts, state);
@@ -168,10 +168,11 @@ async function sinkTopic(
 }
 
 const findQuery = ({ definitions }: StatementParts, name: string, at: number): Definition => {
-  const known = definitions.find(({ relation }) => keyOf(relation.name) === keyOf(name));
-  if (known === undefined) throw new SqlError(`query ${name} does not exist; use SHOW QUERIES to list the queries`, at);
-  if (known.query === undefined) throw new SqlError(`${name} has no persistent query`, at);
-  return known;
+  const existingDefinition = definitions.find(({ relation }) => keyOf(relation.name) === keyOf(name));
+  if (existingDefinition === undefined)
+    throw new SqlError(`query ${name} does not exist; use SHOW QUERIES to list the queries`, at);
+  if (existingDefinition.query === undefined) throw new SqlError(`${name} has no persistent query`, at);
+  return existingDefinition;
 };
 
 export async function setPaused(
@@ -179,15 +180,15 @@ export async function setPaused(
   isPaused: boolean,
   parts: StatementParts,
 ): Promise<string> {
-  const known = findQuery(parts, name, at);
-  assertAllowed(parts, known);
+  const existingQuery = findQuery(parts, name, at);
+  assertAllowed(parts, existingQuery);
   await parts.change((state) => {
     const now = state.named(name);
     if (now?.query === undefined) throw missing(name, at);
     const changed = { ...now, query: { ...now.query, isPaused } };
     return { records: now.query.isPaused === isPaused ? [] : [recordOf(changed)], answer: undefined };
   });
-  return `the query of ${known.relation.name} ${isPaused ? 'is paused and will resume from its current position' : 'has resumed'}`;
+  return `the query of ${existingQuery.relation.name} ${isPaused ? 'is paused and will resume from its current position' : 'has resumed'}`;
 }
 
 /** Stops a query. The stream or table that it created is left unchanged. */

@@ -25,12 +25,12 @@ export class WithProperties {
   constructor(properties: Properties, of: 'create' | 'insert' = 'create') {
     const names = of === 'create' ? NAMES : INSERT_PROPERTIES;
     for (const [name, given] of properties) {
-      const known = ALIASES[name] ?? name;
-      if (!Object.hasOwn(names, known)) {
+      const canonicalName = ALIASES[name] ?? name;
+      if (!Object.hasOwn(names, canonicalName)) {
         const list = Object.entries(names).map(([one, text]) => `${one} (${text})`);
         throw new SqlError(`unknown property ${name}; the valid properties are ${list.join(', ')}`, given.at);
       }
-      this.#given.set(known, given);
+      this.#given.set(canonicalName, given);
     }
   }
 
@@ -45,13 +45,13 @@ export class WithProperties {
   oneOf<V extends string>(name: string, values: readonly V[]): V | undefined {
     const given = this.#given.get(name);
     if (given === undefined) return undefined;
-    const found = values.find((value) => value === given.value.toLowerCase());
-    if (found === undefined)
+    const foundValue = values.find((value) => value === given.value.toLowerCase());
+    if (foundValue === undefined)
       throw new SqlError(
         `invalid value ${given.value} for ${name}; the valid values are ${values.join(', ')}`,
         given.at,
       );
-    return found;
+    return foundValue;
   }
 
   /** The column that the timestamp property names. */

@@ -90,7 +90,7 @@ export async function sampleColumns(
       if (signal.aborted || !inTime.aborted) throw error;
     }
   };
-  const found = await columnsOf(values, older, schemas);
+  const columns = await columnsOf(values, older, schemas);
   // Tables require keys. In a stream, the key becomes a column only if every record has one.
   if (keys < records && wantsKey) {
     throw new BarnabasError(
@@ -98,11 +98,11 @@ export async function sampleColumns(
       `A table holds the latest record for each key, but topic ${topic} has records whose key is missing or is not text. Create a STREAM instead.`,
     );
   }
-  if (keys < records) return found;
+  if (keys < records) return columns;
   const name = ['key', 'record_key'].find(
-    (item) => !found.columns.some((column) => column.name.toLowerCase() === item),
+    (item) => !columns.columns.some((column) => column.name.toLowerCase() === item),
   );
-  return { ...found, columns: [{ name: name ?? 'the_key', type: VARCHAR, isKey: true }, ...found.columns] };
+  return { ...columns, columns: [{ name: name ?? 'the_key', type: VARCHAR, isKey: true }, ...columns.columns] };
 }
 
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true });

@@ -6,26 +6,26 @@ import type { SchemaDecoder } from '../planning/formats.js';
 
 export function schemaDecoder(client: BarnabasClient): SchemaDecoder {
   const serde = new SchemaSerde(client);
-  const known = new Map<number, SchemaReader | Error>();
+  const cache = new Map<number, SchemaReader | Error>();
   return {
     ready(bytes) {
       const id = headerOf(bytes)?.id;
-      if (id === undefined || known.has(id)) return undefined;
+      if (id === undefined || cache.has(id)) return undefined;
       return serde.reader(id).then(
-        (reader) => void known.set(id, reader),
-        (error: Error) => void known.set(id, error),
+        (reader) => void cache.set(id, reader),
+        (error: Error) => void cache.set(id, error),
       );
     },
     decode(bytes, options) {
       const id = headerOf(bytes)?.id;
       if (id === undefined) throw new Error('the record does not start with the ID of a registered schema');
-      const reader = known.get(id);
+      const reader = cache.get(id);
       if (reader === undefined || reader instanceof Error)
         throw reader ?? new Error(`schema ${id} has not been loaded yet`);
       return reader.decode(bytes, options);
     },
     fields(bytes) {
-      const reader = known.get(headerOf(bytes)?.id ?? -1);
+      const reader = cache.get(headerOf(bytes)?.id ?? -1);
       return reader instanceof Error ? undefined : reader?.fields?.(bytes);
     },
   };

@@ -59,7 +59,7 @@ async function* changes(query: MemoryQuery, select: Query, parts: RunParts): Asy
   if (first !== undefined)
     throw new SqlError('ORDER BY is not supported in streaming queries; remove ORDER BY or EMIT CHANGES', first.by.at);
   const { planned } = query;
-  const reading = { log: parts.caller.log, signal: parts.caller.signal };
+  const readOptions = { log: parts.caller.log, signal: parts.caller.signal };
   let left = select.limit ?? Number.POSITIVE_INFINITY;
   /** Keys of the table rows sent to the caller. Only those can be reported as deleted. */
   const emittedKeys = new Keys(parts.maxBytes);
@@ -92,10 +92,10 @@ async function* changes(query: MemoryQuery, select: Query, parts: RunParts): Asy
   for (const kind of ['TABLE', 'STREAM'] as const) {
     const places = past.filter((source) => source.kind === kind).flatMap(partitionsOf);
     if (places.length === 0) continue;
-    for await (const record of inOrder(reading, places)) {
+    for await (const record of inOrder(readOptions, places)) {
       next.set(`${record.topic} ${record.partition}`, record.offset + 1);
-      const found = await take(query, record, parts.schemas);
-      if (isShown) yield* shown(found);
+      const result = await take(query, record, parts.schemas);
+      if (isShown) yield* shown(result);
       if (left === 0) return;
       await pause();
     }
@@ -105,7 +105,7 @@ async function* changes(query: MemoryQuery, select: Query, parts: RunParts): Asy
   const followed = planned.sources.flatMap((source) =>
     partitionsOf(source).map(({ topic, partition }) => {
       const from = next.get(`${topic} ${partition ?? 0}`) ?? (past.includes(source) ? 'earliest' : 'latest');
-      return new PartitionRecords(reading, { topic, partition, from, stopsAtEnd: false }, () => updated.resolve());
+      return new PartitionRecords(readOptions, { topic, partition, from, stopsAtEnd: false }, () => updated.resolve());
     }),
   );
   try {

@@ -60,10 +60,10 @@ export async function create(statement: StatementOf<'create'>, parts: StatementP
 /** Defines a stream or table over a topic that other clients write. */
 async function defined(statement: StatementOf<'create'>, parts: StatementParts): Promise<Definition> {
   const { name, of: kind, properties, at } = statement;
-  const given = new WithProperties(properties);
-  const topic = given.text('topic') ?? name;
-  const partitions = await partitionsOf(topic, kind, given, parts.caller, at);
-  let format = given.oneOf('format', VALUE_FORMATS);
+  const withProperties = new WithProperties(properties);
+  const topic = withProperties.text('topic') ?? name;
+  const partitions = await partitionsOf(topic, kind, withProperties, parts.caller, at);
+  let format = withProperties.oneOf('format', VALUE_FORMATS);
   let columns: readonly RelationColumn[] = statement.columns;
   if (columns.length === 0) {
     const found = await sampleColumns(parts.caller, parts.schemas, { topic, partitions, wantsKey: kind === 'TABLE' });
@@ -76,14 +76,14 @@ async function defined(statement: StatementOf<'create'>, parts: StatementParts):
     topic,
     partitions,
     valueFormat: format ?? 'json',
-    keyFormat: given.oneOf('key_format', KEY_FORMATS) ?? 'text',
+    keyFormat: withProperties.oneOf('key_format', KEY_FORMATS) ?? 'text',
     columns: columns.map(({ name: column, type, isKey, isInferred }) => ({
       name: column,
       type,
       isKey,
       ...(isInferred === true && { isInferred }),
     })),
-    timestamp: given.timestampOf(columns),
+    timestamp: withProperties.timestampOf(columns),
   };
   checkColumns(relation, at);
   return { relation, statement: parts.text, ...creatorOf(parts.caller), query: undefined };

@@ -89,9 +89,9 @@ export class SystemCatalog {
   async #columnsOf(name: string, { info, caller, schemas }: SystemQuery): Promise<readonly CatalogColumn[]> {
     const remembered = this.#columns.get(info) ?? new Map<string, CacheEntry>();
     this.#columns.set(info, remembered);
-    const known = remembered.get(name);
+    const existing = remembered.get(name);
     const nowMs = this.nowMs();
-    if (known !== undefined && known.untilMs > nowMs) return known.columns;
+    if (existing !== undefined && existing.untilMs > nowMs) return existing.columns;
     // The columns of an empty topic are unknown.
     const relation = await catalogOf({ name }, [], caller, schemas).then(
       (catalog) => catalog(name),

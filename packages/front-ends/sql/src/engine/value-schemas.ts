@@ -44,8 +44,8 @@ export const register = async (relation: Relation, schema: NewSchema, client: Ba
 /** Returns the schema version to write with: the latest, or one derived from the columns if there is none. */
 export async function versionFor(relation: Relation, client: BarnabasClient, at: number): Promise<number | undefined> {
   if (relation.valueFormat !== 'schema' || relation.schemaVersion !== undefined) return relation.schemaVersion;
-  const known = await latestSchema(relation.topic, client);
-  return known?.version ?? register(relation, await derivedSchema(relation, client, at), client);
+  const latest = await latestSchema(relation.topic, client);
+  return latest?.version ?? register(relation, await derivedSchema(relation, client, at), client);
 }
 
 /** Returns undefined if the relation uses a different format. */

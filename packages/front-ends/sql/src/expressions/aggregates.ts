@@ -246,8 +246,8 @@ export const isAggregate = (name: string): boolean =>
 /** Returns an aggregate whose state a persistent query can store. */
 export function aggregateOf(call: Call, type: SqlType): Aggregate {
   const { name, isDistinct, at } = call;
-  const known = ALIASES[name] ?? name;
-  const make = isDistinct ? (known === 'COUNT' ? distinct : undefined) : BY_NAME.get(known);
+  const canonicalName = ALIASES[name] ?? name;
+  const make = isDistinct ? (canonicalName === 'COUNT' ? distinct : undefined) : BY_NAME.get(canonicalName);
   if (make !== undefined) return make(type, at);
   const reason = isDistinct ? `${name} with DISTINCT` : name;
   throw new SqlError(`${reason} is not supported in streaming queries`, at);

@@ -94,8 +94,8 @@ export const COLLECTED: readonly CollectedAggregate[] = [
     compute: (rows, types) =>
       rows
         .map(([value, separator], index) => {
-          const shown = cast(value, firstOf(types), VARCHAR) as string;
-          return index === 0 ? shown : `${String(separator ?? '')}${shown}`;
+          const displayed = cast(value, firstOf(types), VARCHAR) as string;
+          return index === 0 ? displayed : `${String(separator ?? '')}${displayed}`;
         })
         .join(''),
   },

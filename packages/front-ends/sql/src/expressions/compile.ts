@@ -57,10 +57,10 @@ function compileOwn(expression: Expression, scope: Scope): Compiled {
     }
     case 'quantified': {
       const { operator, isAll, among } = expression;
-      const of = inner(expression.of);
-      if ('kind' in among) return amongElements(operator, isAll, of, inner(among), at);
+      const operand = inner(expression.of);
+      if ('kind' in among) return amongElements(operator, isAll, operand, inner(among), at);
       const width = expression.of.kind === 'array' ? expression.of.items.length : 1;
-      return amongRows(operator, isAll, of, innerQuery(among, scope, at), width, at);
+      return amongRows(operator, isAll, operand, innerQuery(among, scope, at), width, at);
     }
     case 'array':
       return array(expression.items.map(inner), expression.isRow, at);
@@ -75,15 +75,15 @@ function compileOwn(expression: Expression, scope: Scope): Compiled {
     case 'cast': {
       const to = inZone(expression.type, expression.zone);
       const connection = scope.around?.connection;
-      const given = inner(expression.of);
+      const operand = inner(expression.of);
       if (variantOf(to) === 'regproc')
-        return strict([textOf(given)], to, ([name]) =>
+        return strict([textOf(operand)], to, ([name]) =>
           String(name)
             .replace(/^pg_catalog\./, '')
             .replace(/^0$/, '-'),
         );
-      if (/^reg/.test(variantOf(to) ?? '')) return toNumber(given, to, at, connection);
-      const of = (to.kind === 'VARCHAR' ? formatNumber(given, connection) : undefined) ?? given;
+      if (/^reg/.test(variantOf(to) ?? '')) return toNumber(operand, to, at, connection);
+      const of = (to.kind === 'VARCHAR' ? formatNumber(operand, connection) : undefined) ?? operand;
       const { type, evaluate } = placed(to.kind === 'TIMESTAMP' ? quoted(of, to, at) : of, to, at);
       const { size } = expression;
       if (size === undefined) return { type: to, evaluate: (row) => cast(evaluate(row), type, to) };
@@ -222,13 +222,13 @@ const textOf = ({ type, evaluate }: Compiled): Compiled => ({
 
 /** Flattens a AND b AND c to a list, so that long chains do not need a deep stack. */
 function chainOf(expression: Binary, operator: 'AND' | 'OR'): readonly Expression[] {
-  const found: Expression[] = [];
+  const results: Expression[] = [];
   let left: Expression = expression;
   while (left.kind === 'binary' && left.operator === operator) {
-    found.push(left.right);
+    results.push(left.right);
     left = left.left;
   }
-  return [left, ...found.reverse()];
+  return [left, ...results.reverse()];
 }
 
 /** Three-valued logic: false AND NULL is false, and true OR NULL is true. */
@@ -312,14 +312,14 @@ function choice({ branches, otherwise, at }: Extract<Expression, { kind: 'case' 
 function field(of: Compiled, name: string, at: number): Compiled {
   const { type, evaluate } = of;
   if (type.kind === 'STRUCT') {
-    const found = type.fields.find((field) => field.name.toLowerCase() === name.toLowerCase());
-    if (found === undefined) {
+    const foundField = type.fields.find((field) => field.name.toLowerCase() === name.toLowerCase());
+    if (foundField === undefined) {
       throw new SqlError(
         `field ${name} does not exist; the fields are ${type.fields.map((field) => field.name).join(', ')}`,
         at,
       );
     }
-    return strict([of], found.type, ([value]) => memberOfAny(value, found.name));
+    return strict([of], foundField.type, ([value]) => memberOfAny(value, foundField.name));
   }
   if (type.kind === 'MAP') return { type: type.value, evaluate: (row) => memberOfAny(evaluate(row), name) };
   if (type.kind === 'JSON' || type.kind === 'VARCHAR') {

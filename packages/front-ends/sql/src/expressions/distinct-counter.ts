@@ -20,7 +20,7 @@ export function countValue(state: Buffer, value: string): Buffer {
 
 function addHash(state: Buffer, hash: Buffer): Buffer {
   if (isExact(state)) {
-    for (const known of hashesOf(state)) if (known.equals(hash)) return state;
+    for (const storedHash of hashesOf(state)) if (storedHash.equals(hash)) return state;
     const longer = Buffer.concat([state, hash]);
     return longer.length < REGISTERS ? longer : registersOf(longer);
   }

@@ -40,7 +40,7 @@ const ALIASES: Readonly<Record<string, string>> = {
 };
 
 export function functionNamed(name: string, at: number): FunctionFactory {
-  const found = BY_NAME.get(ALIASES[name] ?? name);
-  if (found !== undefined) return found.make;
+  const entry = BY_NAME.get(ALIASES[name] ?? name);
+  if (entry !== undefined) return entry.make;
   throw new SqlError(`function ${name} does not exist; use SHOW FUNCTIONS to list the functions`, at, 'function');
 }

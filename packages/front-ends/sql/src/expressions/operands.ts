@@ -63,7 +63,8 @@ export function strict(
   compute: (values: readonly unknown[]) => unknown,
 ): Compiled {
   if (given.some(({ isSet }) => isSet === true)) {
-    const of = (values: readonly unknown[]): unknown => (values.includes(null) ? null : (compute(values) ?? null));
+    const computeOrNull = (values: readonly unknown[]): unknown =>
+      values.includes(null) ? null : (compute(values) ?? null);
     return {
       type,
       isSet: true,
@@ -74,7 +75,9 @@ export function strict(
         );
         const count = Math.max(...lists.map((list) => list?.length ?? 0));
         return Array.from({ length: count }, (_, place) =>
-          of(values.map((value, index) => (given[index]?.isSet === true ? (lists[index]?.[place] ?? null) : value))),
+          computeOrNull(
+            values.map((value, index) => (given[index]?.isSet === true ? (lists[index]?.[place] ?? null) : value)),
+          ),
         );
       },
     };

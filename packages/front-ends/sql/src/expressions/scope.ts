@@ -63,14 +63,14 @@ export function findColumn({ columns }: Scope, expression: Extract<Expression, {
   if (place !== undefined) return place;
   const isMatch = (column: Column): boolean =>
     same(column.name, name) && (source === undefined || same(column.source, source));
-  const found = columns.flatMap((column, index) => (isMatch(column) ? [index] : []));
+  const columnIndexes = columns.flatMap((column, index) => (isMatch(column) ? [index] : []));
   // Every source has the hidden columns. An unqualified name refers to the first source's.
-  const [first] = found;
-  if (first !== undefined && (found.length === 1 || columns[first]?.isHidden === true)) return first;
-  const shown = found.filter((index) => columns[index]?.isHidden !== true);
-  if (shown.length === 1) return shown[0] as number;
-  if (shown.length > 1) {
-    const places = shown.map((index) => `${columns[index]?.source ?? ''}.${name}`).join(' or ');
+  const [first] = columnIndexes;
+  if (first !== undefined && (columnIndexes.length === 1 || columns[first]?.isHidden === true)) return first;
+  const displayed = columnIndexes.filter((index) => columns[index]?.isHidden !== true);
+  if (displayed.length === 1) return displayed[0] as number;
+  if (displayed.length > 1) {
+    const places = displayed.map((index) => `${columns[index]?.source ?? ''}.${name}`).join(' or ');
     throw new SqlError(`column ${name} is ambiguous; write ${places}`, at);
   }
   if (source !== undefined && !columns.some((column) => same(column.source, source))) {

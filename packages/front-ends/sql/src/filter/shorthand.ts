@@ -34,17 +34,17 @@ const ALMOST_NUMBER = /^(?:-?[\d.]+,\d+|[$€£]\s*[\d.,]+|-?[\d.,]+\s*[\p{L}%$�
 export const NUMBER = /^-?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
 
 export function findShorthands(filter: string): readonly Shorthand[] {
-  const found: Shorthand[] = [];
+  const results: Shorthand[] = [];
   for (let index = 0; index < filter.length; ) {
     index += matchAt(OPENING, filter, index)?.[0].length ?? 0;
     const end = endOfCondition(filter, index);
     const shorthand = shorthandOf(filter.slice(0, end).trimEnd(), index);
-    if (shorthand !== undefined) found.push(shorthand);
+    if (shorthand !== undefined) results.push(shorthand);
     // What follows a closing parenthesis belongs to the same condition.
     for (index = end; filter[index] === ')'; ) index = endOfCondition(filter, index + 1);
     index += matchAt(CONNECTIVE, filter, index)?.[0].length ?? 0;
   }
-  return found;
+  return results;
 }
 
 function matchAt(pattern: RegExp, text: string, at: number): RegExpExecArray | null {
@@ -55,12 +55,16 @@ function matchAt(pattern: RegExp, text: string, at: number): RegExpExecArray | n
 /** The next AND, OR or unmatched closing parenthesis outside of quotes. */
 function endOfCondition(filter: string, from: number): number {
   let depth = 0;
-  let at = from;
-  for (; at < filter.length; at += matchAt(QUOTED_PART, filter, at)?.[0].length ?? 1) {
-    if (depth === 0 && (filter[at] === ')' || (at > from && matchAt(CONNECTIVE, filter, at) !== null))) break;
-    depth += filter[at] === '(' ? 1 : filter[at] === ')' ? -1 : 0;
+  let position = from;
+  for (; position < filter.length; position += matchAt(QUOTED_PART, filter, position)?.[0].length ?? 1) {
+    if (
+      depth === 0 &&
+      (filter[position] === ')' || (position > from && matchAt(CONNECTIVE, filter, position) !== null))
+    )
+      break;
+    depth += filter[position] === '(' ? 1 : filter[position] === ')' ? -1 : 0;
   }
-  return at;
+  return position;
 }
 
 /** The condition from `at` to the end of the text. */

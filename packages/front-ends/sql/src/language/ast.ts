@@ -223,16 +223,16 @@ const sourcesIn = (query: Query): readonly Source[] => nodesIn(query).filter((no
 
 /** Returns all nodes of a query's syntax tree. */
 export function nodesIn(query: Query | Statement): readonly object[] {
-  const found: object[] = [];
+  const results: object[] = [];
   // Iterate instead of recursing, because long operator chains would overflow the stack.
   const waiting: unknown[] = [query];
   while (waiting.length > 0) {
     const part = waiting.pop();
     if (typeof part !== 'object' || part === null) continue;
-    found.push(part);
+    results.push(part);
     if (!('kind' in part && part.kind === 'literal')) waiting.push(...Object.values(part));
   }
-  return found;
+  return results;
 }
 
 /** Whether the source is a named stream, table or topic. */

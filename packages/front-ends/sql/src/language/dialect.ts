@@ -70,15 +70,17 @@ function interval(text: string, at: number): Expression {
     PART.lastIndex = end;
     const [whole = '', count, unit = ''] = PART.exec(text) ?? [];
     const name = unit.toLowerCase();
-    const known = [name, name.replace(/s$/, '')].find((item) => Object.hasOwn(MS, item) || Object.hasOwn(MONTHS, item));
-    if (known === undefined)
+    const existing = [name, name.replace(/s$/, '')].find(
+      (item) => Object.hasOwn(MS, item) || Object.hasOwn(MONTHS, item),
+    );
+    if (existing === undefined)
       throw new SqlError(
         `${JSON.stringify(text)} is not a valid interval; write an interval such as '1 day 2 hours'`,
         at,
       );
-    ms += Math.round(Number(count) * (MS[known] ?? 0));
-    if (/^[dw]/.test(known)) days += Math.trunc((Number(count) * (MS[known] ?? 0)) / 86_400_000);
-    months += Math.trunc(Number(count) * (MONTHS[known] ?? 0));
+    ms += Math.round(Number(count) * (MS[existing] ?? 0));
+    if (/^[dw]/.test(existing)) days += Math.trunc((Number(count) * (MS[existing] ?? 0)) / 86_400_000);
+    months += Math.trunc(Number(count) * (MONTHS[existing] ?? 0));
     end += whole.length;
   }
   const rest: Expression = { kind: 'literal', value: ms, type: INTERVAL, at, ...(days !== 0 && { days }) };
@@ -113,8 +115,8 @@ export function readTime(reader: TokenReader, readType: Read<SqlType>): Expressi
   const isTyped = Object.hasOwn(TYPE_NAMES, word) || Object.hasOwn(CAST_TYPES, word) || word === 'INTERVAL';
   if (!isTyped || !isText(reader.peek(1 + (zone?.length ?? 0)))) return undefined;
   if (word !== 'INTERVAL') {
-    const of = (): Expression => ({ kind: 'literal', value: reader.skip().text, type: VARCHAR, at });
-    return castTo(readCastType(reader, readType), of(), at);
+    const readLiteral = (): Expression => ({ kind: 'literal', value: reader.skip().text, type: VARCHAR, at });
+    return castTo(readCastType(reader, readType), readLiteral(), at);
   }
   reader.skip();
   const { text } = reader.skip();
@@ -240,10 +242,10 @@ export function readOwnCall(
     }
     case 'SUBSTRING': {
       // substring(name FROM 2 FOR 3)
-      const given = [readExpression(reader)];
-      if (reader.isWord('FOR')) given.push(literal(1, BIGINT, at));
-      while (reader.words('FROM') || reader.words('FOR') || reader.sign(',')) given.push(readExpression(reader));
-      return end(called(name, at, ...given));
+      const expressions = [readExpression(reader)];
+      if (reader.isWord('FOR')) expressions.push(literal(1, BIGINT, at));
+      while (reader.words('FROM') || reader.words('FOR') || reader.sign(',')) expressions.push(readExpression(reader));
+      return end(called(name, at, ...expressions));
     }
     case 'TRIM': {
       const side = reader.oneOf('BOTH', 'LEADING', 'TRAILING');
@@ -266,12 +268,12 @@ export const isOther = (sign: string): boolean => /^(!?~~?\*?|\|\||@>|<@|&&?|\||
 /** Returns undefined for an unknown operator. */
 export function otherOperator(sign: string, left: Expression, right: Expression, at: number): Expression | undefined {
   if (sign === '||') return { kind: 'binary', operator: '||', left, right, at };
-  const found = /^(!?)(~~?)(\*?)$/.exec(sign);
-  if (found === null) {
+  const match = /^(!?)(~~?)(\*?)$/.exec(sign);
+  if (match === null) {
     if (sign === '<@') return called('@>', at, right, left);
     return isOther(sign) ? called(sign, at, left, right) : undefined;
   }
-  const [, not, kind, star] = found;
+  const [, not, kind, star] = match;
   const of = star === '' || kind === '~' ? left : called('LOWER', at, left);
   const pattern = star === '' || kind === '~' ? right : called('LOWER', at, right);
   const matches: Expression =
@@ -299,8 +301,8 @@ export function readListed(
   const items = 'kind' in among ? itemsOf(among) : undefined;
   if (items === undefined || operator !== (isAll ? '<>' : '='))
     return { kind: 'quantified', operator, of, isAll, among, at };
-  const found: Expression = { kind: 'in', of, among: items, at };
-  return isAll ? { kind: 'unary', operator: 'NOT', of: found, at } : found;
+  const inExpression: Expression = { kind: 'in', of, among: items, at };
+  return isAll ? { kind: 'unary', operator: 'NOT', of: inExpression, at } : inExpression;
 }
 
 /** Returns the items of an array literal: ARRAY['a', 'b'] or '{a,b}'. */

@@ -265,9 +265,9 @@ function readPrimary(reader: TokenReader): Expression {
   if (reader.isWord('CAST')) {
     reader.skip();
     reader.expectSign('(');
-    const of = readExpression(reader);
+    const operand = readExpression(reader);
     reader.expectWords('AS');
-    const cast = readCast(reader, of, at, readType);
+    const cast = readCast(reader, operand, at, readType);
     reader.expectSign(')');
     return cast;
   }
@@ -397,10 +397,12 @@ function readCase(reader: TokenReader, at: number): Expression {
   const compared = reader.isWord('WHEN') ? undefined : readExpression(reader);
   const branches: { when: Expression; then: Expression }[] = [];
   while (reader.words('WHEN')) {
-    const given = readExpression(reader);
+    const argument = readExpression(reader);
     reader.expectWords('THEN');
     const when: Expression =
-      compared === undefined ? given : { kind: 'binary', operator: '=', left: compared, right: given, at: given.at };
+      compared === undefined
+        ? argument
+        : { kind: 'binary', operator: '=', left: compared, right: argument, at: argument.at };
     branches.push({ when, then: readExpression(reader) });
   }
   if (branches.length === 0) reader.fail('expected WHEN');

@@ -64,8 +64,12 @@ function readStatement(reader: TokenReader): Statement {
   }
   if (reader.words('INSERT')) return readInsert(reader, at);
   if (reader.oneOf('SHOW', 'LIST') !== undefined) {
-    const what = reader.oneOf('STREAMS', 'TABLES', 'QUERIES', 'FUNCTIONS');
-    return { kind: 'show', what: what ?? reader.fail('expected STREAMS, TABLES, QUERIES or FUNCTIONS after SHOW'), at };
+    const keyword = reader.oneOf('STREAMS', 'TABLES', 'QUERIES', 'FUNCTIONS');
+    return {
+      kind: 'show',
+      what: keyword ?? reader.fail('expected STREAMS, TABLES, QUERIES or FUNCTIONS after SHOW'),
+      at,
+    };
   }
   if (reader.words('DESCRIBE')) return { kind: 'describe', name: reader.relationName('a name'), at };
   if (reader.words('EXPLAIN')) return { kind: 'explain', select: readQuery(reader), at };

@@ -253,10 +253,10 @@ function named(reader: TokenReader, source: Omit<Source, 'alias'>): Source {
 
 /** The `public` schema contains all topics, streams and tables, and may be omitted. */
 function readQualifiedName(reader: TokenReader): { readonly schema: string | undefined; readonly name: string } {
-  const what = 'a stream or table name';
-  const first = reader.name(what);
+  const description = 'a stream or table name';
+  const first = reader.name(description);
   if (!isSchema(first) || !reader.sign('.')) return { schema: undefined, name: first };
-  return { schema: isPublic(first) ? undefined : first.toLowerCase(), name: reader.anyName(what) };
+  return { schema: isPublic(first) ? undefined : first.toLowerCase(), name: reader.anyName(description) };
 }
 
 const plainJoin = { on: undefined, using: [], within: undefined };

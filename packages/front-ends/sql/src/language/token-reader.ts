@@ -200,9 +200,9 @@ export class TokenReader {
   parameter(): Parameter {
     const { text, at } = this.token;
     this.#lastParameterAt = at;
-    const found = this.parameters[Number(text) - 1];
-    if (found === undefined) throw new SqlError(`no value was supplied for parameter $${text}`, at, 'parameter');
-    return found;
+    const parameter = this.parameters[Number(text) - 1];
+    if (parameter === undefined) throw new SqlError(`no value was supplied for parameter $${text}`, at, 'parameter');
+    return parameter;
   }
 
   now(at: number): number {
@@ -223,12 +223,12 @@ export class TokenReader {
 
   /** Returns the WITH definition of a name, if any. */
   defined(name: string): SourceContent | undefined {
-    const found = this.#named.get(name.toLowerCase());
-    if (found === undefined) return undefined;
-    this.#selects += found.size;
-    this.#copied += found.size;
+    const entry = this.#named.get(name.toLowerCase());
+    if (entry === undefined) return undefined;
+    this.#selects += entry.size;
+    this.#copied += entry.size;
     if (this.#copied > MAX_COPIED_SELECTS) this.fail('the WITH clauses expand to too many queries');
-    return found.content;
+    return entry.content;
   }
 
   /** Names defined within `read` are not visible afterwards. */

@@ -173,8 +173,8 @@ export function groupingOf(
       ...(flow.open !== undefined && { open: flow.open }),
       columns: window === undefined ? [] : columns,
       replace: (expression) => {
-        const at = places.get(textOf(expression, flow));
-        if (at !== undefined) return { type: (columns[at] as Column).type, evaluate: (row) => row[at] };
+        const index = places.get(textOf(expression, flow));
+        if (index !== undefined) return { type: (columns[index] as Column).type, evaluate: (row) => row[index] };
         const isRowColumn = expression.kind === 'column' && !isWindowTime(expression, windowColumns);
         // It may be a column of an outer query.
         if (isRowColumn && (flow.around === undefined || columnIndexOf(expression, flow) !== undefined)) {

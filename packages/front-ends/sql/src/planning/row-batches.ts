@@ -88,7 +88,7 @@ export class RowBatches implements Processor<KeyValues, Row, KeyValues, Row> {
   process(record: StreamRecord<KeyValues, Row>): void {
     const { parts, keyLength, types } = this.batches;
     const { value: row, timestamp } = record;
-    for (const at of this.#doubtful) toJson(row[at], types[at] as SqlType);
+    for (const columnIndex of this.#doubtful) toJson(row[columnIndex], types[columnIndex] as SqlType);
     this.#flushIfFull(timestamp);
     const name = this.#windowOf(timestamp) + nameOf(row, keyLength);
     let group = this.#waiting.get(name);

@@ -64,9 +64,9 @@ export function rowsOf(
     const place = columns.findIndex((column) => column.name.toLowerCase() === name.toLowerCase());
     const column = columns[place];
     if (column === undefined) {
-      const known = columns.map((column) => column.name).join(', ');
+      const columnList = columns.map((column) => column.name).join(', ');
       throw new SqlError(
-        `the stream has no column ${name}; use AS to name the value after one of its columns: ${known}`,
+        `the stream has no column ${name}; use AS to name the value after one of its columns: ${columnList}`,
         at,
       );
     }

@@ -46,14 +46,14 @@ export class Sources {
       );
     }
     const topic = relation.topic;
-    const known = this.#read.get(topic);
-    if (known !== undefined && known.relation.name !== relation.name) {
+    const existing = this.#read.get(topic);
+    if (existing !== undefined && existing.relation.name !== relation.name) {
       throw new SqlError(
-        `${known.relation.name} and ${relation.name} both use topic ${topic}, but a query can read a topic only once`,
+        `${existing.relation.name} and ${relation.name} both use topic ${topic}, but a query can read a topic only once`,
         at,
       );
     }
-    const flow = known?.flow ?? this.#open(relation);
+    const flow = existing?.flow ?? this.#open(relation);
     this.#read.set(topic, { relation, flow });
     const columns = flow.columns.map((column) => ({ ...column, source: alias }));
     return { ...flow, columns };
@@ -66,12 +66,12 @@ export class Sources {
     const serde = keySerde(keyColumns, relation.keyFormat);
     const at = keyColumns.length === 0 ? undefined : keyColumns.map((column) => defined.indexOf(column));
     const key = { columns: keyColumns, serde, at };
-    const own: readonly Column[] = defined.map(({ name, type }) => ({ name, type, source: relation.name }));
+    const ownColumns: readonly Column[] = defined.map(({ name, type }) => ({ name, type, source: relation.name }));
     const reader = valueReader(relation, schemas);
     const hasRowtime = kind === 'STREAM';
     const columns = hasRowtime
-      ? [...own, { name: ROWTIME, type: TIMESTAMP, source: relation.name, isHidden: true }]
-      : own;
+      ? [...ownColumns, { name: ROWTIME, type: TIMESTAMP, source: relation.name, isHidden: true }]
+      : ownColumns;
     // Decoding may have to wait for a schema, which table lookups cannot do.
     if (kind === 'TABLE' && reader.ready === undefined) {
       const table = builder.table(topic, { key: serde, value: Serdes.bytes });
@@ -129,8 +129,8 @@ class RowReader implements Processor<KeyValues, Uint8Array, KeyValues, Row> {
     const isDeletion = value === null && this.relation.kind === 'TABLE';
     if (isDeletion) return this.#context?.forward(record.withValue(null as never));
     const row = rowOf(this.relation, this.reader, record.key, value);
-    const own = this.#timeAt === -1 ? null : row[this.#timeAt];
-    const timestamp = typeof own === 'number' && own >= 0 ? own : record.timestamp;
+    const rowTime = this.#timeAt === -1 ? null : row[this.#timeAt];
+    const timestamp = typeof rowTime === 'number' && rowTime >= 0 ? rowTime : record.timestamp;
     if (this.relation.kind === 'STREAM') row.push(timestamp);
     return this.#context?.forward(record.withValue(row).withTimestamp(timestamp));
   }

@@ -23,9 +23,9 @@ export const readAggregate =
   (memory: Memory): ReadAggregate =>
   (call, scope) => {
     const { given, isStar, isDistinct, orderBy, name, at } = call;
-    const wanted = collectedAggregate(name)?.parameters ?? 1;
-    if (!isStar && given.length !== wanted)
-      throw new SqlError(`${name} takes ${wanted === 1 ? 'one argument' : `${wanted} arguments`}`, at);
+    const expectedCount = collectedAggregate(name)?.parameters ?? 1;
+    if (!isStar && given.length !== expectedCount)
+      throw new SqlError(`${name} takes ${expectedCount === 1 ? 'one argument' : `${expectedCount} arguments`}`, at);
     if (isDistinct || orderBy !== undefined || collectedAggregate(name) !== undefined)
       return collected(call, scope, memory);
     const value = valueOf(call, scope);

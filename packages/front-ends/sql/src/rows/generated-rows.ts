@@ -110,8 +110,8 @@ export class RecursiveRows implements Rows {
 
   *now(): Generator<Row, void> {
     const { isNew } = this.#begin();
-    for (let found = this.#base.now(), part = 0; ; found = this.#step.now(), part = 1) {
-      this.#last.rows = this.#take(found, part, isNew);
+    for (let newRows = this.#base.now(), part = 0; ; newRows = this.#step.now(), part = 1) {
+      this.#last.rows = this.#take(newRows, part, isNew);
       if (this.#last.rows.length === 0) return;
       yield* this.#last.rows;
     }
@@ -123,8 +123,8 @@ export class RecursiveRows implements Rows {
     const base = cached(this.#base, memory);
     await base.prepare();
     await this.#step.prepare();
-    for (let found = base.now(), part = 0; ; found = this.#step.now(), part = 1) {
-      this.#last.rows = this.#take(found, part, isNew);
+    for (let newRows = base.now(), part = 0; ; newRows = this.#step.now(), part = 1) {
+      this.#last.rows = this.#take(newRows, part, isNew);
       if (this.#last.rows.length === 0) return;
       yield* this.#last.rows;
       await yielder.pause();

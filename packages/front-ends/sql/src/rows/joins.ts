@@ -99,12 +99,12 @@ export class JoinRun {
     const found = rowIndexes === undefined ? rows.keys() : name === undefined ? [] : (rowIndexes.get(name) ?? []);
     const marks = kind === 'RIGHT' || kind === 'FULL';
     let hasMet = false;
-    for (const at of found) {
-      const both = [...left, ...(rows[at] as Row)];
+    for (const rowIndex of found) {
+      const both = [...left, ...(rows[rowIndex] as Row)];
       yielder.count(1, both.length);
       if (!on.every(({ evaluate }) => evaluate(both) === true)) continue;
       hasMet = true;
-      if (marks) this.#met.add(at);
+      if (marks) this.#met.add(rowIndex);
       yield both;
     }
     if (!hasMet && (kind === 'LEFT' || kind === 'FULL')) yield [...left, ...right.columns.map(() => null)];
@@ -159,15 +159,16 @@ export function keysIn(
 ): ReadonlyMap<Expression, Key> {
   const right: Scope = { columns: both.columns.slice(leftWidth) };
   const found = new Map<Expression, Key>();
-  for (const one of conditions) {
-    if (one.kind !== 'binary' || one.operator !== '=') continue;
-    const sides = [one.left, one.right].map((side) => sideOf(side, both, leftWidth, hasAll));
-    const at = sides.indexOf('right');
-    const other = sides[1 - at];
-    if (at === -1 || (other !== 'left' && other !== 'none')) continue;
-    const [own, given] = at === 0 ? [one.left, one.right] : [one.right, one.left];
-    const [a, b] = coerceOperands(compile(given, both), compile(own, right), one.at);
-    found.set(one, { left: a, right: b });
+  for (const currentCondition of conditions) {
+    if (currentCondition.kind !== 'binary' || currentCondition.operator !== '=') continue;
+    const sides = [currentCondition.left, currentCondition.right].map((side) => sideOf(side, both, leftWidth, hasAll));
+    const index = sides.indexOf('right');
+    const other = sides[1 - index];
+    if (index === -1 || (other !== 'left' && other !== 'none')) continue;
+    const [own, given] =
+      index === 0 ? [currentCondition.left, currentCondition.right] : [currentCondition.right, currentCondition.left];
+    const [a, b] = coerceOperands(compile(given, both), compile(own, right), currentCondition.at);
+    found.set(currentCondition, { left: a, right: b });
   }
   return found;
 }

@@ -109,9 +109,14 @@ function dependentOn(by: readonly Expression[], computed: readonly Expression[],
     return keys.length > 0 && keys.every(([at]) => grouped.has(at));
   };
   return computed.flatMap(columnsIn).filter((expression) => {
-    const at = columnIndexOf(expression, scope);
-    if (at === undefined || grouped.has(at) || !isGroupedByKey(scope.columns[at]?.source ?? '')) return false;
-    grouped.add(at);
+    const columnIndex = columnIndexOf(expression, scope);
+    if (
+      columnIndex === undefined ||
+      grouped.has(columnIndex) ||
+      !isGroupedByKey(scope.columns[columnIndex]?.source ?? '')
+    )
+      return false;
+    grouped.add(columnIndex);
     return true;
   });
 }

@@ -124,12 +124,12 @@ test('enforces the memory limit when sorting', async () => {
 
 test('a UNION runs its queries one after another', async () => {
   const smallQuery = 'SELECT n FROM numbers WHERE n < 2';
-  const each = (sql: string) => Promise.all([rowsOf(sql), rowsOf(`SELECT n FROM (${sql}) AS x`)]);
-  expect(await each(`${smallQuery} UNION ALL ${smallQuery}`)).toEqual([
+  const rowsBothWays = (sql: string) => Promise.all([rowsOf(sql), rowsOf(`SELECT n FROM (${sql}) AS x`)]);
+  expect(await rowsBothWays(`${smallQuery} UNION ALL ${smallQuery}`)).toEqual([
     [0, 1, 0, 1],
     [0, 1, 0, 1],
   ]);
-  expect(await each(`${smallQuery} UNION ${smallQuery} UNION ALL ${smallQuery}`)).toEqual([
+  expect(await rowsBothWays(`${smallQuery} UNION ${smallQuery} UNION ALL ${smallQuery}`)).toEqual([
     [0, 1, 0, 1],
     [0, 1, 0, 1],
   ]);

@@ -74,12 +74,12 @@ class CachedRows implements Rows {
 
   async prepare(): Promise<void> {
     if (this.#rows !== undefined) return;
-    const found: Row[] = [];
+    const rows: Row[] = [];
     for await (const row of this.rows.stream()) {
       this.memory.take(sizeOf(row));
-      found.push(row);
+      rows.push(row);
     }
-    this.#rows = found;
+    this.#rows = rows;
   }
 
   now(): readonly Row[] {

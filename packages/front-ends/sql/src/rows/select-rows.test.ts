@@ -199,8 +199,9 @@ test('compares arrays that contain NULL, and does not equate them with NULL', as
 });
 
 test('aggregates ignore values that are not numbers, even if such a value comes first', async () => {
-  const of = (column: string) => ['avg', 'sum', 'min', 'max', 'var_pop'].map((name) => `${name}(${column})`).join(', ');
-  expect(await run(`SELECT ${of('rating')} FROM inns`)).toEqual([[4.5, 9, 4, 5, 0.25]]);
-  expect(await run(`SELECT ${of('price')} FROM inns`)).toEqual([[2, 4, 1, 3, 1]]);
+  const aggregatesOf = (column: string) =>
+    ['avg', 'sum', 'min', 'max', 'var_pop'].map((name) => `${name}(${column})`).join(', ');
+  expect(await run(`SELECT ${aggregatesOf('rating')} FROM inns`)).toEqual([[4.5, 9, 4, 5, 0.25]]);
+  expect(await run(`SELECT ${aggregatesOf('price')} FROM inns`)).toEqual([[2, 4, 1, 3, 1]]);
   expect(await run('SELECT sum(rating) OVER () FROM inns LIMIT 1')).toEqual([[9]]);
 });

@@ -110,12 +110,13 @@ export class SelectRows implements Rows {
     if (output.isFinished) return;
     const isSingleStep = this.#steps.length === 1;
     for await (const row of this.#first?.stream() ?? []) {
-      for (const found of isSingleStep ? this.#filtered(row, output) : this.#through(row, 1, runs, output)) yield found;
+      for (const outputRow of isSingleStep ? this.#filtered(row, output) : this.#through(row, 1, runs, output))
+        yield outputRow;
       if (output.isFinished) return;
       const pause = yielder.pause();
       if (pause !== undefined) await pause;
     }
-    for (const found of this.#end(runs, output)) yield found;
+    for (const outputRow of this.#end(runs, output)) yield outputRow;
   }
 
   async #prepareOthers(): Promise<void> {
@@ -131,8 +132,8 @@ export class SelectRows implements Rows {
       return;
     }
     const isLateral = this.#steps[from]?.parts.isLateral === true;
-    const found = isLateral ? this.#from.during(row, () => listOf(run.joined(row))) : run.joined(row);
-    for (const both of found) {
+    const joinedRows = isLateral ? this.#from.during(row, () => listOf(run.joined(row))) : run.joined(row);
+    for (const both of joinedRows) {
       yield* this.#through(both, from + 1, runs, output);
       if (output.isFinished) return;
     }
@@ -208,9 +209,9 @@ export class SelectRows implements Rows {
   }
 
   #outerColumn(expression: Extract<Expression, { kind: 'column' }>): Compiled | undefined {
-    const found = this.outer?.column(expression);
-    if (found !== undefined && this.outer !== undefined) this.#depends.add(this.outer.cell);
-    return found;
+    const outerColumn = this.outer?.column(expression);
+    if (outerColumn !== undefined && this.outer !== undefined) this.#depends.add(this.outer.cell);
+    return outerColumn;
   }
 
   /** Opens a subquery in an expression that is evaluated on rows of `scope`. */
@@ -268,6 +269,6 @@ const isRowtime = ({ name, type }: Column): boolean => name.toLowerCase() === RO
  */
 function timesIn(rows: Rows, columns: readonly Column[]): readonly number[] {
   if (rows instanceof TopicRows && rows.relation.kind === 'TABLE') return [];
-  const at = columns.findIndex(isRowtime);
-  return at === -1 ? [] : [at];
+  const columnIndex = columns.findIndex(isRowtime);
+  return columnIndex === -1 ? [] : [columnIndex];
 }

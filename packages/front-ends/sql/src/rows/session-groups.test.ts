@@ -26,22 +26,22 @@ function sessionsOf(times: readonly number[]): readonly (readonly number[])[] {
 
 test.each([1, 2, 3, 4, 5])('session windows do not depend on the arrival order of records (seed %d)', async (seed) => {
   const random = new SeededRandom(seed);
-  const given = Array.from({ length: 120 }, () => ({
+  const inputs = Array.from({ length: 120 }, () => ({
     user: random.below(2) === 0 ? 'ann' : 'bob',
     time: random.below(200) * 500,
   }));
-  const records = given.map(({ user, time }) => ({
+  const records = inputs.map(({ user, time }) => ({
     topic: 'clicks',
     key: null,
     timestamp: time,
     value: Buffer.from(JSON.stringify({ user })),
   }));
-  const found = await rowsOf(
+  const rows = await rowsOf(
     'SELECT user, window_start, window_end, count(*) FROM clicks WINDOW SESSION (1 SECONDS) GROUP BY user',
     { relations: [clicks], records },
   );
   const expected = ['ann', 'bob'].flatMap((user) =>
-    sessionsOf(given.filter((item) => item.user === user).map(({ time }) => time)).map((times) => [
+    sessionsOf(inputs.filter((item) => item.user === user).map(({ time }) => time)).map((times) => [
       user,
       times[0],
       times.at(-1),
@@ -49,5 +49,5 @@ test.each([1, 2, 3, 4, 5])('session windows do not depend on the arrival order o
     ]),
   );
   expect(expected.length).toBeGreaterThan(20);
-  expect([...found].sort()).toEqual([...expected].sort());
+  expect([...rows].sort()).toEqual([...expected].sort());
 });

@@ -48,9 +48,9 @@ class Constants {
     const around: OuterContext = {
       connection: context.connection,
       column: (expression) => {
-        const found = outer.column(expression);
-        if (found !== undefined) this.depends.add(outer.cell);
-        return found;
+        const outerColumn = outer.column(expression);
+        if (outerColumn !== undefined) this.depends.add(outer.cell);
+        return outerColumn;
       },
       query: (query) => {
         const opened = context.open(query, outer);
@@ -80,8 +80,8 @@ function valuesOf(rows: readonly (readonly Expression[])[], context: QueryContex
     const values = row.map(({ evaluate }) => evaluate([]));
     return converters[part]?.(values) ?? values;
   });
-  const own = columns.map(({ name, type }) => ({ name, type, source: '' }));
-  return new ValuesRows(created, own, constants.depends, constants.needs);
+  const ownColumns = columns.map(({ name, type }) => ({ name, type, source: '' }));
+  return new ValuesRows(created, ownColumns, constants.depends, constants.needs);
 }
 
 function elementsOf(call: Call, { alias, isNumbered = false }: Source, context: QueryContext, outer: Outer): Rows {

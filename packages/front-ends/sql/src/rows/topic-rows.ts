@@ -18,8 +18,13 @@ export class TopicRows implements Rows {
     private readonly context: QueryContext,
   ) {
     const isTable = relation.kind === 'TABLE';
-    const own = relation.columns.map(({ name, type, isKey }) => ({ name, type, source: '', isKey: isTable && isKey }));
-    this.columns = [...own, { name: ROWTIME, type: TIMESTAMP, source: '', isHidden: true }];
+    const ownColumns = relation.columns.map(({ name, type, isKey }) => ({
+      name,
+      type,
+      source: '',
+      isKey: isTable && isKey,
+    }));
+    this.columns = [...ownColumns, { name: ROWTIME, type: TIMESTAMP, source: '', isHidden: true }];
   }
 
   /** A caller that needs the rows more than once must cache them. */
@@ -48,8 +53,8 @@ export class TopicRows implements Rows {
         context.onFailure(error as Error);
         continue;
       }
-      const own = timeAt === -1 ? null : row[timeAt];
-      row.push(typeof own === 'number' && own >= 0 ? own : record.timestamp);
+      const rowTime = timeAt === -1 ? null : row[timeAt];
+      row.push(typeof rowTime === 'number' && rowTime >= 0 ? rowTime : record.timestamp);
       yield row;
     }
   }

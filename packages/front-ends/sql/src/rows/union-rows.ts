@@ -57,9 +57,9 @@ export class UnionRows implements Rows {
 
   *now(): Generator<Row, void> {
     const run = new UnionRun(this.union, this.columns.length, this.#keys, this.context);
-    for (const at of this.#order) {
-      for (const row of this.#cached[at]?.now() ?? []) {
-        yield* run.take(this.#converters[at]?.(row) ?? row, at);
+    for (const partIndex of this.#order) {
+      for (const row of this.#cached[partIndex]?.now() ?? []) {
+        yield* run.take(this.#converters[partIndex]?.(row) ?? row, partIndex);
         if (run.isFinished) return;
       }
     }
@@ -69,13 +69,13 @@ export class UnionRows implements Rows {
   async *stream(): AsyncGenerator<Row, void> {
     const run = new UnionRun(this.union, this.columns.length, this.#keys, this.context);
     if (run.isFinished) return;
-    for (const at of this.#order) {
-      for await (const row of this.#parts[at]?.stream() ?? []) {
-        for (const found of run.take(this.#converters[at]?.(row) ?? row, at)) yield found;
+    for (const partIndex of this.#order) {
+      for await (const row of this.#parts[partIndex]?.stream() ?? []) {
+        for (const outputRow of run.take(this.#converters[partIndex]?.(row) ?? row, partIndex)) yield outputRow;
         if (run.isFinished) return;
       }
     }
-    for (const found of run.end()) yield found;
+    for (const outputRow of run.end()) yield outputRow;
   }
 }
 

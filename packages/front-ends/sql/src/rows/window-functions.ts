@@ -57,9 +57,9 @@ function readFunction(call: Call, scope: Scope, memory: Memory): Pick<WindowFunc
   if (value !== undefined && (name === 'LAG' || name === 'LEAD')) {
     const sign = name === 'LAG' ? -1 : 1;
     const valueOf: ValueOf = ({ rows }, place) => {
-      const own = rows[place] as Row;
-      const found = rows[place + sign * Number(distance?.evaluate(own) ?? 1)];
-      return found === undefined ? (other?.evaluate(own) ?? null) : value.evaluate(found);
+      const ownRow = rows[place] as Row;
+      const row = rows[place + sign * Number(distance?.evaluate(ownRow) ?? 1)];
+      return row === undefined ? (other?.evaluate(ownRow) ?? null) : value.evaluate(row);
     };
     return { type: value.type, begin: () => valueOf };
   }

@@ -137,9 +137,9 @@ export class QueryRunner {
     const running = this.#running.get(id);
     if (running === undefined) return this.#ending.get(id);
     this.#running.delete(id);
-    const ended = running.close().finally(() => this.#ending.delete(id));
-    this.#ending.set(id, ended);
-    return ended;
+    const closing = running.close().finally(() => this.#ending.delete(id));
+    this.#ending.set(id, closing);
+    return closing;
   }
 }
 

@@ -14,9 +14,9 @@ export interface MemoryTopics {
 
 /** For a table, returns the latest record of each key, unless it is a tombstone. */
 function recordsOf({ kind, topic }: Relation, records: readonly InputRecord[]): readonly InputRecord[] {
-  const own = records.filter((record) => record.topic === topic);
-  if (kind === 'STREAM') return own;
-  const newest = new Map(own.map((record) => [record.key?.toString(), record]));
+  const topicRecords = records.filter((record) => record.topic === topic);
+  if (kind === 'STREAM') return topicRecords;
+  const newest = new Map(topicRecords.map((record) => [record.key?.toString(), record]));
   return [...newest.values()].filter(({ value }) => value !== null);
 }
 

@@ -55,11 +55,11 @@ export class AclAdmin {
 
   /** Deletes the ACLs that match any of the filters, and resolves with them. An empty filter matches all ACLs. */
   async delete(filters: readonly AclFilter[]): Promise<readonly AclDescription[]> {
-    const found = (await this.describe()).filter(({ permission, ...rule }) =>
+    const matches = (await this.describe()).filter(({ permission, ...rule }) =>
       filters.some((filter) => ruleMatches(filter, { ...rule, allow: permission === 'ALLOW' })),
     );
-    await this.#alter(found.map((rule) => ({ key: keyOf(rule), type: v1.AlterConfigOpType.DELETE, value: '' })));
-    return found;
+    await this.#alter(matches.map((rule) => ({ key: keyOf(rule), type: v1.AlterConfigOpType.DELETE, value: '' })));
+    return matches;
   }
 
   async #alter(ops: v1.AlterConfigOp[]): Promise<void> {

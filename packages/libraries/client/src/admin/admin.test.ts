@@ -67,8 +67,8 @@ test('PartialFailureError reports identical errors once, with a count', () => {
   const failure = (text: string) => new BarnabasError('PREFERRED_LEADER_NOT_AVAILABLE', text);
   const first = failure('wait');
   const many = new PartialFailureError(first, [first, 'fine', failure('wait'), failure('other')]);
-  const of = 'PREFERRED_LEADER_NOT_AVAILABLE: ';
-  expect(many.message).toBe(`3 of 4 failed. ${of}wait (2 times); ${of}other`);
+  const errorPrefix = 'PREFERRED_LEADER_NOT_AVAILABLE: ';
+  expect(many.message).toBe(`3 of 4 failed. ${errorPrefix}wait (2 times); ${errorPrefix}other`);
   const different = Array.from({ length: 8 }, (_, index) => failure(`reason ${index}`));
   expect(new PartialFailureError(first, different).message).toMatch(/reason 4; and 3 more$/);
 });
@@ -115,8 +115,8 @@ test('lists earliest, latest and timestamp offsets, and deletes records', async 
   const byTime = [{ timestamp: 15 }, { timestamp: 99 }] as const;
   const specs = ['earliest', 'latest', 'max-timestamp', ...byTime, { atOffset: 1 }, { atOffset: 3 }] as const;
   const questions = specs.map((spec) => ({ topic: 't', partition: 0, spec }));
-  const found = await harness.run(admin.listOffsets(questions));
-  expect(found.map(({ offset, timestamp }) => [offset, timestamp])).toEqual([
+  const offsets = await harness.run(admin.listOffsets(questions));
+  expect(offsets.map(({ offset, timestamp }) => [offset, timestamp])).toEqual([
     ...[
       [0, -1],
       [3, -1],

@@ -194,8 +194,8 @@ export class Admin {
   ): Promise<readonly TopicDescription[]> {
     const { topics } = await this.#getMetadata([], options);
     const described = mapResults(topics, describe);
-    const shown = options.internal === true ? described : described.filter(({ internal }) => !internal);
-    return [...shown].sort((left, right) => (left.name < right.name ? -1 : 1));
+    const displayed = options.internal === true ? described : described.filter(({ internal }) => !internal);
+    return [...displayed].sort((left, right) => (left.name < right.name ? -1 : 1));
   }
 
   /** Describes topics, in request order. Rejects with UNKNOWN_TOPIC_OR_PARTITION if one does not exist. */

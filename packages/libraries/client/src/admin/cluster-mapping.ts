@@ -92,10 +92,10 @@ export function toWireVoter({ id, directoryId = '', address }: NewVoter, timeout
 }
 
 function parsed(address: string): { readonly host: string; readonly port: number } {
-  const at = address.lastIndexOf(':');
-  const host = address.slice(0, Math.max(0, at)).replace(/^\[(.*)\]$/, '$1');
-  const port = Number(address.slice(at + 1));
-  if (at < 1 || !Number.isInteger(port) || port < 1 || port > 65_535) {
+  const index = address.lastIndexOf(':');
+  const host = address.slice(0, Math.max(0, index)).replace(/^\[(.*)\]$/, '$1');
+  const port = Number(address.slice(index + 1));
+  if (index < 1 || !Number.isInteger(port) || port < 1 || port > 65_535) {
     throw new BarnabasError('INVALID_REQUEST', `Invalid address ${JSON.stringify(address)}: expected host:port`);
   }
   return { host, port };

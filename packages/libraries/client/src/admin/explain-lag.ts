@@ -117,8 +117,8 @@ const formatMember = ({ clientId, clientHost, memberId }: GroupMemberDescription
   `${clientId === '' ? memberId : clientId} at ${clientHost}`;
 
 function formatList(names: readonly string[]): string {
-  const shown = names.slice(0, MAX_LISTED_NAMES).join(', ');
-  return names.length > MAX_LISTED_NAMES ? `${shown} and ${names.length - MAX_LISTED_NAMES} more` : shown;
+  const displayed = names.slice(0, MAX_LISTED_NAMES).join(', ');
+  return names.length > MAX_LISTED_NAMES ? `${displayed} and ${names.length - MAX_LISTED_NAMES} more` : displayed;
 }
 
 function formatRate(perSecond: number): string {

@@ -34,7 +34,7 @@ function failureOf(promise: Promise<unknown>): Promise<BarnabasError> {
   );
 }
 
-const at = (partition: number, offset: number) => ({ topic: 't', partition, offset });
+const positionAt = (partition: number, offset: number) => ({ topic: 't', partition, offset });
 
 /** Starts a group member that owns all partitions of t. */
 async function join(groupId: string): Promise<Membership> {
@@ -72,7 +72,7 @@ describe.each(['brokers', 'gateway'] as const)('group administration through the
   test('lists the groups of all coordinators, sorted by id and filtered by state', async () => {
     const admin = await start(options);
     const ids = Array.from({ length: 12 }, (_, index) => `group-${index}`).sort();
-    for (const id of ids) await harness.run(admin.alterGroupOffsets(id, [at(0, 1)]));
+    for (const id of ids) await harness.run(admin.alterGroupOffsets(id, [positionAt(0, 1)]));
     const listed = await harness.run(admin.listGroups());
     expect(listed.map(({ groupId }) => groupId)).toEqual(ids);
     expect(new Set(listed.map(({ coordinatorId }) => coordinatorId)).size).toBeGreaterThan(1);
@@ -86,14 +86,20 @@ describe.each(['brokers', 'gateway'] as const)('group administration through the
 
   test('alters, lists and deletes the committed offsets of a group', async () => {
     const admin = await start(options);
-    await harness.run(admin.alterGroupOffsets('g', [at(0, 3), { ...at(1, 0), metadata: 'note' }]));
-    await harness.run(admin.alterGroupOffsets('g', [at(0, 2)]));
-    expect(await harness.run(admin.listGroupOffsets('g'))).toMatchObject([at(0, 2), { ...at(1, 0), metadata: 'note' }]);
+    await harness.run(admin.alterGroupOffsets('g', [positionAt(0, 3), { ...positionAt(1, 0), metadata: 'note' }]));
+    await harness.run(admin.alterGroupOffsets('g', [positionAt(0, 2)]));
+    expect(await harness.run(admin.listGroupOffsets('g'))).toMatchObject([
+      positionAt(0, 2),
+      { ...positionAt(1, 0), metadata: 'note' },
+    ]);
     await harness.run(admin.deleteGroupOffsets('g', [{ topic: 't', partition: 1 }]));
     const partitions = [0, 1].map((partition) => ({ topic: 't', partition }));
-    expect(await harness.run(admin.listGroupOffsets('g', { partitions }))).toMatchObject([at(0, 2), at(1, -1)]);
+    expect(await harness.run(admin.listGroupOffsets('g', { partitions }))).toMatchObject([
+      positionAt(0, 2),
+      positionAt(1, -1),
+    ]);
     expect(await harness.run(admin.listGroupOffsets('g', { partitions: [] }))).toEqual([]);
-    const failure = await failureOf(admin.alterGroupOffsets('g', [at(0, 1), at(7, 1)]));
+    const failure = await failureOf(admin.alterGroupOffsets('g', [positionAt(0, 1), positionAt(7, 1)]));
     expect(failure).toBeInstanceOf(PartialFailureError);
     expect(failure.errorName).toBe('UNKNOWN_TOPIC_OR_PARTITION');
   });
@@ -131,7 +137,7 @@ describe.each(['brokers', 'gateway'] as const)('group administration through the
         { clientId: 'app', subscription: { topics: ['t'], pattern: '' }, assignment: [{}, {}], target: [{}, {}] },
       ],
     });
-    const rejected = await failureOf(admin.alterGroupOffsets('g', [at(0, 1)]));
+    const rejected = await failureOf(admin.alterGroupOffsets('g', [positionAt(0, 1)]));
     expect([rejected.errorName, rejected.message]).toEqual([
       'NON_EMPTY_GROUP',
       expect.stringContaining('Stop them all'),
@@ -141,7 +147,7 @@ describe.each(['brokers', 'gateway'] as const)('group administration through the
     const forget = admin.deleteGroupOffsets('g', [{ topic: 't', partition: 0 }]);
     expect((await failureOf(forget)).errorName).toBe('GROUP_SUBSCRIBED_TO_TOPIC');
     await harness.run(membership.leave(1_000));
-    await harness.run(admin.alterGroupOffsets('g', [at(0, 1)]));
+    await harness.run(admin.alterGroupOffsets('g', [positionAt(0, 1)]));
     await harness.run(admin.deleteGroups(['g']));
     expect(await harness.run(admin.listGroups())).toEqual([]);
   });
@@ -150,8 +156,8 @@ describe.each(['brokers', 'gateway'] as const)('group administration through the
 describe('group lag', () => {
   test('reports lag as a record count and as the age of the first unconsumed record', async () => {
     const admin = await start();
-    await harness.run(admin.alterGroupOffsets('g', [at(0, 1), at(1, 0)]));
-    await harness.run(admin.alterGroupOffsets('done', [at(0, 4)]));
+    await harness.run(admin.alterGroupOffsets('g', [positionAt(0, 1), positionAt(1, 0)]));
+    await harness.run(admin.alterGroupOffsets('done', [positionAt(0, 4)]));
     const before = harness.environment.time.now();
     const [lagging, done] = await harness.run(admin.groupLag(['g', 'done']));
     const passed = harness.environment.time.now() - before;
@@ -166,7 +172,7 @@ describe('group lag', () => {
 
   test('counts lag from the log start offset, and reports 0 if the commit is beyond the log end', async () => {
     const admin = await start();
-    await harness.run(admin.alterGroupOffsets('g', [at(0, 0), at(1, 9)]));
+    await harness.run(admin.alterGroupOffsets('g', [positionAt(0, 0), positionAt(1, 9)]));
     harness.cluster.partition('t', 0).deleteRecordsBefore(3);
     const [group] = await harness.run(admin.groupLag(['g']));
     expect(group?.partitions).toMatchObject([{ lag: 4 }, { committedOffset: 9, logEndOffset: 0, lag: 0, lagMs: 0 }]);
@@ -194,7 +200,7 @@ describe('group lag', () => {
 
   test('reports unknown lag only for the partitions that have no leader', async () => {
     const admin = await start();
-    await harness.run(admin.alterGroupOffsets('g', [at(0, 1), at(1, 0)]));
+    await harness.run(admin.alterGroupOffsets('g', [positionAt(0, 1), positionAt(1, 0)]));
     harness.cluster.moveLeader('t', 1, -1);
     const { time } = harness.environment;
     const before = time.monotonic();
@@ -209,7 +215,7 @@ describe('group lag', () => {
 
 test('finds the new coordinator after the coordinator moves', async () => {
   const admin = await start();
-  await harness.run(admin.alterGroupOffsets('g', [at(0, 1)]));
+  await harness.run(admin.alterGroupOffsets('g', [positionAt(0, 1)]));
   const [before] = await harness.run(admin.describeGroups(['g']));
   const to = ((before?.coordinatorId ?? 0) % 3) + 1;
   const [topic] = await harness.run(admin.describeTopics(['__consumer_offsets']));
@@ -225,7 +231,7 @@ test('finds the new coordinator after the coordinator moves', async () => {
 
 test('retries while the coordinator is loading', async () => {
   const admin = await start();
-  await harness.run(admin.alterGroupOffsets('g', [at(0, 1)]));
+  await harness.run(admin.alterGroupOffsets('g', [positionAt(0, 1)]));
   for (const method of ['ListGroups', 'DescribeGroups', 'FetchOffsets']) {
     harness.cluster.intercept(times(2, onMethod(method, { kind: 'error', error: 'COORDINATOR_LOAD_IN_PROGRESS' })));
   }
@@ -235,7 +241,7 @@ test('retries while the coordinator is loading', async () => {
 
 test('reports COORDINATOR_LOAD_IN_PROGRESS instead of a timeout if the coordinator keeps loading', async () => {
   const admin = await start();
-  await harness.run(admin.alterGroupOffsets('g', [at(0, 1)]));
+  await harness.run(admin.alterGroupOffsets('g', [positionAt(0, 1)]));
   const { time } = harness.environment;
   let requestedAtMs = 0;
   harness.cluster.intercept(({ method }) => {
@@ -244,14 +250,14 @@ test('reports COORDINATOR_LOAD_IN_PROGRESS instead of a timeout if the coordinat
     return { kind: 'error', error: 'COORDINATOR_LOAD_IN_PROGRESS' };
   });
   const startedMs = time.monotonic();
-  const asking = admin.listGroupOffsets('g', { timeoutMs: 700 });
-  await expect(harness.run(asking)).rejects.toMatchObject({ errorName: 'COORDINATOR_LOAD_IN_PROGRESS' });
+  const pendingOffsets = admin.listGroupOffsets('g', { timeoutMs: 700 });
+  await expect(harness.run(pendingOffsets)).rejects.toMatchObject({ errorName: 'COORDINATOR_LOAD_IN_PROGRESS' });
   expect(requestedAtMs - startedMs).toBeLessThan(700);
 });
 
 test('a retried deletion succeeds if the first response was lost', async () => {
   const admin = await start();
-  await harness.run(admin.alterGroupOffsets('g', [at(0, 1)]));
+  await harness.run(admin.alterGroupOffsets('g', [positionAt(0, 1)]));
   harness.cluster.intercept(times(1, onMethod('DeleteGroups', { kind: 'disconnect-after' })));
   await harness.run(admin.deleteGroups(['g']));
   expect((await failureOf(admin.deleteGroups(['g']))).errorName).toBe('GROUP_ID_NOT_FOUND');
@@ -259,7 +265,7 @@ test('a retried deletion succeeds if the first response was lost', async () => {
 
 test('reports a separate result for each group when some groups fail', async () => {
   const admin = await start();
-  await harness.run(admin.alterGroupOffsets('g', [at(0, 1)]));
+  await harness.run(admin.alterGroupOffsets('g', [positionAt(0, 1)]));
   const failure = await failureOf(admin.deleteGroups(['none', 'g']));
   expect(failure).toBeInstanceOf(PartialFailureError);
   expect(failure.errorName).toBe('GROUP_ID_NOT_FOUND');

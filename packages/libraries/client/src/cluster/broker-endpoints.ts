@@ -54,7 +54,7 @@ interface BrokerState {
 
 export class BrokerEndpoints {
   readonly #parts: BrokerEndpointsParts;
-  readonly #known = new Map<number, BrokerState>();
+  readonly #brokerStates = new Map<number, BrokerState>();
   readonly #changed = new Listeners();
   #closed = false;
 
@@ -71,23 +71,24 @@ export class BrokerEndpoints {
       view.requestRefresh();
       return undefined;
     }
-    const known = this.#stateOf(brokerId, address);
-    switch (known.state.kind) {
+    const brokerState = this.#stateOf(brokerId, address);
+    switch (brokerState.state.kind) {
       case 'up':
         return { brokerId, address, isDirect: true };
       case 'waiting':
         return undefined;
       case 'detour':
-        if (this.#now() < known.state.untilMs) return { brokerId, address: known.state.via, isDirect: false };
-        known.state = { kind: 'unknown' };
+        if (this.#now() < brokerState.state.untilMs)
+          return { brokerId, address: brokerState.state.via, isDirect: false };
+        brokerState.state = { kind: 'unknown' };
         return this.endpoint(brokerId);
       case 'unknown':
         if (pool.isAnswering(address)) {
-          known.state = { kind: 'up' };
+          brokerState.state = { kind: 'up' };
           return { brokerId, address, isDirect: true };
         }
-        known.state = { kind: 'waiting' };
-        void this.#probe(known);
+        brokerState.state = { kind: 'waiting' };
+        void this.#probe(brokerState);
         return undefined;
     }
   }
@@ -95,25 +96,25 @@ export class BrokerEndpoints {
   /** Reports that a stream or call to the endpoint failed. */
   failed({ brokerId, address, isDirect }: Endpoint): void {
     this.#parts.pool.failed(address);
-    const known = this.#known.get(brokerId);
-    if (!isDirect || known === undefined || known.address !== address || known.state.kind !== 'up') return;
+    const existing = this.#brokerStates.get(brokerId);
+    if (!isDirect || existing === undefined || existing.address !== address || existing.state.kind !== 'up') return;
     // Probe without backoff at first: most streams break because their leader restarts, and then the probe fails within
     // one round trip.
-    known.state = { kind: 'unknown' };
+    existing.state = { kind: 'unknown' };
   }
 
   /** Reports that the node used as a detour does not forward requests. */
   reportCannotForward({ brokerId, isDirect }: Endpoint): void {
-    const known = this.#known.get(brokerId);
-    if (isDirect || known === undefined || known.state.kind !== 'detour') return;
-    known.noFallbackUntilMs = this.#now() + FALLBACK_ROUTE_MS;
-    known.state = { kind: 'unknown' };
+    const existing = this.#brokerStates.get(brokerId);
+    if (isDirect || existing === undefined || existing.state.kind !== 'detour') return;
+    existing.noFallbackUntilMs = this.#now() + FALLBACK_ROUTE_MS;
+    existing.state = { kind: 'unknown' };
   }
 
   /** Reports that the node used as a detour has older metadata than this client, so the direct route is tried again. */
   isBehind({ brokerId, isDirect }: Endpoint): void {
-    const known = this.#known.get(brokerId);
-    if (!isDirect && known?.state.kind === 'detour') known.state = { kind: 'unknown' };
+    const existing = this.#brokerStates.get(brokerId);
+    if (!isDirect && existing?.state.kind === 'detour') existing.state = { kind: 'unknown' };
   }
 
   /** Calls the listener when an endpoint may have become known or changed. */
@@ -126,10 +127,10 @@ export class BrokerEndpoints {
   }
 
   #stateOf(brokerId: number, address: string): BrokerState {
-    const known = this.#known.get(brokerId);
-    if (known?.address === address) return known;
+    const existing = this.#brokerStates.get(brokerId);
+    if (existing?.address === address) return existing;
     const fresh: BrokerState = { address, state: { kind: 'unknown' }, failures: 0, noFallbackUntilMs: 0 };
-    this.#known.set(brokerId, fresh);
+    this.#brokerStates.set(brokerId, fresh);
     return fresh;
   }
 

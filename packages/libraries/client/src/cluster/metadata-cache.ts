@@ -117,8 +117,8 @@ export class MetadataCache implements ClusterView {
     const policy = { baseMs: options.retryBackoffMs, maxMs: options.retryBackoffMaxMs };
     let previous: BarnabasError | undefined;
     for (let failures = 1; ; failures++) {
-      const known = this.#topics.get(name);
-      if (known !== undefined) return known;
+      const existingTopic = this.#topics.get(name);
+      if (existingTopic !== undefined) return existingTopic;
       const leftMs = deadline - this.#now();
       const error = await this.#fetch({ topics: [name], allowAutoTopicCreation, brokersOnly: false }, leftMs, name);
       if (this.#topics.has(name)) continue;
@@ -138,17 +138,17 @@ export class MetadataCache implements ClusterView {
   }
 
   learnLeader(topic: string, partition: number, leader: CurrentLeader): void {
-    const known = this.#topics.get(topic);
-    if (known === undefined || !this.#brokers.has(leader.leaderId)) return;
-    const learned = withLeader(known, partition, leader);
+    const existingTopic = this.#topics.get(topic);
+    if (existingTopic === undefined || !this.#brokers.has(leader.leaderId)) return;
+    const learned = withLeader(existingTopic, partition, leader);
     if (learned === undefined) return;
     this.#topics.set(topic, learned);
     this.#changed.call();
   }
 
   doubtLeader(topic: string, partition: number): void {
-    const known = this.#topics.get(topic);
-    const fetched = known && withoutLearned(known, this.#fetchedTopics.get(topic), partition);
+    const existingTopic = this.#topics.get(topic);
+    const fetched = existingTopic && withoutLearned(existingTopic, this.#fetchedTopics.get(topic), partition);
     if (fetched === undefined) return;
     this.#topics.set(topic, fetched);
     this.#changed.call();
@@ -272,9 +272,9 @@ export class MetadataCache implements ClusterView {
 
   /** Keeps learned leaders that are newer than the ones in this response. */
   #withLearnedLeaders(fetched: TopicMetadata): TopicMetadata {
-    const known = this.#topics.get(fetched.name);
-    if (known?.topicId !== fetched.topicId) return fetched;
-    return known.partitions.reduce((topic, { partition, leader, leaderEpoch }) => {
+    const existingTopic = this.#topics.get(fetched.name);
+    if (existingTopic?.topicId !== fetched.topicId) return fetched;
+    return existingTopic.partitions.reduce((topic, { partition, leader, leaderEpoch }) => {
       const learned = withLeader(topic, partition, { leaderId: leader, leaderEpoch });
       return learned ?? topic;
     }, fetched);

@@ -147,10 +147,10 @@ describe('requests to partition leaders', () => {
     await harness.run(admin.listOffsets([question]));
     harness.cluster.freezeMetadata();
     harness.cluster.moveLeader('t', 0, 2);
-    const asking = admin.listOffsets([question]);
+    const pendingOffsets = admin.listOffsets([question]);
     await settle(20);
     harness.cluster.thawMetadata();
-    expect((await harness.run(asking))[0]?.offset).toBe(0);
+    expect((await harness.run(pendingOffsets))[0]?.offset).toBe(0);
   });
 
   test('sends the current leader epoch, and retries after UNKNOWN_LEADER_EPOCH', async () => {
@@ -162,8 +162,8 @@ describe('requests to partition leaders', () => {
       epochs.push((message as v1.ListOffsetsRequest).entries[0]?.currentLeaderEpoch);
       return epochs.length === 1 ? { kind: 'error', error: 'UNKNOWN_LEADER_EPOCH' } : undefined;
     });
-    const asking = harness.client.admin().listOffsets([{ topic: 't', partition: 0, spec: 'latest' }]);
-    expect((await harness.run(asking))[0]?.offset).toBe(0);
+    const pendingOffsets = harness.client.admin().listOffsets([{ topic: 't', partition: 0, spec: 'latest' }]);
+    expect((await harness.run(pendingOffsets))[0]?.offset).toBe(0);
     expect(epochs).toEqual([1, 1]);
   });
 
@@ -177,10 +177,10 @@ describe('requests to partition leaders', () => {
       return { kind: 'error', error: 'LEADER_NOT_AVAILABLE' };
     });
     const startedMs = clock.monotonic();
-    const asking = harness.client
+    const pendingOffsets = harness.client
       .admin()
       .listOffsets([{ topic: 't', partition: 0, spec: 'latest' }], { timeoutMs: 700 });
-    await expect(harness.run(asking)).rejects.toMatchObject({ errorName: 'LEADER_NOT_AVAILABLE' });
+    await expect(harness.run(pendingOffsets)).rejects.toMatchObject({ errorName: 'LEADER_NOT_AVAILABLE' });
     expect(requestedAtMs - startedMs).toBeLessThan(700);
   });
 
@@ -201,10 +201,10 @@ describe('requests to partition leaders', () => {
     expect(clock.monotonic() - startedMs).toBeLessThan(10_000);
     // Another replica becomes the leader in the meantime.
     requested = 0;
-    const asking = listLatest();
+    const pendingOffsets = listLatest();
     await settle(20);
     isCorrupt = false;
     expect(requested).toBeGreaterThan(0);
-    expect((await harness.run(asking))[0]?.offset).toBe(0);
+    expect((await harness.run(pendingOffsets))[0]?.offset).toBe(0);
   });
 });

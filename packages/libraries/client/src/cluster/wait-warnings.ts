@@ -70,13 +70,13 @@ export class Waits {
   failed(name: string, notice: () => WaitNotice): void {
     if (this.#environment === undefined) return;
     const nowMs = this.#environment.clock.monotonic();
-    const known = this.#failing.get(name);
-    if (known === undefined || nowMs - known.lastMs > MAX_GAP_MS) {
+    const existing = this.#failing.get(name);
+    if (existing === undefined || nowMs - existing.lastMs > MAX_GAP_MS) {
       this.#failing.set(name, { sinceMs: nowMs, lastMs: nowMs });
       return;
     }
-    known.lastMs = nowMs;
-    if (nowMs - known.sinceMs >= LOG_AFTER_MS) this.tell(notice());
+    existing.lastMs = nowMs;
+    if (nowMs - existing.sinceMs >= LOG_AFTER_MS) this.tell(notice());
   }
 
   /** Records that the operation succeeded or was abandoned. */

@@ -192,8 +192,8 @@ export class ApplicationLoop {
     run?.stop();
     reading.signal();
     if (run === undefined) return;
-    const ended = run.run().catch(() => undefined);
-    await Promise.race([ended, sleep(environment.timers, timeoutMs)]);
+    const completion = run.run().catch(() => undefined);
+    await Promise.race([completion, sleep(environment.timers, timeoutMs)]);
   }
 
   /** Stops waiting for handlers that are still running. */

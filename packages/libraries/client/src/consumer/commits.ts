@@ -224,9 +224,9 @@ export class Commits {
     const assigned = this.#ports.find({ topic, partition });
     if (assigned !== undefined && (topicId ?? assigned.topicId) === assigned.topicId) return assigned;
     const name = `${partitionName(topic, partition)} ${topicId ?? ''}`;
-    const known = this.#unownedTargets.get(name) ?? { topic, partition, topicId, progress: new PartitionProgress() };
-    this.#unownedTargets.set(name, known);
-    return known;
+    const existing = this.#unownedTargets.get(name) ?? { topic, partition, topicId, progress: new PartitionProgress() };
+    this.#unownedTargets.set(name, existing);
+    return existing;
   }
 
   async #commit(

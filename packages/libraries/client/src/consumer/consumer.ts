@@ -288,11 +288,11 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
   /** Returns the consumer's totals and current lag. */
   metrics(): ConsumerMetrics {
     const lags = this.assignment().map((partition) => this.currentLag(partition));
-    const known = lags.filter((lag) => lag !== undefined);
+    const knownLags = lags.filter((lag) => lag !== undefined);
     return {
       bytesConsumedTotal: this.#reading.takenBytes,
       assignedPartitions: lags.length,
-      recordsLagMax: known.length === 0 ? undefined : Math.max(...known),
+      recordsLagMax: knownLags.length === 0 ? undefined : Math.max(...knownLags),
     };
   }
 
@@ -500,8 +500,8 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
   async #committedOf(assignments: readonly Assignment[]): Promise<readonly (OffsetAndMetadata | undefined)[]> {
     const withoutPosition = assignments.filter(({ position }) => position === undefined);
     if (this.#options.groupId === '' || withoutPosition.length === 0) return [];
-    const found = await this.#commits.committed(withoutPosition);
-    const byAssignment = new Map(withoutPosition.map((assignment, index) => [assignment, found[index]]));
+    const offsets = await this.#commits.committed(withoutPosition);
+    const byAssignment = new Map(withoutPosition.map((assignment, index) => [assignment, offsets[index]]));
     return assignments.map((assignment) => byAssignment.get(assignment));
   }
 

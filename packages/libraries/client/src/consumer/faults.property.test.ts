@@ -33,7 +33,7 @@ async function run(seed: number): Promise<void> {
   const seen = partitions.map((): number[] => []);
   const expected = partitions.map(() => 0);
   let total = 0;
-  const reading = (async () => {
+  const readLoop = (async () => {
     for await (const { partition, offset } of consumer) {
       seen[partition]?.push(offset);
       if (random.below(15) === 0) {
@@ -68,7 +68,7 @@ async function run(seed: number): Promise<void> {
   cluster.partition('t', 0).append(builder.build());
   expected[0] = (expected[0] ?? 0) + 1;
   total++;
-  await harness.run(reading);
+  await harness.run(readLoop);
   await harness.close();
   expect(seen).toEqual(expected.map((count) => Array.from({ length: count }, (_, offset) => offset)));
 }

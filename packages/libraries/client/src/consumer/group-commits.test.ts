@@ -37,11 +37,11 @@ describe('auto-commit', () => {
   test('does not auto-commit a record whose processing failed', async () => {
     start();
     append(0, 5);
-    const one = new Reader(consumer(), ({ offset }) => {
+    const firstReader = new Reader(consumer(), ({ offset }) => {
       if (offset === 3) throw new TypeError('broken');
     });
-    await until(() => one.failure !== undefined);
-    await harness.run(one.consumer.close());
+    await until(() => firstReader.failure !== undefined);
+    await harness.run(firstReader.consumer.close());
     expect(committed(0)).toBe(3);
     const two = new Reader(consumer());
     await until(() => two.records.length === 2);
@@ -72,7 +72,7 @@ test('notifies interceptors of successful commits, but not of rejected ones', as
   start();
   append(0, 5);
   const intercepted: string[] = [];
-  const one = consumer({
+  const firstConsumer = consumer({
     enableAutoCommit: false,
     interceptors: [
       {
@@ -86,14 +86,16 @@ test('notifies interceptors of successful commits, but not of rejected ones', as
       },
     ],
   });
-  const reader = new Reader(one);
+  const reader = new Reader(firstConsumer);
   await until(() => reader.records.length === 5);
-  await harness.run(one.commit());
+  await harness.run(firstConsumer.commit());
   const some = [
     { topic: 't', partition: 9, offset: 1 },
     { topic: 't', partition: 0, offset: 2 },
   ];
-  await expect(harness.run(one.commit(some))).rejects.toMatchObject({ errorName: 'UNKNOWN_TOPIC_OR_PARTITION' });
+  await expect(harness.run(firstConsumer.commit(some))).rejects.toMatchObject({
+    errorName: 'UNKNOWN_TOPIC_OR_PARTITION',
+  });
   expect(intercepted).toEqual(['0/5 1/0 2/0 3/0', '0/2']);
 });
 
@@ -101,13 +103,13 @@ describe('manual commits', () => {
   test('does not redeliver a record that was committed before processing (at most once)', async () => {
     start();
     append(0, 5);
-    const one = consumer({ enableAutoCommit: false });
-    const reader = new Reader(one, async ({ offset }) => {
-      await one.commit();
+    const firstConsumer = consumer({ enableAutoCommit: false });
+    const reader = new Reader(firstConsumer, async ({ offset }) => {
+      await firstConsumer.commit();
       if (offset === 2) throw new TypeError('died while handling');
     });
     await until(() => reader.failure !== undefined);
-    await harness.run(one.close());
+    await harness.run(firstConsumer.close());
     const two = new Reader(consumer());
     await until(() => two.records.length === 2);
     expect(texts(two.records)).toEqual(['0/3', '0/4']);
@@ -116,26 +118,28 @@ describe('manual commits', () => {
   test('commits explicit offsets with their metadata, including lower offsets', async () => {
     start();
     append(0, 5);
-    const one = consumer({ enableAutoCommit: false });
-    const reader = new Reader(one);
+    const firstConsumer = consumer({ enableAutoCommit: false });
+    const reader = new Reader(firstConsumer);
     await until(() => reader.records.length === 5);
-    const [none] = await harness.run(one.committed([{ topic: 't', partition: 0 }]));
+    const [none] = await harness.run(firstConsumer.committed([{ topic: 't', partition: 0 }]));
     expect(none).toBeUndefined();
-    await harness.run(one.commit());
-    await harness.run(one.commit([{ topic: 't', partition: 0, offset: 2, leaderEpoch: 0, metadata: 'half' }]));
-    const [back] = await harness.run(one.committed([{ topic: 't', partition: 0 }]));
+    await harness.run(firstConsumer.commit());
+    await harness.run(
+      firstConsumer.commit([{ topic: 't', partition: 0, offset: 2, leaderEpoch: 0, metadata: 'half' }]),
+    );
+    const [back] = await harness.run(firstConsumer.committed([{ topic: 't', partition: 0 }]));
     expect(back).toEqual({ topic: 't', partition: 0, offset: 2, leaderEpoch: 0, metadata: 'half' });
     const callbackResults: unknown[] = [];
-    one.commitAsync([{ topic: 't', partition: 0, offset: 4 }], (error, offsets) =>
+    firstConsumer.commitAsync([{ topic: 't', partition: 0, offset: 4 }], (error, offsets) =>
       callbackResults.push(error, offsets[0]?.offset),
     );
-    one.commitAsync(undefined, (error) => callbackResults.push(error));
+    firstConsumer.commitAsync(undefined, (error) => callbackResults.push(error));
     await until(() => callbackResults.length === 3);
     expect([callbackResults, committed(0)]).toEqual([[undefined, 4, undefined], 5]);
-    await expect(harness.run(one.commit([{ topic: 't', partition: 0, offset: -1 }]))).rejects.toMatchObject({
+    await expect(harness.run(firstConsumer.commit([{ topic: 't', partition: 0, offset: -1 }]))).rejects.toMatchObject({
       errorName: 'INVALID_REQUEST',
     });
-    await expect(harness.run(one.commit([{ topic: 't', partition: 9, offset: 1 }]))).rejects.toMatchObject({
+    await expect(harness.run(firstConsumer.commit([{ topic: 't', partition: 9, offset: 1 }]))).rejects.toMatchObject({
       errorName: 'UNKNOWN_TOPIC_OR_PARTITION',
     });
   });
@@ -143,15 +147,15 @@ describe('manual commits', () => {
   test('commits a lower offset after a backward seek, also with auto-commit', async () => {
     start();
     append(0, 5);
-    const one = consumer();
+    const firstConsumer = consumer();
     const held = gate();
-    const reader = new Reader(one, async () => {
+    const reader = new Reader(firstConsumer, async () => {
       if (reader.records.length === 7) await held.whenOpen;
     });
     await until(() => reader.records.length === 5);
     await pass(6_000);
     expect(committed(0)).toBe(5);
-    one.seek({ topic: 't', partition: 0 }, 1);
+    firstConsumer.seek({ topic: 't', partition: 0 }, 1);
     await until(() => reader.records.length === 7);
     await pass(6_000);
     expect(committed(0)).toBe(2);
@@ -164,43 +168,43 @@ describe('manual commits', () => {
   test('a delayed commit of a lower offset does not overwrite a newer commit', async () => {
     start();
     appendToAll(20);
-    const one = consumer({ enableAutoCommit: false });
-    const reader = new Reader(one);
+    const firstConsumer = consumer({ enableAutoCommit: false });
+    const reader = new Reader(firstConsumer);
     await until(() => reader.records.length === 80);
     const coordinate = (id: number) => {
       for (let index = 0; index < 4; index++) harness.cluster.moveLeader('__consumer_offsets', index, id);
     };
     coordinate(1);
     const t0 = { topic: 't', partition: 0 };
-    await harness.run(one.commit([{ ...t0, offset: 15 }]));
-    one.seek(t0, 3);
+    await harness.run(firstConsumer.commit([{ ...t0, offset: 15 }]));
+    firstConsumer.seek(t0, 3);
     // The first attempt is delayed in flight and abandoned for another coordinator. The second attempt succeeds.
     const late = gate();
     harness.cluster.intercept(times(1, onMethod('CommitOffsets', { kind: 'hold', until: late.whenOpen })));
-    const committing = one.commit([{ ...t0, offset: 3 }]);
+    const committing = firstConsumer.commit([{ ...t0, offset: 3 }]);
     await settle(20);
     coordinate(2);
     await harness.run(committing);
     coordinate(1);
     expect(committed(0)).toBe(3);
-    await harness.run(one.commit([{ ...t0, offset: 7 }]));
+    await harness.run(firstConsumer.commit([{ ...t0, offset: 7 }]));
     expect(committed(0)).toBe(7);
     late.open();
     await settle(10);
     expect(committed(0)).toBe(7);
     // A new rewind still works, by a seek or by an explicit offset.
-    await harness.run(one.commit([{ ...t0, offset: 5 }]));
+    await harness.run(firstConsumer.commit([{ ...t0, offset: 5 }]));
     expect(committed(0)).toBe(5);
-    one.seek(t0, 0);
-    await harness.run(one.commit([{ ...t0, offset: 0 }]));
+    firstConsumer.seek(t0, 0);
+    await harness.run(firstConsumer.commit([{ ...t0, offset: 0 }]));
     expect(committed(0)).toBe(0);
-    await harness.run(one.close());
+    await harness.run(firstConsumer.close());
   });
 
   test('coalesces the commits that are requested while another commit is in flight', async () => {
     start();
     append(0, 100);
-    const one = consumer({ enableAutoCommit: false });
+    const firstConsumer = consumer({ enableAutoCommit: false });
     const held = gate();
     let requests = 0;
     harness.cluster.intercept(({ method }) => {
@@ -208,7 +212,7 @@ describe('manual commits', () => {
       return method === 'CommitOffsets' && requests === 1 ? { kind: 'hold', until: held.whenOpen } : undefined;
     });
     let callbackResults = 0;
-    const reader = new Reader(one, () => one.commitAsync(undefined, () => callbackResults++));
+    const reader = new Reader(firstConsumer, () => firstConsumer.commitAsync(undefined, () => callbackResults++));
     await until(() => reader.records.length === 100);
     held.open();
     await until(() => callbackResults === 100);
@@ -218,13 +222,13 @@ describe('manual commits', () => {
   test('commits manually assigned partitions without joining, and the next consumer resumes there', async () => {
     start();
     append(1, 5);
-    const one = consumer();
-    await harness.run(one.assign([{ topic: 't', partition: 1, position: { offset: 2 } }]));
-    const reader = new Reader(one, undefined, false);
+    const firstConsumer = consumer();
+    await harness.run(firstConsumer.assign([{ topic: 't', partition: 1, position: { offset: 2 } }]));
+    const reader = new Reader(firstConsumer, undefined, false);
     await until(() => reader.records.length === 3);
-    await harness.run(one.commit());
+    await harness.run(firstConsumer.commit());
     expect(group().members.size).toBe(0);
-    await harness.run(one.close());
+    await harness.run(firstConsumer.close());
     append(1, 1);
     const two = consumer();
     await harness.run(two.assign([{ topic: 't', partition: 1 }]));
@@ -236,21 +240,21 @@ describe('manual commits', () => {
   test('rejects a commit from a consumer that has lost its membership', async () => {
     start();
     append(0, 5);
-    const one = consumer({ enableAutoCommit: false });
-    const reader = new Reader(one);
+    const firstConsumer = consumer({ enableAutoCommit: false });
+    const reader = new Reader(firstConsumer);
     await until(() => reader.records.length === 5);
     harness.cluster.intercept(onMethod('ConsumerGroupHeartbeat', { kind: 'drop' }));
-    group().remove(one.groupMetadata().memberId);
-    await expect(harness.run(one.commit())).rejects.toMatchObject({ errorName: 'UNKNOWN_MEMBER_ID' });
+    group().remove(firstConsumer.groupMetadata().memberId);
+    await expect(harness.run(firstConsumer.commit())).rejects.toMatchObject({ errorName: 'UNKNOWN_MEMBER_ID' });
   });
 });
 
 test('does not treat a commit callback that throws as a failed commit', async () => {
   start();
   const warn = jest.spyOn(harness.environment.logger, 'warn');
-  const one = consumer();
-  await harness.run(one.assign([{ topic: 't', partition: 0, position: { offset: 0 } }]));
-  one.commitAsync(undefined, () => {
+  const firstConsumer = consumer();
+  await harness.run(firstConsumer.assign([{ topic: 't', partition: 0, position: { offset: 0 } }]));
+  firstConsumer.commitAsync(undefined, () => {
     throw new TypeError('no');
   });
   await until(() => warn.mock.calls.length > 0);
@@ -265,34 +269,34 @@ describe('commit without arguments', () => {
   test('rejects a commit after max.poll.interval.ms has cost the consumer its partitions', async () => {
     start();
     append(0, 3);
-    const one = consumer({ enableAutoCommit: false, maxPollIntervalMs: 10_000 });
-    one.subscribe('t');
-    const batches = one.batches();
+    const firstConsumer = consumer({ enableAutoCommit: false, maxPollIntervalMs: 10_000 });
+    firstConsumer.subscribe('t');
+    const batches = firstConsumer.batches();
     await harness.run(batches.next());
     await until(() => group().members.size === 0);
     const rejected = {
       errorName: 'UNKNOWN_MEMBER_ID',
       message: expect.stringContaining('Cannot commit offsets for t-0'),
     };
-    await expect(harness.run(one.commit())).rejects.toMatchObject(rejected);
+    await expect(harness.run(firstConsumer.commit())).rejects.toMatchObject(rejected);
     const callbackResults: unknown[] = [];
-    one.commitAsync(undefined, (error) => callbackResults.push(error));
+    firstConsumer.commitAsync(undefined, (error) => callbackResults.push(error));
     await until(() => callbackResults.length === 1);
     expect(callbackResults).toEqual([expect.objectContaining(rejected)]);
     // After it rejoins, the consumer receives the same records and can commit them.
     await harness.run(batches.next());
-    await harness.run(one.commit());
+    await harness.run(firstConsumer.commit());
     expect(committed(0)).toBe(3);
   });
 
   test('does not commit a partition that the application has unassigned', async () => {
     start();
     append(0, 3);
-    const one = consumer({ enableAutoCommit: false });
-    await harness.run(one.assign([{ topic: 't', partition: 0 }]));
-    await harness.run(one.batches().next());
-    await harness.run(one.assign([{ topic: 't', partition: 1, position: { offset: 0 } }]));
-    await harness.run(one.commit());
+    const firstConsumer = consumer({ enableAutoCommit: false });
+    await harness.run(firstConsumer.assign([{ topic: 't', partition: 0 }]));
+    await harness.run(firstConsumer.batches().next());
+    await harness.run(firstConsumer.assign([{ topic: 't', partition: 1, position: { offset: 0 } }]));
+    await harness.run(firstConsumer.commit());
     expect([committed(0), committed(1)]).toEqual([undefined, 0]);
   });
 });
@@ -304,9 +308,9 @@ describe('leader epochs of positions', () => {
     append(0, 3);
     harness.cluster.moveLeader('t', 0, 2);
     append(0, 2);
-    const one = new Reader(consumer());
-    await until(() => one.records.length === 5);
-    await harness.run(one.consumer.close());
+    const firstReader = new Reader(consumer());
+    await until(() => firstReader.records.length === 5);
+    await harness.run(firstReader.consumer.close());
     const commit = [...group().commits.values()].find(({ partition }) => partition === 0);
     expect(commit).toMatchObject({ offset: 5, leaderEpoch: log.leaderEpoch });
     // As after an unclean election, the log has different records in a later epoch.

@@ -25,109 +25,109 @@ describe('partition assignment', () => {
   test('delivers each record to one member in partition order, and a new member resumes from the commit', async () => {
     start();
     appendToAll(50);
-    const one = new Reader(consumer());
-    await until(() => one.records.length === 200);
+    const firstReader = new Reader(consumer());
+    await until(() => firstReader.records.length === 200);
     const two = new Reader(consumer());
-    await until(() => two.consumer.assignment().length === 2 && one.consumer.assignment().length === 2);
+    await until(() => two.consumer.assignment().length === 2 && firstReader.consumer.assignment().length === 2);
     appendToAll(50);
-    await until(() => one.records.length + two.records.length === 400);
+    await until(() => firstReader.records.length + two.records.length === 400);
     await pass(500);
-    const all = [...texts(one.records), ...texts(two.records)];
+    const all = [...texts(firstReader.records), ...texts(two.records)];
     expect(new Set(all).size).toBe(400);
     expect(all).toHaveLength(400);
-    for (const { records } of [one, two]) {
+    for (const { records } of [firstReader, two]) {
       for (let partition = 0; partition < 4; partition++) {
         const offsets = records.filter((record) => record.partition === partition).map(({ offset }) => offset);
         expect(offsets).toEqual([...offsets].sort((left, right) => left - right));
       }
     }
-    expect(one.events).toEqual(['+ 0123', expect.stringMatching(/^- \d\d$/)]);
+    expect(firstReader.events).toEqual(['+ 0123', expect.stringMatching(/^- \d\d$/)]);
     await harness.run(two.consumer.close());
-    await until(() => one.consumer.assignment().length === 4);
+    await until(() => firstReader.consumer.assignment().length === 4);
     expect(two.events[1]).toMatch(/^- \d\d$/);
-    await harness.run(one.consumer.close());
+    await harness.run(firstReader.consumer.close());
     expect([0, 1, 2, 3].map(committed)).toEqual([100, 100, 100, 100]);
     expect(group().members.size).toBe(0);
-    await one.ended;
+    await firstReader.ended;
   });
 
   test('a pattern subscription includes topics that are created later', async () => {
     start({ topics: { 'orders-1': 1, other: 1 } });
-    const one = consumer();
-    one.subscribe(/orders-\d+/);
-    expect(one.subscription()).toEqual({ topics: [], pattern: 'orders-\\d+' });
-    const reader = new Reader(one, undefined, false);
-    await until(() => one.assignment().length === 1);
+    const firstConsumer = consumer();
+    firstConsumer.subscribe(/orders-\d+/);
+    expect(firstConsumer.subscription()).toEqual({ topics: [], pattern: 'orders-\\d+' });
+    const reader = new Reader(firstConsumer, undefined, false);
+    await until(() => firstConsumer.assignment().length === 1);
     harness.cluster.createTopic('orders-2', 2);
-    await until(() => one.assignment().length === 3);
-    expect(new Set(one.assignment().map(({ topic }) => topic))).toEqual(new Set(['orders-1', 'orders-2']));
-    one.subscribe('other');
-    await until(() => one.assignment().length === 1);
-    expect(one.assignment()).toEqual([{ topic: 'other', partition: 0 }]);
-    await harness.run(one.unsubscribe());
-    expect([one.assignment(), group().members.size]).toEqual([[], 0]);
-    await harness.run(one.close());
+    await until(() => firstConsumer.assignment().length === 3);
+    expect(new Set(firstConsumer.assignment().map(({ topic }) => topic))).toEqual(new Set(['orders-1', 'orders-2']));
+    firstConsumer.subscribe('other');
+    await until(() => firstConsumer.assignment().length === 1);
+    expect(firstConsumer.assignment()).toEqual([{ topic: 'other', partition: 0 }]);
+    await harness.run(firstConsumer.unsubscribe());
+    expect([firstConsumer.assignment(), group().members.size]).toEqual([[], 0]);
+    await harness.run(firstConsumer.close());
     await reader.ended;
   });
 
   test('a rejected pattern fails the loop, and the next loop uses the previous subscription', async () => {
     start();
     append(0, 1);
-    const one = consumer();
-    one.subscribe('t');
-    const rejected = new Reader(one, undefined, false);
+    const firstConsumer = consumer();
+    firstConsumer.subscribe('t');
+    const rejected = new Reader(firstConsumer, undefined, false);
     await until(() => rejected.records.length === 1);
-    one.subscribe({ pattern: '(' });
+    firstConsumer.subscribe({ pattern: '(' });
     await until(() => rejected.failure !== undefined);
     expect(rejected.failure).toMatchObject({ errorName: 'INVALID_REGULAR_EXPRESSION' });
-    expect(one.subscription()).toEqual({ topics: ['t'], pattern: '' });
+    expect(firstConsumer.subscription()).toEqual({ topics: ['t'], pattern: '' });
     append(0, 1);
-    const next = new Reader(one, undefined, false);
+    const next = new Reader(firstConsumer, undefined, false);
     await until(() => next.records.length === 1);
     expect(next.records[0]?.offset).toBe(1);
-    await harness.run(one.close());
+    await harness.run(firstConsumer.close());
   });
 
   test('does not restore the previous subscription if a pattern is rejected during unsubscribe', async () => {
     start();
-    const one = consumer();
+    const firstConsumer = consumer();
     const { open, whenOpen } = gate();
-    one.subscribe('t');
-    const reader = new Reader(one, undefined, false);
-    await until(() => one.assignment().length === 4);
-    one.subscribe({ pattern: '(' }, { onRevoked: () => whenOpen });
-    const left = one.unsubscribe();
+    firstConsumer.subscribe('t');
+    const reader = new Reader(firstConsumer, undefined, false);
+    await until(() => firstConsumer.assignment().length === 4);
+    firstConsumer.subscribe({ pattern: '(' }, { onRevoked: () => whenOpen });
+    const left = firstConsumer.unsubscribe();
     await pass(500);
     open();
     await harness.run(left);
-    expect(one.subscription()).toEqual({ topics: [], pattern: '' });
-    await harness.run(one.close());
+    expect(firstConsumer.subscription()).toEqual({ topics: [], pattern: '' });
+    await harness.run(firstConsumer.close());
     await reader.ended;
   });
 
   test('does not join the group until the application requests records', async () => {
     start();
-    const one = consumer();
-    one.subscribe(['t']);
+    const firstConsumer = consumer();
+    firstConsumer.subscribe(['t']);
     await pass(1_000);
     expect(group().members.size).toBe(0);
-    expect(one.groupMetadata()).toEqual({ groupId: 'g', memberId: '', memberEpoch: -1, groupInstanceId: '' });
-    const reader = new Reader(one, undefined, false);
-    await until(() => one.assignment().length === 4);
-    const { memberId, memberEpoch } = one.groupMetadata();
+    expect(firstConsumer.groupMetadata()).toEqual({ groupId: 'g', memberId: '', memberEpoch: -1, groupInstanceId: '' });
+    const reader = new Reader(firstConsumer, undefined, false);
+    await until(() => firstConsumer.assignment().length === 4);
+    const { memberId, memberEpoch } = firstConsumer.groupMetadata();
     expect(group().members.get(memberId)?.epoch).toBe(memberEpoch);
-    await harness.run(one.close());
+    await harness.run(firstConsumer.close());
     await reader.ended;
   });
 
   test('restarting a static member does not cause a rebalance', async () => {
     start();
-    const one = new Reader(consumer({ groupInstanceId: 'i' }));
+    const firstReader = new Reader(consumer({ groupInstanceId: 'i' }));
     const two = new Reader(consumer());
-    await until(() => one.consumer.assignment().length === 2 && two.consumer.assignment().length === 2);
-    const before = one.consumer.assignment();
+    await until(() => firstReader.consumer.assignment().length === 2 && two.consumer.assignment().length === 2);
+    const before = firstReader.consumer.assignment();
     const eventCount = two.events.length;
-    await harness.run(one.consumer.close());
+    await harness.run(firstReader.consumer.close());
     const restarted = new Reader(consumer({ groupInstanceId: 'i' }));
     await until(() => restarted.consumer.assignment().length === 2);
     expect(restarted.consumer.assignment()).toEqual(before);
@@ -137,9 +137,9 @@ describe('partition assignment', () => {
   test('looks up the partition leaders when it starts from a committed offset', async () => {
     start();
     appendToAll(2);
-    const one = new Reader(consumer());
-    await until(() => one.records.length === 8);
-    await harness.run(one.consumer.close());
+    const firstReader = new Reader(consumer());
+    await until(() => firstReader.records.length === 8);
+    await harness.run(firstReader.consumer.close());
     appendToAll(1);
     // Nothing else in this client has requested metadata for the topic.
     const { cluster, environment } = harness;
@@ -177,19 +177,19 @@ describe('partition assignment', () => {
 
   test('consumes a topic that was assigned long before it appeared in broker metadata', async () => {
     start({ topics: { other: 1 } });
-    const one = consumer({ defaultApiTimeoutMs: 2_000 });
-    one.subscribe(/.*/);
-    const reader = new Reader(one, undefined, false);
-    await until(() => one.assignment().length === 1);
+    const firstConsumer = consumer({ defaultApiTimeoutMs: 2_000 });
+    firstConsumer.subscribe(/.*/);
+    const reader = new Reader(firstConsumer, undefined, false);
+    await until(() => firstConsumer.assignment().length === 1);
     harness.cluster.freezeMetadata();
     harness.cluster.createTopic('t', 1);
     append(0, 2);
-    await until(() => one.assignment().length === 2);
+    await until(() => firstConsumer.assignment().length === 2);
     await pass(10_000);
     expect([reader.records.length, reader.failure]).toEqual([0, undefined]);
     harness.cluster.thawMetadata();
     await until(() => reader.records.length === 2);
-    await harness.run(one.close());
+    await harness.run(firstConsumer.close());
   });
 
   test('resumes a partition when its leader returns after a long outage', async () => {
@@ -227,8 +227,8 @@ describe('partition revocation', () => {
     append(3, 10);
     const held = gate();
     const order: string[] = [];
-    const one = consumer();
-    one.subscribe('t', {
+    const firstConsumer = consumer();
+    firstConsumer.subscribe('t', {
       onRevoked: async () => {
         order.push('revoking');
         await held.whenOpen;
@@ -237,7 +237,7 @@ describe('partition revocation', () => {
       },
     });
     const reader = new Reader(
-      one,
+      firstConsumer,
       async ({ offset }) => {
         if (offset !== 2) return;
         await held.whenOpen;
@@ -253,7 +253,7 @@ describe('partition revocation', () => {
     const two = new Reader(consumer());
     await until(() => two.consumer.groupMetadata().memberEpoch > 0);
     await pass(2_000);
-    expect([order, two.consumer.assignment(), one.assignment().length]).toEqual([[], [], 4]);
+    expect([order, two.consumer.assignment(), firstConsumer.assignment().length]).toEqual([[], [], 4]);
     held.open();
     await until(() => two.records.length === 7);
     expect(order).toEqual(['done', 'revoking', 'revoked', 'commit']);
@@ -265,11 +265,11 @@ describe('partition revocation', () => {
   test('releases a revoked partition after the grace period, and signals its stuck handler', async () => {
     start();
     append(0, 1);
-    const one = consumer({ maxPollIntervalMs: 20_000, enableAutoCommit: false });
+    const firstConsumer = consumer({ maxPollIntervalMs: 20_000, enableAutoCommit: false });
     const signals: AbortSignal[] = [];
     const held = gate();
-    one.subscribe('t');
-    const running = one.run({
+    firstConsumer.subscribe('t');
+    const running = firstConsumer.run({
       eachRecord: async (_, { signal }) => {
         signals.push(signal);
         await held.whenOpen;
@@ -280,10 +280,10 @@ describe('partition revocation', () => {
     const others = [new Reader(consumer()), new Reader(consumer()), new Reader(consumer()), new Reader(consumer())];
     await until(() => group().members.size === 5);
     await pass(25_000);
-    await until(() => one.assignment().length === 0 || signals[0]?.aborted === true);
+    await until(() => firstConsumer.assignment().length === 0 || signals[0]?.aborted === true);
     expect(signals[0]?.aborted).toBe(true);
     held.open();
-    await harness.run(Promise.all([one.close(), ...others.map((other) => other.consumer.close())]));
+    await harness.run(Promise.all([firstConsumer.close(), ...others.map((other) => other.consumer.close())]));
     await running;
   });
 });
@@ -348,22 +348,22 @@ describe('lost membership', () => {
     append(0, 3);
     const held = gate();
     const eventCount: string[] = [];
-    const one = consumer();
-    one.subscribe('t', {
+    const firstConsumer = consumer();
+    firstConsumer.subscribe('t', {
       onAssigned: async (partitions) => {
         eventCount.push('assigned');
         await held.whenOpen;
-        one.pause(partitions);
-        one.resume(partitions);
+        firstConsumer.pause(partitions);
+        firstConsumer.resume(partitions);
       },
       onLost: () => void eventCount.push('lost'),
     });
-    const reader = new Reader(one, undefined, false);
+    const reader = new Reader(firstConsumer, undefined, false);
     await until(() => eventCount.length === 1);
     harness.cluster.intercept(
       times(5, onMethod('ConsumerGroupHeartbeat', { kind: 'error', error: 'UNKNOWN_MEMBER_ID' })),
     );
-    await until(() => one.assignment().length === 0);
+    await until(() => firstConsumer.assignment().length === 0);
     held.open();
     await until(() => reader.records.length === 3 || reader.failure !== undefined);
     expect([reader.failure, eventCount]).toEqual([undefined, ['assigned', 'lost', 'assigned']]);
@@ -433,48 +433,48 @@ describe('application behavior', () => {
 
   test('propagates an error from the rebalance listener to the application', async () => {
     start();
-    const one = consumer();
-    one.subscribe('t', {
+    const firstConsumer = consumer();
+    firstConsumer.subscribe('t', {
       onAssigned: () => {
         throw new TypeError('no');
       },
     });
     append(0, 3);
-    const reader = new Reader(one, undefined, false);
+    const reader = new Reader(firstConsumer, undefined, false);
     await until(() => reader.failure !== undefined);
     expect(String(reader.failure)).toContain('rebalance listener failed: no');
-    const restarted = new Reader(one, undefined, false);
+    const restarted = new Reader(firstConsumer, undefined, false);
     await until(() => restarted.records.length === 3);
   });
 
   test('commits processed records even if onRevoked throws', async () => {
     start();
     append(0, 3);
-    const one = consumer({ autoCommitIntervalMs: 1_000_000 });
-    one.subscribe('t', { onRevoked: () => Promise.reject(new TypeError('no')) });
-    const reader = new Reader(one, undefined, false);
+    const firstConsumer = consumer({ autoCommitIntervalMs: 1_000_000 });
+    firstConsumer.subscribe('t', { onRevoked: () => Promise.reject(new TypeError('no')) });
+    const reader = new Reader(firstConsumer, undefined, false);
     await until(() => reader.records.length === 3);
-    await harness.run(one.close());
+    await harness.run(firstConsumer.close());
     expect(committed(0)).toBe(3);
   });
 
   test('allows seek and pause inside the rebalance listener', async () => {
     start();
     appendToAll(5);
-    const one = consumer();
-    one.subscribe('t', {
+    const firstConsumer = consumer();
+    firstConsumer.subscribe('t', {
       onAssigned: (partitions) => {
-        for (const partition of partitions) one.seek(partition, 4);
-        one.pause([{ topic: 't', partition: 3 }]);
+        for (const partition of partitions) firstConsumer.seek(partition, 4);
+        firstConsumer.pause([{ topic: 't', partition: 3 }]);
       },
     });
-    const reader = new Reader(one, undefined, false);
+    const reader = new Reader(firstConsumer, undefined, false);
     await until(() => reader.records.length === 3);
     await pass(1_000);
     expect(texts(reader.records).sort()).toEqual(['0/4', '1/4', '2/4']);
-    one.resume([{ topic: 't', partition: 3 }]);
+    firstConsumer.resume([{ topic: 't', partition: 3 }]);
     await until(() => reader.records.length === 4);
-    expect(one.currentLag({ topic: 't', partition: 3 })).toBe(0);
+    expect(firstConsumer.currentLag({ topic: 't', partition: 3 })).toBe(0);
   });
 });
 
@@ -528,17 +528,19 @@ describe('option validation', () => {
   test('rejects consuming without a subscription or assignment, also after a rejected subscription', async () => {
     start();
     const nothing = { errorName: 'INVALID_REQUEST', message: expect.stringContaining('no subscription or assignment') };
-    const one = consumer();
-    await expect(harness.run(one.batches().next())).rejects.toMatchObject(nothing);
-    await expect(harness.run(one.run({ eachRecord: () => undefined }))).rejects.toMatchObject(nothing);
+    const firstConsumer = consumer();
+    await expect(harness.run(firstConsumer.batches().next())).rejects.toMatchObject(nothing);
+    await expect(harness.run(firstConsumer.run({ eachRecord: () => undefined }))).rejects.toMatchObject(nothing);
     harness.cluster.intercept(
       times(1, onMethod('ConsumerGroupHeartbeat', { kind: 'error', error: 'GROUP_AUTHORIZATION_FAILED' })),
     );
-    one.subscribe('t');
-    await expect(harness.run(one.batches().next())).rejects.toMatchObject({ errorName: 'GROUP_AUTHORIZATION_FAILED' });
-    await expect(harness.run(one.batches().next())).rejects.toMatchObject(nothing);
+    firstConsumer.subscribe('t');
+    await expect(harness.run(firstConsumer.batches().next())).rejects.toMatchObject({
+      errorName: 'GROUP_AUTHORIZATION_FAILED',
+    });
+    await expect(harness.run(firstConsumer.batches().next())).rejects.toMatchObject(nothing);
     append(0, 1);
-    const reader = new Reader(one, () => one.unsubscribe());
+    const reader = new Reader(firstConsumer, () => firstConsumer.unsubscribe());
     await until(() => reader.failure !== undefined);
     expect([reader.records.length, reader.failure]).toEqual([1, expect.objectContaining(nothing)]);
   });
@@ -555,12 +557,14 @@ describe('option validation', () => {
       expect(call).toThrow(expect.objectContaining({ errorName: 'INVALID_GROUP_ID' }));
     }
     await expect(standalone.committed([])).rejects.toMatchObject({ errorName: 'INVALID_GROUP_ID' });
-    const one = consumer();
-    expect(() => one.subscribe([])).toThrow('at least one topic');
-    expect(() => one.subscribe(/a/i)).toThrow(expect.objectContaining({ errorName: 'INVALID_REGULAR_EXPRESSION' }));
-    one.subscribe('t');
-    await expect(one.assign([{ topic: 't', partition: 0 }])).rejects.toThrow('unsubscribe() first');
-    expect(() => one.position({ topic: 't', partition: 0 })).toThrow(
+    const firstConsumer = consumer();
+    expect(() => firstConsumer.subscribe([])).toThrow('at least one topic');
+    expect(() => firstConsumer.subscribe(/a/i)).toThrow(
+      expect.objectContaining({ errorName: 'INVALID_REGULAR_EXPRESSION' }),
+    );
+    firstConsumer.subscribe('t');
+    await expect(firstConsumer.assign([{ topic: 't', partition: 0 }])).rejects.toThrow('unsubscribe() first');
+    expect(() => firstConsumer.position({ topic: 't', partition: 0 })).toThrow(
       't-0 is not assigned to this consumer. The group assigns',
     );
     const two = consumer();
@@ -575,9 +579,9 @@ describe('option validation', () => {
 test('commits processed records and leaves the group when closed during a loop', async () => {
   start();
   append(0, 5);
-  const one = consumer();
-  const reader = new Reader(one, async ({ offset }) => {
-    if (offset === 2) await one.close();
+  const firstConsumer = consumer();
+  const reader = new Reader(firstConsumer, async ({ offset }) => {
+    if (offset === 2) await firstConsumer.close();
   });
   await until(() => group().members.size === 0 && reader.records.length === 3);
   await harness.run(reader.ended);
@@ -586,49 +590,49 @@ test('commits processed records and leaves the group when closed during a loop',
 
 test('wakeup ends an idle or busy loop, and close then commits all delivered records', async () => {
   start();
-  const one = consumer();
-  const idle = new Reader(one);
-  await until(() => one.assignment().length === 4);
-  one.wakeup();
+  const firstConsumer = consumer();
+  const idle = new Reader(firstConsumer);
+  await until(() => firstConsumer.assignment().length === 4);
+  firstConsumer.wakeup();
   await harness.run(idle.ended);
   append(0, 5);
-  const busy = new Reader(one, ({ offset }) => {
-    if (offset === 2) one.wakeup();
+  const busy = new Reader(firstConsumer, ({ offset }) => {
+    if (offset === 2) firstConsumer.wakeup();
   });
   await harness.run(busy.ended);
   expect([idle.failure, busy.failure, texts(busy.records)]).toEqual([undefined, undefined, ['0/0', '0/1', '0/2']]);
-  await harness.run(one.close());
+  await harness.run(firstConsumer.close());
   expect(committed(0)).toBe(3);
 });
 
 test('wakeup ends the current run, or the next run if none is active', async () => {
   start();
   append(0, 5);
-  const one = consumer();
-  one.subscribe('t');
+  const firstConsumer = consumer();
+  firstConsumer.subscribe('t');
   const seen: number[] = [];
   const eachRecord = ({ offset }: ConsumerRecord): void => {
     seen.push(offset);
-    if (offset === 2) one.wakeup();
+    if (offset === 2) firstConsumer.wakeup();
   };
-  one.wakeup();
-  await harness.run(one.run({ eachRecord }));
+  firstConsumer.wakeup();
+  await harness.run(firstConsumer.run({ eachRecord }));
   expect(seen).toEqual([]);
-  await harness.run(one.run({ eachRecord }));
-  await harness.run(one.close());
+  await harness.run(firstConsumer.run({ eachRecord }));
+  await harness.run(firstConsumer.close());
   expect([seen, committed(0)]).toEqual([[0, 1, 2], 3]);
 });
 
 test('allows onRevoked to commit during close', async () => {
   start();
   append(0, 5);
-  const one = consumer({ enableAutoCommit: false });
-  one.subscribe('t', { onRevoked: () => one.commit([{ topic: 't', partition: 0, offset: 4 }]) });
-  const reader = new Reader(one, undefined, false);
+  const firstConsumer = consumer({ enableAutoCommit: false });
+  firstConsumer.subscribe('t', { onRevoked: () => firstConsumer.commit([{ topic: 't', partition: 0, offset: 4 }]) });
+  const reader = new Reader(firstConsumer, undefined, false);
   await until(() => reader.records.length === 5);
-  await harness.run(one.close());
+  await harness.run(firstConsumer.close());
   expect(committed(0)).toBe(4);
-  await expect(one.commit()).rejects.toThrow('consumer is closed');
+  await expect(firstConsumer.commit()).rejects.toThrow('consumer is closed');
 });
 
 test('close returns within its timeout', async () => {

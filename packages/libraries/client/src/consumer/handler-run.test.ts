@@ -71,8 +71,8 @@ test('handles each partition sequentially, and different partitions concurrently
   start(3);
   for (let partition = 0; partition < 3; partition++) append(partition, 3);
   const handlers = new Handlers();
-  const one = consumer();
-  const { ended } = run(one, { eachRecord: handlers.handle, concurrency: 2 });
+  const firstConsumer = consumer();
+  const { ended } = run(firstConsumer, { eachRecord: handlers.handle, concurrency: 2 });
   await until(() => handlers.open.length === 2);
   await pass(100);
   expect(handlers.maxConcurrent).toBe(2);
@@ -84,7 +84,7 @@ test('handles each partition sequentially, and different partitions concurrently
     return handlers.started.length === 9;
   });
   for (const name of handlers.open) handlers.end(name);
-  await harness.run(one.close());
+  await harness.run(firstConsumer.close());
   expect(await ended).toBeUndefined();
   for (let partition = 0; partition < 3; partition++) {
     const offsets = handlers.started.filter((name) => name.startsWith(`${partition}/`));
@@ -98,8 +98,8 @@ test('handles each key sequentially and different keys concurrently, and commits
   start(1);
   append(0, 6, ['a', 'b']);
   const handlers = new Handlers();
-  const one = consumer();
-  const { ended } = run(one, { eachRecord: handlers.handle, concurrency: 4, orderBy: 'key' });
+  const firstConsumer = consumer();
+  const { ended } = run(firstConsumer, { eachRecord: handlers.handle, concurrency: 4, orderBy: 'key' });
   await until(() => handlers.open.length === 2);
   await pass(6_000);
   // a: 0, 2, 4; b: 1, 3, 5.
@@ -118,10 +118,10 @@ test('handles each key sequentially and different keys concurrently, and commits
   await until(() => handlers.started.includes('0/4'));
   await pass(6_000);
   expect(committed(0)).toBe(4);
-  await harness.run(one.commit());
+  await harness.run(firstConsumer.commit());
   handlers.end('0/4');
   handlers.end('0/5');
-  await harness.run(one.close());
+  await harness.run(firstConsumer.close());
   expect([await ended, committed(0)]).toEqual([undefined, 6]);
 });
 
@@ -129,8 +129,8 @@ test('records without a key do not wait for other records', async () => {
   start(1);
   append(0, 4);
   const handlers = new Handlers();
-  const one = consumer();
-  run(one, { eachRecord: handlers.handle, concurrency: 3, orderBy: 'key' });
+  const firstConsumer = consumer();
+  run(firstConsumer, { eachRecord: handlers.handle, concurrency: 3, orderBy: 'key' });
   await until(() => handlers.open.length === 3);
   for (const name of handlers.open) handlers.end(name);
   await until(() => handlers.started.length === 4);
@@ -142,8 +142,8 @@ test('a failed handler ends the run after the others finish, and the next run re
   append(0, 4);
   append(1, 4);
   const handlers = new Handlers();
-  const one = consumer();
-  const { ended } = run(one, { eachRecord: handlers.handle, concurrency: 2 });
+  const firstConsumer = consumer();
+  const { ended } = run(firstConsumer, { eachRecord: handlers.handle, concurrency: 2 });
   await until(() => handlers.open.length === 2);
   handlers.end('0/0');
   await until(() => handlers.open.includes('0/1'));
@@ -152,12 +152,17 @@ test('a failed handler ends the run after the others finish, and the next run re
   expect(handlers.started).toEqual(['0/0', '1/0', '0/1']);
   handlers.end('1/0');
   expect(await harness.run(ended)).toEqual(new TypeError('broken'));
-  expect([one.position({ topic: 't', partition: 0 }), one.position({ topic: 't', partition: 1 })]).toEqual([1, 1]);
+  expect([
+    firstConsumer.position({ topic: 't', partition: 0 }),
+    firstConsumer.position({ topic: 't', partition: 1 }),
+  ]).toEqual([1, 1]);
   const seen: string[] = [];
-  const secondRun = run(one, { eachRecord: ({ partition, offset }) => void seen.push(`${partition}/${offset}`) });
+  const secondRun = run(firstConsumer, {
+    eachRecord: ({ partition, offset }) => void seen.push(`${partition}/${offset}`),
+  });
   await until(() => seen.length === 6);
   expect(seen.sort()).toEqual(['0/1', '0/2', '0/3', '1/1', '1/2', '1/3']);
-  await harness.run(one.close());
+  await harness.run(firstConsumer.close());
   expect([await secondRun.ended, committed(0), committed(1)]).toEqual([undefined, 4, 4]);
 });
 
@@ -165,16 +170,16 @@ test('aborting a run waits for running handlers, and leaves the other records un
   start(1);
   append(0, 4);
   const handlers = new Handlers();
-  const one = consumer();
+  const firstConsumer = consumer();
   const stop = new AbortController();
-  const { ended } = run(one, { eachRecord: handlers.handle, signal: stop.signal });
+  const { ended } = run(firstConsumer, { eachRecord: handlers.handle, signal: stop.signal });
   await until(() => handlers.open.length === 1);
   stop.abort();
   await pass(100);
-  expect(() => one[Symbol.asyncIterator]()).toThrow('already being read');
+  expect(() => firstConsumer[Symbol.asyncIterator]()).toThrow('already being read');
   handlers.end('0/0');
   expect(await harness.run(ended)).toBeUndefined();
-  const { value } = (await harness.run(one[Symbol.asyncIterator]().next())) as IteratorResult<ConsumerRecord>;
+  const { value } = (await harness.run(firstConsumer[Symbol.asyncIterator]().next())) as IteratorResult<ConsumerRecord>;
   expect((value as ConsumerRecord).offset).toBe(1);
 });
 
@@ -183,8 +188,8 @@ test('passes whole batches to eachBatch', async () => {
   append(0, 3);
   append(0, 2);
   const sizes: number[] = [];
-  const one = consumer();
-  run(one, { eachBatch: ({ records }) => void sizes.push(records.length) });
+  const firstConsumer = consumer();
+  run(firstConsumer, { eachBatch: ({ records }) => void sizes.push(records.length) });
   await until(() => sizes.length === 2);
   await pass(6_000);
   expect([sizes, committed(0)]).toEqual([[3, 2], 5]);
@@ -195,8 +200,8 @@ test('a slow partition does not block other partitions', async () => {
   append(0, 1);
   const handlers = new Handlers();
   const seen: number[] = [];
-  const one = consumer();
-  run(one, {
+  const firstConsumer = consumer();
+  run(firstConsumer, {
     concurrency: 2,
     eachRecord: (record) => (record.partition === 0 ? handlers.handle(record) : void seen.push(record.offset)),
   });
@@ -212,14 +217,14 @@ test('keeps the queued records of a paused partition, and handles them after res
   start(1);
   append(0, 4);
   const handlers = new Handlers();
-  const one = consumer();
-  run(one, { eachRecord: handlers.handle });
+  const firstConsumer = consumer();
+  run(firstConsumer, { eachRecord: handlers.handle });
   await until(() => handlers.open.length === 1);
-  one.pause([{ topic: 't', partition: 0 }]);
+  firstConsumer.pause([{ topic: 't', partition: 0 }]);
   handlers.end('0/0');
   await pass(200);
   expect(handlers.started).toEqual(['0/0']);
-  one.resume([{ topic: 't', partition: 0 }]);
+  firstConsumer.resume([{ topic: 't', partition: 0 }]);
   for (let offset = 1; offset < 4; offset++) {
     await until(() => handlers.open.includes(`0/${offset}`));
     handlers.end(`0/${offset}`);
@@ -231,10 +236,10 @@ test('a seek discards queued records and waits for running handlers', async () =
   start(1);
   append(0, 4);
   const handlers = new Handlers();
-  const one = consumer();
-  run(one, { eachRecord: handlers.handle });
+  const firstConsumer = consumer();
+  run(firstConsumer, { eachRecord: handlers.handle });
   await until(() => handlers.open.length === 1);
-  one.seek({ topic: 't', partition: 0 }, 2);
+  firstConsumer.seek({ topic: 't', partition: 0 }, 2);
   await pass(200);
   expect(handlers.started).toEqual(['0/0']);
   handlers.end('0/0');
@@ -250,8 +255,8 @@ test('leaves the group if one handler exceeds max.poll.interval.ms, even if othe
   append(0, 1);
   append(1, 1);
   const handlers = new Handlers();
-  const one = consumer({ maxPollIntervalMs: 10_000 });
-  run(one, { concurrency: 2, eachRecord: handlers.handle });
+  const firstConsumer = consumer({ maxPollIntervalMs: 10_000 });
+  run(firstConsumer, { concurrency: 2, eachRecord: handlers.handle });
   await until(() => handlers.open.length === 2);
   for (let offset = 0; offset < 9; offset++) {
     handlers.end(`1/${offset}`);
@@ -275,13 +280,13 @@ test('a handler that never returns causes only one rejoin, and the other handler
   append(0, 1);
   const handlers = new Handlers();
   const signals: AbortSignal[] = [];
-  const one = consumer({ maxPollIntervalMs: 10_000 });
+  const firstConsumer = consumer({ maxPollIntervalMs: 10_000 });
   const joined = new Set<string>();
   harness.cluster.intercept(({ method }) => {
-    if (method === 'ConsumerGroupHeartbeat') joined.add(one.groupMetadata().memberId);
+    if (method === 'ConsumerGroupHeartbeat') joined.add(firstConsumer.groupMetadata().memberId);
     return undefined;
   });
-  run(one, {
+  run(firstConsumer, {
     concurrency: 2,
     eachRecord: (record, { signal }) => {
       signals.push(signal);
@@ -306,9 +311,9 @@ test('close stops waiting for a handler early enough to commit and leave the gro
   start(2);
   append(0, 1);
   append(1, 1);
-  const one = consumer({ autoCommitIntervalMs: 1_000_000 });
+  const firstConsumer = consumer({ autoCommitIntervalMs: 1_000_000 });
   const startedMs: number[] = [];
-  const { ended } = run(one, {
+  const { ended } = run(firstConsumer, {
     concurrency: 2,
     eachRecord: ({ partition }) => {
       startedMs.push(partition);
@@ -319,16 +324,16 @@ test('close stops waiting for a handler early enough to commit and leave the gro
   const { time } = harness.environment;
   // No request gets an immediate response.
   harness.cluster.intercept(() => ({ kind: 'hold', until: new Promise((resolve) => time.after(20, resolve)) }));
-  const at = time.monotonic();
-  await harness.run(one.close(4_000));
-  expect(time.monotonic() - at).toBeLessThan(4_000);
+  const timeMs = time.monotonic();
+  await harness.run(firstConsumer.close(4_000));
+  expect(time.monotonic() - timeMs).toBeLessThan(4_000);
   expect([committed(0), committed(1), harness.cluster.groups.group('g').members.size]).toEqual([0, 1, 0]);
   expect(await harness.run(ended)).toBeUndefined();
 });
 
 test('run rejects invalid or contradictory options', async () => {
   start();
-  const one = consumer();
+  const firstConsumer = consumer();
   const handle = (): void => undefined;
   for (const options of [
     {},
@@ -337,7 +342,7 @@ test('run rejects invalid or contradictory options', async () => {
     { eachRecord: handle, concurrency: 0 },
     { eachRecord: handle, parallel: 3 } as RunOptions,
   ]) {
-    await expect(one.run(options)).rejects.toMatchObject({ errorName: 'INVALID_CONFIG' });
+    await expect(firstConsumer.run(options)).rejects.toMatchObject({ errorName: 'INVALID_CONFIG' });
   }
 });
 

@@ -141,21 +141,21 @@ export class HandlerRun {
       const handle = () => inProcessSpan([traced], () => eachBatch?.(batch, { signal: assigned.signal }));
       this.#push(work.add(start, WHOLE_PARTITION, handle));
     } else {
-      let at = start;
+      let position = start;
       for (const record of recordsOf(assigned, batch)) {
         const { topic, partition } = assigned;
         const whole: ConsumerRecord = { topic, partition, ...record };
         const handle = () => inProcessSpan([whole], () => eachRecord(whole, { signal: assigned.signal }));
-        this.#push(work.add(at, this.#queueName(record), handle));
-        at = { offset: record.offset + 1, leaderEpoch: batch.leaderEpoch };
+        this.#push(work.add(position, this.#queueName(record), handle));
+        position = { offset: record.offset + 1, leaderEpoch: batch.leaderEpoch };
       }
     }
     assigned.advance(batch.nextOffset, batch.leaderEpoch);
   }
 
   #workOf(assigned: AssignedPartition): PartitionWork {
-    const known = this.#workByPartition.get(assigned);
-    if (known !== undefined && !known.isStale) return known;
+    const existing = this.#workByPartition.get(assigned);
+    if (existing !== undefined && !existing.isStale) return existing;
     for (const partition of this.#workByPartition.keys())
       if (partition.isUnassigned) this.#workByPartition.delete(partition);
     const work = new PartitionWork(assigned);

@@ -84,12 +84,12 @@ function check({ topic, partition, spec }: OffsetQuery): void {
   if (typeof spec !== 'object') return;
   const value = 'atOffset' in spec ? spec.atOffset : spec.timestamp;
   if (Number.isSafeInteger(value) && value >= 0) return;
-  const what =
+  const description =
     'atOffset' in spec
       ? 'an offset must be a non-negative integer'
       : 'a timestamp must be a non-negative integer in milliseconds';
   const prefix = `Cannot look up ${String(value)} in ${partitionName(topic, partition)}`;
-  throw new BarnabasError('INVALID_REQUEST', `${prefix}: ${what}`);
+  throw new BarnabasError('INVALID_REQUEST', `${prefix}: ${description}`);
 }
 
 function toEntry(

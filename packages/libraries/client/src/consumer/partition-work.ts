@@ -76,9 +76,9 @@ export class PartitionWork {
   }
 
   #queue(name: string): Queue {
-    const known = this.#queues.get(name) ?? { work: this, name, tasks: [], isRunning: false };
-    this.#queues.set(name, known);
-    return known;
+    const existing = this.#queues.get(name) ?? { work: this, name, tasks: [], isRunning: false };
+    this.#queues.set(name, existing);
+    return existing;
   }
 
   #hold(): void {

@@ -35,10 +35,10 @@ test.each<[string, Parameters<typeof start>[0], number, number]>([
   append(12);
   harness.cluster.partition('t', 0).deleteRecordsBefore(10);
   await harness.run(consumer.assign([from({ offset })]));
-  const reading = harness.run(take(consumer, 1));
+  const readLoop = harness.run(take(consumer, 1));
   await settle(50);
   append(1);
-  expect(offsets(await reading)).toEqual([expected]);
+  expect(offsets(await readLoop)).toEqual([expected]);
 });
 
 test('fails on an out-of-range position if auto.offset.reset is none, and resumes after a seek', async () => {

@@ -34,9 +34,9 @@ test.each([
   async (reset, count) => {
     start();
     append(0, 5);
-    const one = new Reader(consumer());
-    await until(() => one.records.length === 5);
-    await harness.run(one.consumer.close());
+    const firstReader = new Reader(consumer());
+    await until(() => firstReader.records.length === 5);
+    await harness.run(firstReader.consumer.close());
     harness.cluster.deleteTopic('t');
     harness.cluster.createTopic('t', 4);
     append(0, 2);
@@ -61,9 +61,9 @@ test('does not apply offsets of a deleted topic to its replacement while a broke
   harness.cluster.deleteTopic('t');
   harness.cluster.createTopic('t', 4);
   append(0, 1);
-  const one = new Reader(consumer());
-  await until(() => one.records.length === 1);
-  await harness.run(one.consumer.close());
+  const firstReader = new Reader(consumer());
+  await until(() => firstReader.records.length === 1);
+  await harness.run(firstReader.consumer.close());
   append(0, 2);
   // The leader still has the old topic for a while.
   const recreated = harness.cluster.replacePartition('t', old);

@@ -10,9 +10,9 @@ beforeEach(() => {
 afterEach(() => harness.close());
 
 function member(options: Parameters<typeof consumer>[0] = {}): Consumer {
-  const one = consumer(options);
-  one.subscribe('t');
-  return one;
+  const firstConsumer = consumer(options);
+  firstConsumer.subscribe('t');
+  return firstConsumer;
 }
 
 const offsetsOf = (records: readonly ConsumerRecord[]) => records.map(({ offset }) => offset);

@@ -191,8 +191,8 @@ export class FetchSession {
 
   #attach(endpoint: LeaderEndpoint): Attached {
     const { address } = endpoint;
-    const known = this.#streams.get(address);
-    if (known !== undefined) return known;
+    const existingStream = this.#streams.get(address);
+    if (existingStream !== undefined) return existingStream;
     const stream: LeaderFetchStream = new LeaderFetchStream({
       channel: this.#router.channel(address),
       onBehalfOf: this.#options.onBehalfOf,

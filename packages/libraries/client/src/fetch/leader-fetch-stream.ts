@@ -45,7 +45,7 @@ export class LeaderFetchStream {
         this.#onMessage(message);
         for (const response of message.more?.responses ?? []) this.#onMessage(response);
       },
-      onClose: (error) => this.#onClose(error ?? this.#ended()),
+      onClose: (error) => this.#onClose(error ?? this.#streamEndedError()),
     });
   }
 
@@ -103,7 +103,7 @@ export class LeaderFetchStream {
   }
 
   #reasonOf({ error: reason, diverging }: v1.FetchResponse): BarnabasError {
-    if (reason === undefined) return this.#ended();
+    if (reason === undefined) return this.#streamEndedError();
     const error = errorFromProto(reason);
     if (diverging === undefined) return error;
     const { leaderEpoch, endOffset } = diverging;
@@ -122,7 +122,7 @@ export class LeaderFetchStream {
     this.#parts.onClosed(error);
   }
 
-  #ended(): BarnabasError {
+  #streamEndedError(): BarnabasError {
     return new BarnabasError('NETWORK_EXCEPTION', `The fetch stream to ${this.address} ended`, {
       address: this.address,
     });

@@ -115,39 +115,39 @@ test('a single member receives all partitions, with their committed offsets', as
 
 test('rebalances within 200 ms when a member joins or leaves, with few heartbeats', async () => {
   start();
-  const one = new Application();
-  await until(() => one.owned.size === 4);
+  const firstApplication = new Application();
+  await until(() => firstApplication.owned.size === 4);
   await until(() => false, 20_000).catch(() => undefined);
   const heartbeats = requests('ConsumerGroupHeartbeat');
   const two = new Application();
-  const tookMs = await until(() => two.owned.size === 2 && one.owned.size === 2);
+  const tookMs = await until(() => two.owned.size === 2 && firstApplication.owned.size === 2);
   expect(tookMs).toBeLessThan(200);
   const heartbeatCount = heartbeats.length;
   expect(heartbeatCount).toBeLessThan(12);
   await until(() => false, 20_000).catch(() => undefined);
   expect(heartbeats.length - heartbeatCount).toBeLessThanOrEqual(12);
-  expect(one.events.slice(2)).toEqual([expect.stringMatching(/^revoked t-\d t-\d$/)]);
+  expect(firstApplication.events.slice(2)).toEqual([expect.stringMatching(/^revoked t-\d t-\d$/)]);
   await leave(two);
-  await until(() => one.owned.size === 4, 200);
-  await leave(one);
+  await until(() => firstApplication.owned.size === 4, 200);
+  await leave(firstApplication);
 });
 
 test('moves a partition to another member only after it is released', async () => {
   start();
-  const one = new Application();
-  await until(() => one.owned.size === 4);
-  one.releases = false;
+  const firstApplication = new Application();
+  await until(() => firstApplication.owned.size === 4);
+  firstApplication.releases = false;
   const two = new Application();
-  await until(() => one.events.length === 3);
+  await until(() => firstApplication.events.length === 3);
   await until(() => false, 30_000).catch(() => undefined);
   expect(two.owned.size).toBe(0);
-  const revoked = ['t-0', 't-1', 't-2', 't-3'].filter((name) => !one.owned.has(name));
-  one.membership.released([{ topic: 't', partition: Number(revoked[0]?.slice(2)) }]);
+  const revoked = ['t-0', 't-1', 't-2', 't-3'].filter((name) => !firstApplication.owned.has(name));
+  firstApplication.membership.released([{ topic: 't', partition: Number(revoked[0]?.slice(2)) }]);
   await until(() => false, 1_000).catch(() => undefined);
   // The other partitions are released automatically when the grace period expires.
   await until(() => two.owned.size === 2);
   expect([...two.owned].sort()).toEqual(revoked);
-  await leave(one, two);
+  await leave(firstApplication, two);
 });
 
 test('a removed member loses all partitions and rejoins', async () => {
@@ -310,8 +310,8 @@ describe('commits', () => {
 
   test('retries a commit with the member epoch at which it was requested', async () => {
     start();
-    const one = new Application();
-    await until(() => one.owned.size === 4);
+    const firstApplication = new Application();
+    await until(() => firstApplication.owned.size === 4);
     const epochs: number[] = [];
     let isHeld = true;
     harness.cluster.intercept(({ method, message }) => {
@@ -319,17 +319,17 @@ describe('commits', () => {
       epochs.push((message as v1.CommitOffsetsRequest).memberEpoch ?? -1);
       return isHeld ? { kind: 'error', error: 'COORDINATOR_NOT_AVAILABLE' } : undefined;
     });
-    const requested = one.membership.identity.memberEpoch;
-    const outcomes = [5, 6].map((offset) => one.membership.commit([{ topic: 't', partition: 0, offset }]));
+    const requested = firstApplication.membership.identity.memberEpoch;
+    const outcomes = [5, 6].map((offset) => firstApplication.membership.commit([{ topic: 't', partition: 0, offset }]));
     await until(() => epochs.length === 1);
     const two = new Application();
-    await until(() => one.owned.size === 2 && two.owned.size === 2);
-    expect(one.membership.identity.memberEpoch).toBeGreaterThan(requested);
+    await until(() => firstApplication.owned.size === 2 && two.owned.size === 2);
+    expect(firstApplication.membership.identity.memberEpoch).toBeGreaterThan(requested);
     isHeld = false;
     await harness.run(Promise.all(outcomes));
     expect(epochs.length).toBeGreaterThan(2);
     expect(new Set(epochs)).toEqual(new Set([requested]));
-    await leave(one, two);
+    await leave(firstApplication, two);
   });
 
   test('retries the commit of an assigned partition that is not in the client metadata yet', async () => {
@@ -405,29 +405,29 @@ test('does not report a partition that is revoked before its committed offset wa
   const stop = cluster.intercept(({ method }) =>
     method === 'FetchOffsets' ? { kind: 'hold', until: held } : undefined,
   );
-  const one = new Application();
-  await until(() => one.events.length === 1);
+  const firstApplication = new Application();
+  await until(() => firstApplication.events.length === 1);
   const two = new Application();
   await until(() => cluster.groups.group('g').members.size === 2 && cluster.groups.group('g').isStable);
   stop();
   release();
-  await until(() => one.owned.size === 2 && two.owned.size === 2);
-  expect(one.events.filter((line) => line.startsWith('revoked'))).toEqual([]);
-  await leave(one, two);
+  await until(() => firstApplication.owned.size === 2 && two.owned.size === 2);
+  expect(firstApplication.events.filter((line) => line.startsWith('revoked'))).toEqual([]);
+  await leave(firstApplication, two);
 });
 
 test('resumes a membership after its node fails, without moving partitions', async () => {
   start();
-  const one = new Application({ isResumable: true });
+  const firstApplication = new Application({ isResumable: true });
   const other = new Application();
-  await until(() => one.owned.size === 2 && other.owned.size === 2);
-  const { memberId, memberEpoch, incarnation } = one.membership.identity;
-  const owned = [...one.owned].map((name) => ({
+  await until(() => firstApplication.owned.size === 2 && other.owned.size === 2);
+  const { memberId, memberEpoch, incarnation } = firstApplication.membership.identity;
+  const owned = [...firstApplication.owned].map((name) => ({
     topic: 't',
-    topicId: one.topicIds.get(name) ?? '',
+    topicId: firstApplication.topicIds.get(name) ?? '',
     partition: Number(name.slice(2)),
   }));
-  one.membership.abandon();
+  firstApplication.membership.abandon();
   await until(() => false, 3_000).catch(() => undefined);
   const resumed = new Application({
     isResumable: true,
@@ -435,7 +435,7 @@ test('resumes a membership after its node fails, without moving partitions', asy
   });
   await until(() => resumed.events.length === 2);
   await until(() => false, 10_000).catch(() => undefined);
-  expect(resumed.events).toEqual(['joined 2', `assigned ${[...one.owned].sort().join(' ')}`]);
+  expect(resumed.events).toEqual(['joined 2', `assigned ${[...firstApplication.owned].sort().join(' ')}`]);
   expect(other.events).toHaveLength(other.events.filter((line) => !line.startsWith('lost')).length);
   expect(resumed.membership.identity.memberId).toBe(memberId);
   expect(cluster().members.size).toBe(2);
@@ -448,16 +448,16 @@ function cluster() {
 
 test('a static member that stops and returns keeps its partitions', async () => {
   start();
-  const one = new Application({ instanceId: 'i' });
+  const firstApplication = new Application({ instanceId: 'i' });
   const other = new Application();
-  await until(() => one.owned.size === 2 && other.owned.size === 2);
-  const before = [...one.owned];
-  await leave(one);
+  await until(() => firstApplication.owned.size === 2 && other.owned.size === 2);
+  const before = [...firstApplication.owned];
+  await leave(firstApplication);
   const restarted = new Application({ instanceId: 'i' });
   await until(() => restarted.owned.size === 2);
   expect([...restarted.owned].sort()).toEqual(before.sort());
   expect(other.events.filter((line) => line.startsWith('assigned')).length).toBeLessThanOrEqual(2);
-  expect(restarted.membership.identity.memberId).not.toBe(one.membership.identity.memberId);
+  expect(restarted.membership.identity.memberId).not.toBe(firstApplication.membership.identity.memberId);
   await leave(restarted, other);
 });
 

@@ -49,8 +49,8 @@ export function camelCase(kafkaName: string): string {
  * name is not a known Kafka option.
  */
 export function answerTo(name: string): string | undefined {
-  const known = Object.entries(HINTS).find(([kafkaName]) => kafkaName === name || camelCase(kafkaName) === name);
-  if (known !== undefined) return known[1];
+  const existing = Object.entries(HINTS).find(([kafkaName]) => kafkaName === name || camelCase(kafkaName) === name);
+  if (existing !== undefined) return existing[1];
   // The name may be in either form.
   const dotted = name.replace(/[A-Z]/g, (character) => `.${character.toLowerCase()}`);
   if (CONNECTION.test(dotted)) return `${CLIENT_OPTION_HINT} as ${camelCase(dotted)}`;

@@ -46,7 +46,7 @@ export function resolveOptions<T extends object>(
 export function illegalOption(owner: string, name: string, value: unknown, allowed: string): BarnabasError {
   return new BarnabasError(
     'INVALID_CONFIG',
-    `Invalid ${owner} option: ${name} must be ${allowed}, not ${shown(value)}`,
+    `Invalid ${owner} option: ${name} must be ${allowed}, not ${formatValue(value)}`,
     {
       option: name,
     },
@@ -61,7 +61,7 @@ function unknownOption<T>(owner: string, table: OptionTable<T>, name: string): B
   return new BarnabasError('INVALID_CONFIG', `Unknown ${owner} option ${name}: ${hint}`, { option: name, nearest });
 }
 
-function shown(value: unknown): string {
+function formatValue(value: unknown): string {
   if (typeof value === 'function') return 'a function';
   return typeof value === 'object' && value !== null ? `a ${value.constructor?.name ?? 'object'}` : String(value);
 }

@@ -222,10 +222,10 @@ describe('partitioning', () => {
     expect(keyed.partition).toBe((-790332482 & 0x7fffffff) % 10);
     const given = await harness.run(producer.send({ topic: 't', key: 'foobar', partition: 3, value: 'v' }));
     expect(given.partition).toBe(3);
-    const own = harness.client.producer({
+    const ownProducer = harness.client.producer({
       partitioner: (record, key, topic) => (key?.length ?? 0) % topic.partitionCount,
     });
-    expect((await harness.run(own.send({ topic: 't', key: 'four', value: 'v' }))).partition).toBe(4);
+    expect((await harness.run(ownProducer.send({ topic: 't', key: 'four', value: 'v' }))).partition).toBe(4);
     const typeMismatch = harness.client.producer({ partitioner: () => 10 });
     const failure = await harness.run(failureOf(typeMismatch.send({ topic: 't', value: 'v' })));
     expect(failure.errorName).toBe('UNKNOWN_TOPIC_OR_PARTITION');

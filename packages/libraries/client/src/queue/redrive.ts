@@ -46,12 +46,12 @@ export async function redrive(groupId: string, { router, admin, timeoutMs }: Red
   const { partitions } = await router.view.ensureTopic(topic, { timeoutMs, allowAutoTopicCreation: false });
   const queries = partitions.map(({ partition }) => ({ topic, partition, spec: 'latest' as const }));
   const ends = await listOffsets(router, queries, { isolationLevel: v1.IsolationLevel.READ_COMMITTED, timeoutMs });
-  const own = `${groupId}.redrive`;
+  const redriveGroupId = `${groupId}.redrive`;
   // A large record may fit into its topic only when it is compressed.
   const producer = new Producer(router, { lingerMs: 0, compressionType: 'gzip', maxRequestSize: MAX_MESSAGE_BYTES });
   const settings = v1.ShareGroupSettings.create({ order: v1.ShareOrder.NONE, deliveryCountLimit: 10_000 });
   const consumer = new QueueConsumer(router, {
-    start: { groupId: own, topics: [topic], maxRecords: BATCH_SIZE, settings },
+    start: { groupId: redriveGroupId, topics: [topic], maxRecords: BATCH_SIZE, settings },
     topics: [topic],
     allowAutoTopicCreation: false,
     onClosed: () => undefined,
@@ -72,7 +72,7 @@ export async function redrive(groupId: string, { router, admin, timeoutMs }: Red
     await consumer.acknowledge(deadLetter, 'ACCEPT');
   };
   const isDone = async (): Promise<boolean> => {
-    const [progress] = await admin.describe([own]).catch(() => []);
+    const [progress] = await admin.describe([redriveGroupId]).catch(() => []);
     const starts = new Map(progress?.partitions.map(({ partition, startOffset }) => [partition, startOffset]));
     return ends.every(({ partition, offset }) => (starts.get(partition) ?? -1) >= offset);
   };

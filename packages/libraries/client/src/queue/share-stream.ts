@@ -137,15 +137,15 @@ export class ShareLink {
     const { environment, options } = this.router;
     const policy = { baseMs: options.retryBackoffMs, maxMs: options.retryBackoffMaxMs };
     for (let failures = 0; !this.#isClosed; failures++) {
-      const ended = deferred<BarnabasError | undefined>();
-      this.#ended = ended.promise.then(() => undefined);
+      const endSignal = deferred<BarnabasError | undefined>();
+      this.#ended = endSignal.promise.then(() => undefined);
       try {
         await this.#ensureTopics();
-        this.#stream = await this.router.callAnyNode((channel, call) => this.#open(channel, call, ended));
+        this.#stream = await this.router.callAnyNode((channel, call) => this.#open(channel, call, endSignal));
         failures = 0;
         if (this.#isClosed) await this.#leave(this.#stream, options.requestTimeoutMs);
         this.#flush();
-        const error = await ended.promise;
+        const error = await endSignal.promise;
         if (error !== undefined && !error.retriable) throw error;
         if (error === undefined && this.#drainTimer !== undefined) {
           this.#onStreamBroken();

@@ -63,7 +63,7 @@ export class TablePartition {
     this.#subscription = session.subscribe(
       at,
       { offset: first?.offset ?? 0 },
-      { onData: (data) => this.#receive(data), onError: (error) => this.#ended(error) },
+      { onData: (data) => this.#receive(data), onError: (error) => this.#onEnded(error) },
     );
     this.#advance(first?.offset ?? 0);
   }
@@ -115,7 +115,7 @@ export class TablePartition {
     for (const { resolve } of ready) resolve();
   }
 
-  #ended(error: BarnabasError): void {
+  #onEnded(error: BarnabasError): void {
     if (this.#isClosed) return;
     if (error.errorName !== 'OFFSET_OUT_OF_RANGE') {
       this.#parts.onFailure(error);

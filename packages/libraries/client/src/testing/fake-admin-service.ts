@@ -148,8 +148,8 @@ function describeConfigs(ports: FakeAdminPorts, request: v1.DescribeConfigsReque
   return {
     results: request.resources.map((resource) => {
       const { value, error } = attempt(() => ports.configs(resource));
-      const shown = [...(value ?? [])].filter(([key]) => request.keys.length === 0 || request.keys.includes(key));
-      return { resource, entries: shown.map(([key, text]) => toEntry(resource, key, text)), error };
+      const displayed = [...(value ?? [])].filter(([key]) => request.keys.length === 0 || request.keys.includes(key));
+      return { resource, entries: displayed.map(([key, text]) => toEntry(resource, key, text)), error };
     }),
   };
 }

@@ -303,10 +303,11 @@ export class FakeCluster {
   // ---- topics
 
   #find(node: FakeNode, topic: string, partition: number): FakePartition {
-    const found = this.#topics.get(topic)?.partitions[partition];
-    if (found === undefined) throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `no ${topic}-${partition} here`);
-    if (node.isGateway || found.leader === node.nodeId) return found;
-    const { leader, leaderEpoch } = found;
+    const foundPartition = this.#topics.get(topic)?.partitions[partition];
+    if (foundPartition === undefined)
+      throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `no ${topic}-${partition} here`);
+    if (node.isGateway || foundPartition.leader === node.nodeId) return foundPartition;
+    const { leader, leaderEpoch } = foundPartition;
     const facts = this.#options.namesLeaders === false ? {} : { leader, leaderEpoch };
     throw new BarnabasError(
       'NOT_LEADER_OR_FOLLOWER',
@@ -316,8 +317,8 @@ export class FakeCluster {
   }
 
   #findReadable(node: FakeNode, topic: string, partition: number, rack = ''): FakePartition {
-    const found = this.#topics.get(topic)?.partitions[partition];
-    return found?.readers.get(rack) === node.nodeId ? found : this.#find(node, topic, partition);
+    const foundPartition = this.#topics.get(topic)?.partitions[partition];
+    return foundPartition?.readers.get(rack) === node.nodeId ? foundPartition : this.#find(node, topic, partition);
   }
 
   #topic(name: string): FakeTopic {
@@ -348,8 +349,8 @@ export class FakeCluster {
   }
 
   #offsetsPartitions(create: boolean): number {
-    const known = this.#topics.get(CONSUMER_OFFSETS_TOPIC)?.partitions.length ?? 0;
-    if (known > 0 || !create) return known;
+    const partitionCount = this.#topics.get(CONSUMER_OFFSETS_TOPIC)?.partitions.length ?? 0;
+    if (partitionCount > 0 || !create) return partitionCount;
     this.createTopic(CONSUMER_OFFSETS_TOPIC, OFFSETS_PARTITIONS);
     return OFFSETS_PARTITIONS;
   }
@@ -400,9 +401,9 @@ export class FakeCluster {
 
   #configs({ type, name }: v1.ConfigResource): Map<string, string> {
     if (type === v1.ConfigResourceType.TOPIC) return this.#topic(name).configs;
-    const known = this.#brokerConfigs.get(name) ?? new Map<string, string>();
-    this.#brokerConfigs.set(name, known);
-    return known;
+    const existing = this.#brokerConfigs.get(name) ?? new Map<string, string>();
+    this.#brokerConfigs.set(name, existing);
+    return existing;
   }
 
   // ---- metadata

@@ -188,9 +188,9 @@ function stateOf({ logEndOffset, logStartOffset, leaderEpoch }: FakePartition) {
 /** Detects log divergence by the same rules as a real leader. */
 function findDivergence(partition: FakePartition, { offset, lastFetchedEpoch = -1 }: v1.FetchSubscribe) {
   if (lastFetchedEpoch < 0 || offset <= partition.logStartOffset) return undefined;
-  const found = partition.endOffsetForEpoch(lastFetchedEpoch);
-  if (found?.leaderEpoch === lastFetchedEpoch && found.endOffset >= offset) return undefined;
-  return found ?? { leaderEpoch: -1, endOffset: partition.logStartOffset };
+  const epochEnd = partition.endOffsetForEpoch(lastFetchedEpoch);
+  if (epochEnd?.leaderEpoch === lastFetchedEpoch && epochEnd.endOffset >= offset) return undefined;
+  return epochEnd ?? { leaderEpoch: -1, endOffset: partition.logStartOffset };
 }
 
 function outOfRange(offset: number): BarnabasError {

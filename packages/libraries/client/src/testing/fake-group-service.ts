@@ -50,9 +50,9 @@ export class FakeGroups {
   }
 
   group(groupId: string): FakeGroup {
-    const known = this.#groups.get(groupId) ?? new FakeGroup(this.#ports.topics);
-    this.#groups.set(groupId, known);
-    return known;
+    const existing = this.#groups.get(groupId) ?? new FakeGroup(this.#ports.topics);
+    this.#groups.set(groupId, existing);
+    return existing;
   }
 
   /** The committed offset; undefined if there is none. */
@@ -165,7 +165,7 @@ export class FakeGroups {
   }
 
   #existing(node: FakeNode, groupId: string): FakeGroup {
-    const group = this.#at(node, groupId);
+    const group = this.#groupAt(node, groupId);
     if (!group.exists) throw new BarnabasError('GROUP_ID_NOT_FOUND', `there is no group ${groupId}`);
     return group;
   }
@@ -215,7 +215,7 @@ export class FakeGroups {
 
   #respond(node: FakeNode, request: v1.ConsumerGroupHeartbeatRequest): v1.ConsumerGroupHeartbeatResponse {
     try {
-      return this.#at(node, request.groupId).heartbeat(request);
+      return this.#groupAt(node, request.groupId).heartbeat(request);
     } catch (error) {
       return v1.ConsumerGroupHeartbeatResponse.create({ error: errorToProto(toBarnabasError(error)) });
     }
@@ -227,7 +227,7 @@ export class FakeGroups {
         action?.kind === 'offsets' ? action.error(partition) : undefined,
       );
       const offsets = request.offsets.filter((_, index) => injected[index] === undefined);
-      const group = this.#at(node, request.groupId);
+      const group = this.#groupAt(node, request.groupId);
       const commit = () => group.commit({ ...request, offsets });
       if (request.transaction !== undefined) this.#ports.transactions.add(request.transaction, commit);
       const errors = request.transaction === undefined ? commit() : [];
@@ -245,7 +245,7 @@ export class FakeGroups {
 
   #fetch(node: FakeNode, request: v1.FetchOffsetsRequest): v1.FetchOffsetsResponse {
     try {
-      const group = this.#at(node, request.groupId);
+      const group = this.#groupAt(node, request.groupId);
       const offsets = group
         .fetch(request)
         .map(({ topic, topicId, partition, offset, leaderEpoch, metadata, rewinds }) => ({
@@ -275,7 +275,7 @@ export class FakeGroups {
     };
   }
 
-  #at(node: FakeNode, groupId: string): FakeGroup {
+  #groupAt(node: FakeNode, groupId: string): FakeGroup {
     const partitions = this.#ports.offsetsPartitions(false);
     if (partitions === 0) throw new BarnabasError('COORDINATOR_NOT_AVAILABLE', `there is no ${CONSUMER_OFFSETS_TOPIC}`);
     try {

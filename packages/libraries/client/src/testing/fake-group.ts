@@ -124,7 +124,7 @@ export class FakeGroup {
   heartbeat(request: v1.ConsumerGroupHeartbeatRequest): v1.ConsumerGroupHeartbeatResponse {
     this.#refresh();
     if (request.memberEpoch < 0) return this.#leave(request);
-    const member = request.memberEpoch === 0 ? this.#join(request) : this.#known(request);
+    const member = request.memberEpoch === 0 ? this.#join(request) : this.#knownMember(request);
     if (request.memberEpoch > 0) this.#checkEpoch(member, request);
     const report = request.memberEpoch === 0 ? undefined : reportOf(member, request);
     this.#describe(member, request);
@@ -165,8 +165,8 @@ export class FakeGroup {
       if (member !== undefined && (since === undefined || memberEpoch < since)) {
         return new BarnabasError('STALE_MEMBER_EPOCH', `member ${member.id} does not own this partition`);
       }
-      const known = this.commits.get(key);
-      const before = known ?? { rewinds: 0, offset: -1 };
+      const existingCommit = this.commits.get(key);
+      const before = existingCommit ?? { rewinds: 0, offset: -1 };
       const isBelow = offset < before.offset;
       const rewinds = member === undefined ? before.rewinds + Number(isBelow) : (counted ?? before.rewinds);
       const isLate = rewinds < before.rewinds || (rewinds === before.rewinds && isBelow);
@@ -177,7 +177,7 @@ export class FakeGroup {
 
   fetch(request: v1.FetchOffsetsRequest): FakeCommit[] {
     if (request.memberId !== '') {
-      const member = this.#known(request);
+      const member = this.#knownMember(request);
       if (member.epoch !== request.memberEpoch) throw new BarnabasError('STALE_MEMBER_EPOCH', 'an old epoch');
     }
     if (request.partitions.length === 0) return [...this.commits.values()];
@@ -194,17 +194,17 @@ export class FakeGroup {
     if (subscription === undefined || request.rebalanceTimeoutMs === undefined) {
       throw new BarnabasError('INVALID_REQUEST', 'a member that joins says what it subscribes to');
     }
-    const known = this.members.get(memberId);
-    if (known !== undefined) {
-      checkIncarnation(known, incarnation);
-      if (known.isAway || incarnation > known.incarnation) {
-        known.assigned = new Map();
-        known.pending = new Map();
-        known.version++;
-        known.epoch = 0;
+    const existingMember = this.members.get(memberId);
+    if (existingMember !== undefined) {
+      checkIncarnation(existingMember, incarnation);
+      if (existingMember.isAway || incarnation > existingMember.incarnation) {
+        existingMember.assigned = new Map();
+        existingMember.pending = new Map();
+        existingMember.version++;
+        existingMember.epoch = 0;
       }
-      known.isAway = false;
-      return known;
+      existingMember.isAway = false;
+      return existingMember;
     }
     const holder = [...this.members.values()].find((member) => instanceId !== '' && member.instanceId === instanceId);
     if (holder !== undefined && !holder.isAway) {
@@ -241,7 +241,7 @@ export class FakeGroup {
     return member;
   }
 
-  #known(request: {
+  #knownMember(request: {
     readonly memberId: string;
     readonly incarnation: number;
     readonly instanceId?: string | undefined;
@@ -265,7 +265,7 @@ export class FakeGroup {
   }
 
   #leave(request: v1.ConsumerGroupHeartbeatRequest): v1.ConsumerGroupHeartbeatResponse {
-    const member = this.#known(request);
+    const member = this.#knownMember(request);
     if (request.memberEpoch === -1) this.remove(member.id);
     else {
       member.isAway = true;
@@ -299,7 +299,7 @@ export class FakeGroup {
       if (this.members.size === 0) return undefined;
       throw new BarnabasError('UNKNOWN_MEMBER_ID', 'the group has members: only they commit');
     }
-    const member = this.#known(request);
+    const member = this.#knownMember(request);
     if (memberEpoch > member.epoch || memberEpoch <= 0) throw new BarnabasError('STALE_MEMBER_EPOCH', 'another epoch');
     return member;
   }

@@ -86,16 +86,16 @@ function findOffset(partition: FakePartition, { spec }: v1.ListOffsetsEntry): { 
     case 'latest':
       return { offset: partition.logEndOffset, timestampMs: -1 };
     case 'timestampMs': {
-      const found = partition.offsetForTimestamp(spec.timestampMs);
-      return { offset: found?.offset ?? -1, timestampMs: found?.timestamp ?? -1 };
+      const timestampOffset = partition.offsetForTimestamp(spec.timestampMs);
+      return { offset: timestampOffset?.offset ?? -1, timestampMs: timestampOffset?.timestamp ?? -1 };
     }
     case 'maxTimestamp': {
       const records = [...partition.records()].sort((left, right) => right.timestamp - left.timestamp);
       return { offset: records[0]?.offset ?? -1, timestampMs: records[0]?.timestamp ?? -1 };
     }
     case 'atOffset': {
-      const found = partition.records().find(({ offset }) => offset >= spec.atOffset);
-      return { offset: found?.offset ?? -1, timestampMs: found?.timestamp ?? -1 };
+      const match = partition.records().find(({ offset }) => offset >= spec.atOffset);
+      return { offset: match?.offset ?? -1, timestampMs: match?.timestamp ?? -1 };
     }
     case undefined:
       throw new BarnabasError('INVALID_REQUEST', 'which offset?');

@@ -109,17 +109,17 @@ export class FakePartition {
 
   /** Whole batches from the one that holds `offset`, up to `maxBytes` but at least one. */
   read(offset: number, maxBytes: number): { readonly bytes: Buffer; readonly nextOffset: number } {
-    const found: Buffer[] = [];
+    const results: Buffer[] = [];
     let size = 0;
     let nextOffset = offset;
     for (const { header, bytes } of this.#batches) {
       if (header.lastOffset < offset) continue;
-      if (found.length > 0 && size + bytes.length > maxBytes) break;
-      found.push(bytes);
+      if (results.length > 0 && size + bytes.length > maxBytes) break;
+      results.push(bytes);
       size += bytes.length;
       nextOffset = header.lastOffset + 1;
     }
-    return { bytes: Buffer.concat(found), nextOffset };
+    return { bytes: Buffer.concat(results), nextOffset };
   }
 
   /** First offset whose record is at or after the time; undefined if there is none. */

@@ -35,8 +35,8 @@ export class FakeReplicaSets {
   constructor(private readonly ports: FakeReplicaPorts) {}
 
   of(partition: FakePartition): FakeReplicaSet {
-    const known = this.#sets.get(partition);
-    if (known !== undefined) return known;
+    const existing = this.#sets.get(partition);
+    if (existing !== undefined) return existing;
     const leaderOnly = [partition.leader];
     return this.set(partition, leaderOnly);
   }
@@ -209,10 +209,10 @@ export class FakeReplicaSets {
   }
 
   #partition(topic: string, partition: number): FakePartition {
-    const found = this.ports
+    const match = this.ports
       .partitions()
       .find((fakePartition) => fakePartition.topic === topic && fakePartition.partition === partition);
-    if (found !== undefined) return found;
+    if (match !== undefined) return match;
     throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `there is no ${topic}-${partition}`);
   }
 }

@@ -51,11 +51,11 @@ export class FakeTransactions {
   }
 
   #init({ transactionalId }: v1.InitTransactionsRequest): FakeTransaction {
-    const known = this.#ids.get(transactionalId);
-    const producerId = known?.producerId ?? FIRST_PRODUCER_ID + this.#ids.size;
+    const existing = this.#ids.get(transactionalId);
+    const producerId = existing?.producerId ?? FIRST_PRODUCER_ID + this.#ids.size;
     const initialized = {
       producerId,
-      producerEpoch: (known?.producerEpoch ?? -1) + 1,
+      producerEpoch: (existing?.producerEpoch ?? -1) + 1,
       wasCommitted: undefined,
       parts: [],
     };
@@ -64,9 +64,9 @@ export class FakeTransactions {
   }
 
   #end({ transactionalId, producerId, producerEpoch, commit }: v1.EndTransactionRequest): FakeTransaction {
-    const known = this.#ids.get(transactionalId);
-    if (known?.wasCommitted !== undefined && producerEpoch === known.producerEpoch - 1) {
-      if (known.wasCommitted === commit) return known;
+    const existing = this.#ids.get(transactionalId);
+    if (existing?.wasCommitted !== undefined && producerEpoch === existing.producerEpoch - 1) {
+      if (existing.wasCommitted === commit) return existing;
       throw new BarnabasError('INVALID_TXN_STATE', `${transactionalId} has ended otherwise`);
     }
     const ended = this.#current(transactionalId, producerId, producerEpoch);
@@ -81,8 +81,8 @@ export class FakeTransactions {
   }
 
   #current(transactionalId: string, producerId: number, producerEpoch: number): FakeTransaction {
-    const known = this.#ids.get(transactionalId);
-    if (known?.producerId === producerId && known.producerEpoch === producerEpoch) return known;
+    const existing = this.#ids.get(transactionalId);
+    if (existing?.producerId === producerId && existing.producerEpoch === producerEpoch) return existing;
     throw new BarnabasError('PRODUCER_FENCED', `${transactionalId} is another producer's`);
   }
 }

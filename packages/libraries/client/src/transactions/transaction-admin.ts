@@ -138,16 +138,16 @@ export class TransactionAdmin {
     if (open.length === 0) return [];
     const listed = await this.list({ producerIds: [...new Set(open.map(({ producerId }) => producerId))] });
     /** The lowest epoch whose transaction the coordinator will still complete. */
-    const known = new Map<string, number>();
+    const cache = new Map<string, number>();
     for (const { transactionalId } of listed) {
       const { producerId, producerEpoch, partitions: written, state } = await this.describe(transactionalId);
       const isEnding = state === 'PrepareCommit' || state === 'PrepareAbort';
       for (const { topic, partition } of written) {
-        known.set(`${producerId}/${partitionName(topic, partition)}`, isEnding ? producerEpoch - 1 : producerEpoch);
+        cache.set(`${producerId}/${partitionName(topic, partition)}`, isEnding ? producerEpoch - 1 : producerEpoch);
       }
     }
     return open.filter(({ topic, partition, producerId, producerEpoch }) => {
-      return producerEpoch < (known.get(`${producerId}/${partitionName(topic, partition)}`) ?? Infinity);
+      return producerEpoch < (cache.get(`${producerId}/${partitionName(topic, partition)}`) ?? Infinity);
     });
   }
 

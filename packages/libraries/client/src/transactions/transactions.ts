@@ -185,7 +185,7 @@ export class Transactions {
       this.#areParticipantsNotified = true;
       this.#state = 'ready';
     } catch (thrown) {
-      throw this.#ended(toBarnabasError(thrown));
+      throw this.#onEnded(toBarnabasError(thrown));
     }
   }
 
@@ -416,12 +416,12 @@ export class Transactions {
       if (next.producerEpoch >= 0) this.#onBegin(next);
       this.#areParticipantsNotified = next.isTold !== false;
     } catch (thrown) {
-      throw this.#ended(toBarnabasError(thrown));
+      throw this.#onEnded(toBarnabasError(thrown));
     }
   }
 
   /** Updates the producer's state after an error from the coordinator. */
-  #ended(error: BarnabasError): BarnabasError {
+  #onEnded(error: BarnabasError): BarnabasError {
     const isFenced = error.errorName === 'PRODUCER_FENCED';
     this.#state = isFenced ? 'over' : 'new';
     // The coordinator has expired or lost the producer id, so start as a new producer.

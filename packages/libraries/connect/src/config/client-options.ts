@@ -45,9 +45,9 @@ export function taskSecurity(
   connector: ConnectorConfig,
 ): Security | undefined {
   const use = type === 'source' ? 'producer' : 'consumer';
-  const given = { ...withPrefix(worker, `${use}.`), ...withPrefix(connector, `${use}.override.`) };
-  const own = Object.entries(given).filter(([name]) => SECURITY.test(name));
-  return own.length === 0 ? undefined : Object.fromEntries(own);
+  const mergedConfig = { ...withPrefix(worker, `${use}.`), ...withPrefix(connector, `${use}.override.`) };
+  const securityEntries = Object.entries(mergedConfig).filter(([name]) => SECURITY.test(name));
+  return securityEntries.length === 0 ? undefined : Object.fromEntries(securityEntries);
 }
 
 function optionsOf(
@@ -57,13 +57,13 @@ function optionsOf(
 ): Readonly<Record<string, unknown>> {
   const cluster = worker[`${use}.${CLUSTER}`];
   if (cluster !== undefined && cluster !== worker[CLUSTER]) throw new Error(`${use}.${CLUSTER}: ${ONE_CLUSTER}`);
-  const own = withPrefix(connector, `${use}.override.`);
+  const overrides = withPrefix(connector, `${use}.override.`);
   const common = Object.entries(withPrefix(worker, `${use}.`)).filter(
-    ([name]) => !(name in own) && !CLASSES.test(name) && specOf(use, name) !== undefined,
+    ([name]) => !(name in overrides) && !CLASSES.test(name) && specOf(use, name) !== undefined,
   );
   return Object.fromEntries([
     ...common.map(([name, text]) => optionOf(use, name, text, `${use}.${name}`)),
-    ...Object.entries(own).flatMap(([name, text]) =>
+    ...Object.entries(overrides).flatMap(([name, text]) =>
       isElsewhere(use, name) ? [] : [optionOf(use, name, text, `${use}.override.${name}`)],
     ),
   ]);

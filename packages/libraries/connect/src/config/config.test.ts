@@ -124,11 +124,11 @@ test('task clients apply worker keys, then connector overrides, and ignore Java-
 });
 
 test('does not let a connector point its tasks at another cluster', () => {
-  const own = { 'bootstrap.servers': 'a:1', 'producer.bootstrap.servers': 'a:1' };
-  expect(producerOptions(own, {})).toEqual({});
-  expect(() => producerOptions({ ...own, 'producer.bootstrap.servers': 'b:1' }, {})).toThrow('cluster');
+  const ownConfig = { 'bootstrap.servers': 'a:1', 'producer.bootstrap.servers': 'a:1' };
+  expect(producerOptions(ownConfig, {})).toEqual({});
+  expect(() => producerOptions({ ...ownConfig, 'producer.bootstrap.servers': 'b:1' }, {})).toThrow('cluster');
   const override = { 'consumer.override.bootstrap.servers': 'b:1' };
-  expect(() => consumerOptions(own, override)).toThrow('cluster');
+  expect(() => consumerOptions(ownConfig, override)).toThrow('cluster');
   expect(checkKeys(overrideKeys(override), override)[0]?.errors).toEqual([expect.stringContaining('cluster')]);
 });
 
@@ -172,7 +172,7 @@ test('creates a topic with the settings of the first matching creation group, or
 
 test('masks a password, and keeps the stored one when the masked configuration is resubmitted', () => {
   const stored = { password: 'abc', name: 'n' };
-  const shown = withoutPasswords([key('password', 'password')], stored);
-  expect(shown).toEqual({ password: '[hidden]', name: 'n' });
-  expect(withPasswordsOf(stored, { ...shown, name: 'm' })).toEqual({ password: 'abc', name: 'm' });
+  const displayed = withoutPasswords([key('password', 'password')], stored);
+  expect(displayed).toEqual({ password: '[hidden]', name: 'n' });
+  expect(withPasswordsOf(stored, { ...displayed, name: 'm' })).toEqual({ password: 'abc', name: 'm' });
 });

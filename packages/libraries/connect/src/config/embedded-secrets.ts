@@ -44,11 +44,14 @@ export function maskEmbedded(name: string, text: string, mask: Mask): string {
     given.replace(pattern, (all, before: string, part: string, value: string) =>
       isSecret(part, value) ? before + mask(value) : all,
     );
-  let shown = /header/i.test(name) ? replaced(text, HEADER, isSecretHeader) : text;
+  let displayed = /header/i.test(name) ? replaced(text, HEADER, isSecretHeader) : text;
   for (const pattern of [USER_PASSWORD, USER_TOKEN, ORACLE_PASSWORD, WEBHOOK_PATH]) {
-    shown = shown.replace(pattern, (_, before: string, secret: string) => before + mask(secret));
+    displayed = displayed.replace(pattern, (_, before: string, secret: string) => before + mask(secret));
   }
   // In a query, `token = 'x'` is a comparison.
   const patterns = /query|sql|statement/i.test(name) ? PARAMETERS.slice(0, 1) : PARAMETERS;
-  return patterns.reduce((given, pattern) => replaced(given, pattern, (part) => SECRET_PARAMETER.test(part)), shown);
+  return patterns.reduce(
+    (given, pattern) => replaced(given, pattern, (part) => SECRET_PARAMETER.test(part)),
+    displayed,
+  );
 }

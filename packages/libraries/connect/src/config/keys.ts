@@ -53,8 +53,8 @@ export function checkKey(key: ConfigKey, config: ConnectorConfig): KeyReport {
   if (text === undefined) {
     return { key, text, errors: [`Missing required configuration "${key.name}" which has no default value.`] };
   }
-  const shown = key.type === 'password' ? '[hidden]' : text;
-  const invalid = (reason: string) => `Invalid value ${shown} for configuration ${key.name}: ${reason}`;
+  const displayed = key.type === 'password' ? '[hidden]' : text;
+  const invalid = (reason: string) => `Invalid value ${displayed} for configuration ${key.name}: ${reason}`;
   try {
     const value = parseValue(key.type, text);
     const problem = key.validate?.(value, config);

@@ -24,9 +24,9 @@ test.each(FORMS)('masks the secret embedded in %s: %s', (key, form) => {
   fc.assert(
     fc.property(fc.stringMatching(/^Z[A-Za-z0-9._~%+=!*-]{5,30}$/), (secret) => {
       const config = { [key]: form.replace('%s', () => secret) };
-      const shown = withoutPasswords([], config);
-      expect(shown[key]).toBe(form.replace('%s', HIDDEN));
-      expect(withPasswordsOf(config, shown)).toEqual(config);
+      const displayed = withoutPasswords([], config);
+      expect(displayed[key]).toBe(form.replace('%s', HIDDEN));
+      expect(withPasswordsOf(config, displayed)).toEqual(config);
       expect(redactor([], config, new Map())(`Cannot use ${secret}`)).toBe(`Cannot use ${HIDDEN}`);
     }),
   );

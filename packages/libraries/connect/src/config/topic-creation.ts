@@ -28,7 +28,7 @@ function groupsOf(config: ConnectorConfig): readonly string[] {
 
 /** Returns the key definitions for the groups that a configuration lists. */
 export function topicGroupKeys(config: ConnectorConfig): readonly ConfigKey[] {
-  const of = (name: string) => SOURCE_KEYS.find((key) => key.name === DEFAULT + name);
+  const keyNamed = (name: string) => SOURCE_KEYS.find((key) => key.name === DEFAULT + name);
   const patterns = (name: string, documentation: string): ConfigKey => ({
     name,
     type: 'list',
@@ -40,7 +40,7 @@ export function topicGroupKeys(config: ConnectorConfig): readonly ConfigKey[] {
   return groupsOf(config).flatMap((group) => {
     const prefix = `${PREFIX}${group}.`;
     const numbers = ['partitions', 'replication.factor'].flatMap((name): ConfigKey[] => {
-      const key = of(name);
+      const key = keyNamed(name);
       return key === undefined ? [] : [{ ...key, name: prefix + name, default: config[key.name] ?? key.default ?? '' }];
     });
     const include = patterns(

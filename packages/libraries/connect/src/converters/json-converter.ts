@@ -63,8 +63,8 @@ export class JsonConverter implements Converter {
 
   #schemaText(schema: Schema | undefined): string {
     if (schema === undefined) return 'null';
-    const known = this.#schemaTexts.get(schema);
-    if (known !== undefined) return known;
+    const existing = this.#schemaTexts.get(schema);
+    if (existing !== undefined) return existing;
     const text = stringifyJson(this.#schemaToJson(schema));
     this.#schemaTexts.set(schema, text);
     return text;
@@ -183,9 +183,9 @@ function parse(bytes: Uint8Array): unknown {
     return parseJsonExactly(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('utf8'));
   } catch (error) {
     // Kafka's message, followed by an explanation.
-    const what =
+    const description =
       'the data is not valid JSON. For other formats, set key.converter or value.converter, for example to StringConverter';
-    throw new Error(`Converting byte[] to Kafka Connect data failed due to serialization error: ${what}`, {
+    throw new Error(`Converting byte[] to Kafka Connect data failed due to serialization error: ${description}`, {
       cause: error,
     });
   }

@@ -28,10 +28,10 @@ const server = createServer((request, response) => {
     const [, kind, name = '', versions, version] = (request.url ?? '').split('/').map(decodeURIComponent);
     if (isDown) respond(500, { message: 'down' });
     else if (request.method === 'POST') {
-      const given = JSON.parse(Buffer.concat(parts).toString()) as Omit<Registered, 'subject'>;
-      const known = registered.findIndex(({ subject, schema }) => subject === name && schema === given.schema);
+      const registration = JSON.parse(Buffer.concat(parts).toString()) as Omit<Registered, 'subject'>;
+      const known = registered.findIndex(({ subject, schema }) => subject === name && schema === registration.schema);
       if (known === -1 && versions === undefined) respond(404, { error_code: 40403, message: 'Schema not found' });
-      else respond(200, { id: known === -1 ? registered.push({ subject: name, ...given }) : known + 1 });
+      else respond(200, { id: known === -1 ? registered.push({ subject: name, ...registration }) : known + 1 });
     } else {
       const found =
         kind === 'schemas'

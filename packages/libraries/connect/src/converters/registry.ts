@@ -50,7 +50,7 @@ export class SchemaRegistry {
   readonly #registers: boolean;
   readonly #usesLatest: boolean;
   readonly #strategy: string;
-  readonly #found = new Map<string, CachedSchema>();
+  readonly #schemaCache = new Map<string, CachedSchema>();
   readonly #pendingRequests = new Map<string, Promise<void>>();
 
   constructor(
@@ -106,9 +106,9 @@ export class SchemaRegistry {
   }
 
   #get(what: string, load: () => Promise<RegisteredSchema>): RegisteredSchema {
-    const found = this.#found.get(what);
-    if (found !== undefined && 'schema' in found) return found.schema;
-    if (found !== undefined && performance.now() < found.untilMs) throw found.rejected;
+    const entry = this.#schemaCache.get(what);
+    if (entry !== undefined && 'schema' in entry) return entry.schema;
+    if (entry !== undefined && performance.now() < entry.untilMs) throw entry.rejected;
     const requested = this.#pendingRequests.get(what) ?? this.#load(what, load);
     this.#pendingRequests.set(what, requested);
     // Prevent an unhandled rejection if the caller stops waiting.
@@ -118,10 +118,10 @@ export class SchemaRegistry {
 
   async #load(what: string, load: () => Promise<RegisteredSchema>): Promise<void> {
     try {
-      this.#found.set(what, { schema: await load() });
+      this.#schemaCache.set(what, { schema: await load() });
     } catch (error) {
       if (!(error instanceof RegistryRejection)) throw error;
-      this.#found.set(what, { rejected: error, untilMs: performance.now() + REJECTION_CACHE_MS });
+      this.#schemaCache.set(what, { rejected: error, untilMs: performance.now() + REJECTION_CACHE_MS });
     } finally {
       this.#pendingRequests.delete(what);
     }

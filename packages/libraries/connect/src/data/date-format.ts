@@ -32,12 +32,12 @@ export class DateFormat {
   /** Throws an Error if the text does not match the pattern. */
   parse(text: string): Date {
     const pattern = this.#parts.map((part) => (part.letter === '' ? escaped(part.text) : parsePattern(part))).join('');
-    const found = new RegExp(`^${pattern}$`, 'i').exec(text.trim());
-    if (found === null) throw new Error(`Unparseable date: "${text}"`);
+    const match = new RegExp(`^${pattern}$`, 'i').exec(text.trim());
+    if (match === null) throw new Error(`Unparseable date: "${text}"`);
     const fields = new Map<string, string>();
     this.#parts
       .filter(({ letter }) => letter !== '')
-      .forEach(({ letter }, index) => fields.set(letter, found[index + 1] ?? ''));
+      .forEach(({ letter }, index) => fields.set(letter, match[index + 1] ?? ''));
     return toDate(fields);
   }
 }

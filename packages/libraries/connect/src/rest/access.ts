@@ -28,12 +28,12 @@ export async function accessOf(config: ConnectorConfig): Promise<Access | undefi
       `Unsupported class ${unknown} in rest.extension.classes. Only BasicAuthSecurityRestExtension is available.`,
     );
   const file = read.text('rest.basic.auth.file');
-  const given = read.text('rest.basic.auth.users');
-  if (file === '' && given === '') {
+  const usersText = read.text('rest.basic.auth.users');
+  if (file === '' && usersText === '') {
     if (extensions.length === 0) return undefined;
     throw badRequest('BasicAuthSecurityRestExtension requires rest.basic.auth.file or rest.basic.auth.users');
   }
-  const listed = new Map(given.split(',').flatMap(toUser));
+  const listed = new Map(usersText.split(',').flatMap(toUser));
   // The file is read for each request, so that changes take effect immediately.
   const users = (): ReadonlyMap<string, string> => {
     if (file === '') return listed;

@@ -95,7 +95,7 @@ export class AuditReports {
     const certified =
       (request.socket as Partial<TLSSocket>).authorized === true ? (request.socket as TLSSocket) : undefined;
     const subject = certified?.getPeerX509Certificate()?.subject.split('\n').reverse().join(',');
-    const own = {
+    const ownCaller = {
       principal: `User:${user ?? subject ?? 'ANONYMOUS'}`,
       address: request.socket.remoteAddress?.replace(/^::ffff:/, '') ?? '',
     };
@@ -112,11 +112,11 @@ export class AuditReports {
       action,
       status,
       name: isCreation && typeof sent['name'] === 'string' ? sent['name'] : name,
-      ...(isForwarded ? { principal: unescape(principal), address: unescape(address) } : own),
+      ...(isForwarded ? { principal: unescape(principal), address: unescape(address) } : ownCaller),
       facts: {
         ...(typeof className === 'string' && { class: className }),
         ...(Object.keys(config).length > 0 && { keys: Object.keys(config).sort().join(',') }),
-        ...(isForwarded && { restPrincipal: own.principal, restAddress: own.address }),
+        ...(isForwarded && { restPrincipal: ownCaller.principal, restAddress: ownCaller.address }),
       },
     };
   }

@@ -177,12 +177,12 @@ export function routesOf({ operations, version, metrics }: RestParts): readonly 
       'connector-plugins/*/config/validate',
       async (request, name) => {
         const config = toConfig(request.texts());
-        const given = config['connector.class'] ?? name;
+        const className = config['connector.class'] ?? name;
         const { plugins: known } = worker;
-        if (known.get(given).className !== known.get(name).className) {
-          throw badRequest(`Included connector type ${given} does not match request type ${name}`);
+        if (known.get(className).className !== known.get(name).className) {
+          throw badRequest(`Included connector type ${className} does not match request type ${name}`);
         }
-        const reports = await operations.validate(name, { ...config, 'connector.class': given });
+        const reports = await operations.validate(name, { ...config, 'connector.class': className });
         return ok(validationOf(known.get(name).className, reports));
       },
     ],
@@ -201,11 +201,11 @@ export function routesOf({ operations, version, metrics }: RestParts): readonly 
       'PUT',
       'admin/loggers/*',
       async (request, name) => {
-        const given = toChanges(request.json())['level'];
-        if (given === undefined || given === null)
+        const requestedLevel = toChanges(request.json())['level'];
+        if (requestedLevel === undefined || requestedLevel === null)
           throw badRequest("Desired 'level' parameter was not specified in request.");
-        const level = LEVELS.find((known) => known === given.toUpperCase());
-        if (level === undefined) throw notFound(`invalid log level '${given}'.`);
+        const level = LEVELS.find((known) => known === requestedLevel.toUpperCase());
+        if (level === undefined) throw notFound(`invalid log level '${requestedLevel}'.`);
         if (request.query.get('scope')?.toLowerCase() === 'cluster') {
           await operations.setLoggerLevel(name, level);
           return NO_CONTENT;

@@ -86,12 +86,12 @@ export async function readToEnd(
   try {
     await consumer.assign(partitions.map((partition) => ({ ...partition, position: 'earliest' })));
     let isRead = false;
-    const reading = (async () => {
+    const readLoop = (async () => {
       for await (const record of consumer) see(record);
     })();
-    await Promise.race([reachEnd(client, consumer, partitions, () => isRead), reading.finally(() => (isRead = true))]);
+    await Promise.race([reachEnd(client, consumer, partitions, () => isRead), readLoop.finally(() => (isRead = true))]);
     consumer.wakeup();
-    await reading;
+    await readLoop;
   } finally {
     await consumer.close(1_000);
   }

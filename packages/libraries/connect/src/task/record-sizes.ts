@@ -42,8 +42,8 @@ export class RecordSizes {
 
   /** Without permission to describe the topic, the partition leader is left to reject oversized records. */
   async #limitOf(topic: string): Promise<number> {
-    const known = this.#limits.get(topic);
-    if (known !== undefined) return known;
+    const existing = this.#limits.get(topic);
+    if (existing !== undefined) return existing;
     const [config] = await this.client
       .admin()
       .describeConfigs([{ type: 'topic', name: topic }], { keys: [KEY] })

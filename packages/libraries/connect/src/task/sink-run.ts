@@ -206,8 +206,8 @@ export class SinkRun {
         if (open.length < left.length) this.#backoff.reset();
         left = open;
         count('retries');
-        const what = `Retrying put with ${left.length === batch.length ? 'the same records' : 'the remaining records'}`;
-        listener.onLog('warn', `${what}: ${String(error)}`);
+        const description = `Retrying put with ${left.length === batch.length ? 'the same records' : 'the remaining records'}`;
+        listener.onLog('warn', `${description}: ${String(error)}`);
         retrying.set('runtime', `retrying put: ${messageOf(error)}`);
         await sleep(this.#backoff.afterEnd(performance.now()), signal);
       }

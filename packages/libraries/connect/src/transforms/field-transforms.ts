@@ -177,9 +177,9 @@ export const extractField: SideTransform = (side) => ({
 
 function extract(from: SideValue, name: string, fills: boolean): SideValue {
   if (isAbsent(from.value)) return from;
-  const found = fieldsOf(from, 'field extraction', fills).find((field) => field.name === name);
-  if (found === undefined && from.schema?.fields !== undefined) throw new Error(`Unknown field: ${name}`);
-  return { schema: found?.schema, value: found?.value ?? null };
+  const match = fieldsOf(from, 'field extraction', fills).find((field) => field.name === name);
+  if (match === undefined && from.schema?.fields !== undefined) throw new Error(`Unknown field: ${name}`);
+  return { schema: match?.schema, value: match?.value ?? null };
 }
 
 export const valueToKey: Kind<Transform> = {

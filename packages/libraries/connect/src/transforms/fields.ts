@@ -37,13 +37,13 @@ const derivedFrom = new WeakMap<Schema, Schema>();
 export function withFields({ schema }: SideValue, fields: readonly Field[]): SideValue {
   const value = Object.fromEntries(fields.map(({ name, value: member }) => [name, member]));
   if (schema?.fields === undefined) return { schema, value };
-  const known = derivedFrom.get(schema);
+  const existing = derivedFrom.get(schema);
   const isSame = (of: Schema) =>
     of.fields?.length === fields.length &&
     of.fields.every(
       ({ name, schema: member }, index) => name === fields[index]?.name && member === fields[index]?.schema,
     );
-  if (known !== undefined && isSame(known)) return { schema: known, value };
+  if (existing !== undefined && isSame(existing)) return { schema: existing, value };
   const created: Schema = {
     ...schema,
     fields: fields.map(({ name, schema: of }) => ({ name, schema: of ?? { type: 'string', optional: true } })),

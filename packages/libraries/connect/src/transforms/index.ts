@@ -113,20 +113,20 @@ export function checkTransforms(config: ConnectorConfig): readonly Problem[] {
 }
 
 function checkPart<Made>(group: string, { alias, className, kind, config }: Part<Made>): readonly Problem[] {
-  const at = (key: string) => `${group}.${alias}.${key}`;
+  const prefixedKey = (key: string) => `${group}.${alias}.${key}`;
   if (kind === undefined) {
     const problem = className === '' ? 'Missing required configuration' : `Class ${className} could not be found.`;
-    return [[at('type'), className, problem]];
+    return [[prefixedKey('type'), className, problem]];
   }
   const problems = checkKeys(kind.keys, config).flatMap(({ key, text, errors }) =>
-    errors.map((error): Problem => [at(key.name), text, error]),
+    errors.map((error): Problem => [prefixedKey(key.name), text, error]),
   );
   if (problems.length > 0) return problems;
   try {
     kind.make(new ConfigReader(kind.keys, config), config);
     return [];
   } catch (error) {
-    return [[at('type'), className, error instanceof Error ? error.message : String(error)]];
+    return [[prefixedKey('type'), className, error instanceof Error ? error.message : String(error)]];
   }
 }
 
@@ -166,8 +166,8 @@ function partsOf<Made>(
   const aliases = parseValue('list', config[group] ?? '');
   if (!Array.isArray(aliases)) return [];
   return aliases.map((alias: string) => {
-    const own = withPrefix(config, `${group}.${alias}.`);
-    const className = own['type'] ?? '';
-    return { alias, className, kind: kinds.get(className), config: own };
+    const ownConfig = withPrefix(config, `${group}.${alias}.`);
+    const className = ownConfig['type'] ?? '';
+    return { alias, className, kind: kinds.get(className), config: ownConfig };
   });
 }

@@ -42,8 +42,12 @@ const record = (topic: string, value: unknown = 'v') => ({
 });
 
 function apply({ class: type, config, record: given }: Vector): unknown {
-  const own = Object.entries(config).map(([key, value]) => [`transforms.t.${key}`, value]);
-  const transform = makeTransforms({ transforms: 't', 'transforms.t.type': type, ...Object.fromEntries(own) });
+  const transformEntries = Object.entries(config).map(([key, value]) => [`transforms.t.${key}`, value]);
+  const transform = makeTransforms({
+    transforms: 't',
+    'transforms.t.type': type,
+    ...Object.fromEntries(transformEntries),
+  });
   const [key, value] = [read(given.key), read(given.value)];
   const created = transform({
     topic: given.topic,

@@ -59,9 +59,9 @@ function castValue({ schema, value }: SideValue, type: SchemaType): SideValue {
 function castSchema(schema: Schema, type: SchemaType): Schema {
   const created = castSchemas.get(schema) ?? new Map<SchemaType, Schema>();
   castSchemas.set(schema, created);
-  const known = created.get(type) ?? { type, ...(schema.optional === true ? { optional: true } : {}) };
-  created.set(type, known);
-  return known;
+  const existing = created.get(type) ?? { type, ...(schema.optional === true ? { optional: true } : {}) };
+  created.set(type, existing);
+  return existing;
 }
 
 function castTo(type: SchemaType, value: unknown): unknown {
@@ -184,8 +184,8 @@ const targetSchemas = new Map<string, Schema>();
 
 function targetSchema(target: string, isOptional: boolean): Schema {
   const id = `${target} ${isOptional}`;
-  const known = targetSchemas.get(id);
-  if (known !== undefined) return known;
+  const existingTargetSchema = targetSchemas.get(id);
+  if (existingTargetSchema !== undefined) return existingTargetSchema;
   const logical = { date: LOGICAL.date, time: LOGICAL.time, timestamp: LOGICAL.timestamp }[target];
   const created: Schema = {
     type: target === 'string' ? 'string' : target === 'date' || target === 'time' ? 'int32' : 'int64',

@@ -42,9 +42,9 @@ export class Loggers {
   /** Returns a logger that drops messages below the level set for its name. */
   wrap(logger: Logger): Logger {
     const isEnabled = (level: Level, facts: LogFacts = {}) => {
-      const own =
+      const connectorLevel =
         typeof facts['connector'] === 'string' ? this.#levels.get(`connector.${facts['connector']}`) : undefined;
-      const minLevel = own ?? this.#levels.get(ROOT);
+      const minLevel = connectorLevel ?? this.#levels.get(ROOT);
       return LEVELS.indexOf(level) >= LEVELS.indexOf(minLevel?.level ?? 'INFO');
     };
     return {

@@ -44,8 +44,8 @@ export class Plugins {
     const exact = this.#byClass.get(name);
     if (exact !== undefined) return exact;
     const short = (text: string) => text.slice(text.lastIndexOf('.') + 1).replace(/Connector$/, '');
-    const found = this.list().filter(({ className }) => short(className) === short(name));
-    return found.length === 1 ? found[0] : undefined;
+    const matches = this.list().filter(({ className }) => short(className) === short(name));
+    return matches.length === 1 ? matches[0] : undefined;
   }
 
   get(name: string): Plugin {
@@ -56,9 +56,9 @@ export class Plugins {
         `${name} is not available, because brokers mirror other clusters themselves. See "barnabas mirrors".`,
       );
     }
-    const known = this.list().map(({ className }) => className);
+    const classNames = this.list().map(({ className }) => className);
     throw badRequest(
-      `Failed to find any class that implements Connector and which name matches ${name}, available connectors are: ${known.join(', ') || 'none'}`,
+      `Failed to find any class that implements Connector and which name matches ${name}, available connectors are: ${classNames.join(', ') || 'none'}`,
     );
   }
 

@@ -40,7 +40,7 @@ export interface SupervisorPorts {
 export class TaskSupervisor {
   /** Resolves when the task is no longer wanted, and has stopped. */
   readonly done: Promise<void>;
-  #wanted: DesiredTask | undefined;
+  #desiredTask: DesiredTask | undefined;
   #changed = new AbortController();
   #running: RunningTask | undefined;
   #failures = 0;
@@ -51,27 +51,27 @@ export class TaskSupervisor {
     private readonly ports: SupervisorPorts,
     wanted: DesiredTask,
   ) {
-    this.#wanted = wanted;
+    this.#desiredTask = wanted;
     this.#backoff = newBackoff(ports.restartMs, ports.maxRestartMs);
     this.done = this.#keep();
   }
 
   /** Sets the desired state. Undefined stops the task permanently. */
   setDesired(wanted: DesiredTask | undefined): void {
-    const before = this.#wanted;
+    const before = this.#desiredTask;
     if (before === undefined) return;
-    this.#wanted = wanted;
+    this.#desiredTask = wanted;
     if (wanted?.id === before.id) this.#running?.setPaused(wanted.isPaused);
     else this.#changed.abort();
   }
 
   async #keep(): Promise<void> {
-    for (let wanted = this.#wanted; wanted !== undefined; wanted = this.#wanted) {
+    for (let desired = this.#desiredTask; desired !== undefined; desired = this.#desiredTask) {
       this.#changed = new AbortController();
       const { signal } = this.#changed;
       const startedMs = performance.now();
       try {
-        await this.#run(wanted, signal);
+        await this.#run(desired, signal);
         this.#failures = 0;
         this.#backoff.reset();
         // The previous status does not apply to the next run, which may be slow to start.
@@ -87,7 +87,7 @@ export class TaskSupervisor {
         this.ports.onFailure();
         this.#report({
           state: 'FAILED',
-          restartMark: wanted.restartMark,
+          restartMark: desired.restartMark,
           trace: traceOf(toError(thrown)),
           failures: this.#failures,
           restartAtMs: Date.now() + pauseMs,
@@ -125,7 +125,7 @@ export class TaskSupervisor {
       onCounts: (counts) => this.ports.onCounts(counts),
     });
     this.#running = running;
-    running.setPaused(this.#wanted?.isPaused ?? false);
+    running.setPaused(this.#desiredTask?.isPaused ?? false);
     const stop = () => running.stop();
     signal.addEventListener('abort', stop, { once: true });
     if (signal.aborted) stop();

@@ -71,8 +71,8 @@ const OPEN_PREFIXES = /^(topic\.creation|(producer|consumer|admin)\.override|(ke
 
 /** The keys of a configuration that nothing reads. As in Kafka Connect they are accepted, so they must be reported. */
 export function unusedKeys(keys: readonly ConfigKey[], config: ConnectorConfig): readonly string[] {
-  const known = new Set([...keys, ...transformKeys(config)].map(({ name }) => name));
-  return Object.keys(config).filter((name) => !known.has(name) && !OPEN_PREFIXES.test(name));
+  const knownKeys = new Set([...keys, ...transformKeys(config)].map(({ name }) => name));
+  return Object.keys(config).filter((name) => !knownKeys.has(name) && !OPEN_PREFIXES.test(name));
 }
 
 function converterProblem(name: string, className: string): string | undefined {

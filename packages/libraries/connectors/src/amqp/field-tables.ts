@@ -15,13 +15,13 @@ interface Typed {
 }
 
 class TableReader {
-  #at = 0;
+  #position = 0;
 
   constructor(private readonly bytes: Buffer) {}
 
   table(end = this.bytes.length): Table {
     const entries: [string, unknown][] = [];
-    while (this.#at < end) entries.push([this.#take(this.#number(1)).toString('utf8'), this.#value()]);
+    while (this.#position < end) entries.push([this.#take(this.#number(1)).toString('utf8'), this.#value()]);
     return Object.fromEntries(entries);
   }
 
@@ -61,10 +61,10 @@ class TableReader {
       case 'V':
         return null;
       case 'F':
-        return this.table(this.#number(4) + this.#at);
+        return this.table(this.#number(4) + this.#position);
       case 'A': {
-        const [end, values] = [this.#number(4) + this.#at, [] as unknown[]];
-        while (this.#at < end) values.push(this.#value());
+        const [end, values] = [this.#number(4) + this.#position, [] as unknown[]];
+        while (this.#position < end) values.push(this.#value());
         return values;
       }
       default:
@@ -77,9 +77,9 @@ class TableReader {
   }
 
   #take(size: number): Buffer {
-    const part = this.bytes.subarray(this.#at, this.#at + size);
+    const part = this.bytes.subarray(this.#position, this.#position + size);
     if (part.length < size) throw new Error('The headers of an AMQP message are truncated');
-    this.#at += size;
+    this.#position += size;
     return part;
   }
 }

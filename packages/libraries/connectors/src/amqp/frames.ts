@@ -51,10 +51,10 @@ export function keepHeaders(connection: ChannelModel): void {
 
 export function headersIn(payload: Buffer): unknown {
   const flags = payload.readUInt16BE(FLAGS_AT);
-  let at = FLAGS_AT + 2;
+  let position = FLAGS_AT + 2;
   for (const before of [FLAG.contentType, FLAG.contentEncoding]) {
-    if ((flags & before) !== 0) at += 1 + payload.readUInt8(at);
+    if ((flags & before) !== 0) position += 1 + payload.readUInt8(position);
   }
   if ((flags & FLAG.headers) === 0) return undefined;
-  return readTable(payload.subarray(at + 4, at + 4 + payload.readUInt32BE(at)));
+  return readTable(payload.subarray(position + 4, position + 4 + payload.readUInt32BE(position)));
 }

@@ -122,13 +122,13 @@ function messageIdOf({ original, offset }: SinkRecord): string {
 /** Throws if the message exceeds the size limits of AMQP or the broker. */
 export function checkSizes({ routingKey, options }: Publication, maxHeaderBytes: number): void {
   const { headers, ...others } = options;
-  const own = Object.entries((headers ?? {}) as Readonly<Record<string, ReturnType<typeof headerValue>>>);
+  const headerEntries = Object.entries((headers ?? {}) as Readonly<Record<string, ReturnType<typeof headerValue>>>);
   const properties = Object.entries(others).filter((entry): entry is [string, string] => typeof entry[1] === 'string');
   checkText('The routing key', routingKey);
   for (const [name, text] of properties) checkText(name, text);
-  for (const [name] of own) checkText(`The header name ${name.slice(0, 20)}…`, name);
+  for (const [name] of headerEntries) checkText(`The header name ${name.slice(0, 20)}…`, name);
   const propertyBytes = properties.reduce((sum, [, text]) => sum + 1 + Buffer.byteLength(text), FIXED_PROPERTY_BYTES);
-  const size = own.reduce((sum, [name, value]) => sum + sizeOfHeader(name, value), propertyBytes);
+  const size = headerEntries.reduce((sum, [name, value]) => sum + sizeOfHeader(name, value), propertyBytes);
   if (size <= maxHeaderBytes) return;
   throw new Error(`The headers have ${size} bytes, but the AMQP broker accepts at most ${maxHeaderBytes} (frame_max)`);
 }

@@ -60,10 +60,10 @@ function streamAction(record: SinkRecord, settings: Settings): Action | undefine
   const names = settings.list('data.stream.timestamp.field');
   const name = names.find((name) => fields[name] !== undefined && fields[name] !== null);
   if (names.length > 0 && name === undefined) throw new Error(`The record value has no field ${names.join(' or ')}`);
-  const given = name === undefined ? new Date(record.timestampMs) : fields[name];
+  const fieldValue = name === undefined ? new Date(record.timestampMs) : fields[name];
   // Elasticsearch interprets every number as milliseconds.
-  const isNumber = typeof given === 'number' || given instanceof Number;
-  const time = isNumber ? (timeOfField(given) ?? given) : given;
+  const isNumber = typeof fieldValue === 'number' || fieldValue instanceof Number;
+  const time = isNumber ? (timeOfField(fieldValue) ?? fieldValue) : fieldValue;
   const namespace = fill(settings.text('data.stream.namespace'), (part) => ({ topic: record.topic })[part]);
   const stream = [settings.text('data.stream.type'), settings.text('data.stream.dataset'), namespace].join('-');
   const target = { _index: stream.toLowerCase(), _id: offsetId(record) };

@@ -95,15 +95,15 @@ class SearchServer {
     if (version !== undefined && version_type !== 'external_gte') return rejected(400, 'illegal_argument_exception');
     if (source.n === 'text') return rejected(400, 'mapper_parsing_exception');
     if (_index === 'closed') return rejected(403, 'cluster_block_exception');
-    const found = this.documents.get(name);
-    if (kind === 'create' && found?.source !== undefined) return rejected(409, 'version_conflict_engine_exception');
-    if (version !== undefined && version < (found?.version ?? 0)) {
+    const entry = this.documents.get(name);
+    if (kind === 'create' && entry?.source !== undefined) return rejected(409, 'version_conflict_engine_exception');
+    if (version !== undefined && version < (entry?.version ?? 0)) {
       return rejected(409, 'version_conflict_engine_exception');
     }
-    const changed = kind === 'update' ? { ...found?.source, ...(source.doc as object) } : source;
-    const next = version ?? (found?.version ?? 0) + 1;
+    const changed = kind === 'update' ? { ...entry?.source, ...(source.doc as object) } : source;
+    const next = version ?? (entry?.version ?? 0) + 1;
     this.documents.set(name, { version: next, source: kind === 'delete' ? undefined : changed });
-    return { status: kind === 'delete' && found?.source === undefined ? 404 : 200 };
+    return { status: kind === 'delete' && entry?.source === undefined ? 404 : 200 };
   }
 }
 

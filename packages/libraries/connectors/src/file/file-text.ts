@@ -58,9 +58,9 @@ const decoders = new Map<string, TextDecoder>();
 /** Decoders are cached, because there may be thousands of logs. They hold no state between calls. */
 function decoderFor(label: string, fatal: boolean): TextDecoder {
   const name = `${label} ${fatal}`;
-  const known = decoders.get(name) ?? new TextDecoder(label, { fatal });
-  decoders.set(name, known);
-  return known;
+  const existing = decoders.get(name) ?? new TextDecoder(label, { fatal });
+  decoders.set(name, existing);
+  return existing;
 }
 
 /** Decodes in streaming mode, because Node 20 otherwise treats windows-1252 as ISO 8859-1 and loses the euro sign. */

@@ -42,8 +42,8 @@ export class Folders {
     const [folder, name] = [path.dirname(log), path.basename(log)];
     const listing = await this.#list(folder);
     if (listing === undefined) return [];
-    const found = [...(listing.names.has(name) ? [name] : []), ...(listing.rotations.get(name) ?? [])];
-    return found.sort().map((item) => path.join(folder, item));
+    const fileNames = [...(listing.names.has(name) ? [name] : []), ...(listing.rotations.get(name) ?? [])];
+    return fileNames.sort().map((item) => path.join(folder, item));
   }
 
   /** Returns a listing taken after the call. All callers that arrive before a check starts share its result. */
@@ -71,11 +71,13 @@ export class Folders {
     }
     const now = this.monotonic();
     const state = `${stat.dev}:${stat.ino}:${stat.mtimeNs}`;
-    const known = this.#listings.get(folder);
-    const seenMs = known?.state === state ? known.seenMs : now;
+    const existing = this.#listings.get(folder);
+    const seenMs = existing?.state === state ? existing.seenMs : now;
     const isCurrent =
-      known?.state === state && known.listedMs - seenMs >= tickMs(stat.mtimeNs) && now - known.listedMs < MAX_AGE_MS;
-    if (isCurrent) return known;
+      existing?.state === state &&
+      existing.listedMs - seenMs >= tickMs(stat.mtimeNs) &&
+      now - existing.listedMs < MAX_AGE_MS;
+    if (isCurrent) return existing;
     const names = (await fs.readdir(folder).catch(ignoreMissing)) ?? [];
     const rotations = new Map<string, string[]>();
     for (const name of names) {

@@ -82,23 +82,24 @@ test('reads each line exactly once across random rotations and restarts', async 
 
 test('lists a directory once for all of its logs, and again after it changes', async () => {
   const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-folders-'));
-  const at = (name: string) => path.join(folder, name);
+  const pathOf = (name: string) => path.join(folder, name);
   const listings = jest.spyOn(fs.promises, 'readdir');
   try {
-    for (const name of ['a.log', 'a.log.1', 'a-2026-01-31.log.gz', 'b.log', 'c.log.2']) fs.writeFileSync(at(name), '');
+    for (const name of ['a.log', 'a.log.1', 'a-2026-01-31.log.gz', 'b.log', 'c.log.2'])
+      fs.writeFileSync(pathOf(name), '');
     fs.utimesSync(folder, 1, 1.5);
     let now = 0;
     const folders = new Folders(() => now);
-    await folders.filesOf(at('a.log'));
+    await folders.filesOf(pathOf('a.log'));
     now = 60;
     listings.mockClear();
-    expect(await folders.filesOf(at('a.log'))).toEqual(['a-2026-01-31.log.gz', 'a.log', 'a.log.1'].map(at));
-    expect(await folders.filesOf(at('b.log'))).toEqual([at('b.log')]);
-    expect(await folders.filesOf(at('c.log'))).toEqual([at('c.log.2')]);
+    expect(await folders.filesOf(pathOf('a.log'))).toEqual(['a-2026-01-31.log.gz', 'a.log', 'a.log.1'].map(pathOf));
+    expect(await folders.filesOf(pathOf('b.log'))).toEqual([pathOf('b.log')]);
+    expect(await folders.filesOf(pathOf('c.log'))).toEqual([pathOf('c.log.2')]);
     expect(listings).toHaveBeenCalledTimes(1);
-    fs.writeFileSync(at('b.log.1'), '');
-    expect(await folders.filesOf(at('b.log'))).toEqual(['b.log', 'b.log.1'].map(at));
-    expect(await folders.filesOf(at('b.log.9/x'))).toEqual([]);
+    fs.writeFileSync(pathOf('b.log.1'), '');
+    expect(await folders.filesOf(pathOf('b.log'))).toEqual(['b.log', 'b.log.1'].map(pathOf));
+    expect(await folders.filesOf(pathOf('b.log.9/x'))).toEqual([]);
   } finally {
     listings.mockRestore();
     fs.rmSync(folder, { recursive: true });

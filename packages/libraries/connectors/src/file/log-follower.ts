@@ -452,8 +452,8 @@ export class LogFollower {
 }
 
 function encodingProblem(file: string, encoding: string, position: number): string {
-  const what = encoding === 'utf-8' ? 'Invalid bytes are decoded as windows-1252' : 'Invalid bytes are lost';
-  return `${file} is not valid ${encoding}; the first invalid data is before byte ${position}. ${what}. Set encoding to the file’s encoding, such as windows-1252 or shift_jis.`;
+  const description = encoding === 'utf-8' ? 'Invalid bytes are decoded as windows-1252' : 'Invalid bytes are lost';
+  return `${file} is not valid ${encoding}; the first invalid data is before byte ${position}. ${description}. Set encoding to the file’s encoding, such as windows-1252 or shift_jis.`;
 }
 
 const namesOf = (files: ReadonlyMap<string, BigIntStats>): string =>

@@ -8,10 +8,10 @@ const plain: RecordOptions = { encoding: 'utf-8', maxBytes: 1_000_000 };
 function read(bytes: Buffer, options: RecordOptions, pieces: readonly number[] = [bytes.length]) {
   const reader = new RecordReader(options, 0);
   const records = [];
-  let at = 0;
+  let position = 0;
   for (const length of [...pieces, bytes.length]) {
-    records.push(...reader.push(bytes.subarray(at, at + length)));
-    at += length;
+    records.push(...reader.push(bytes.subarray(position, position + length)));
+    position += length;
   }
   return [...records, ...reader.end()];
 }

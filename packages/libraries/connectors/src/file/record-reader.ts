@@ -148,12 +148,12 @@ export class RecordReader {
   /** Detects the encoding from the file's first bytes. Returns false if there are not enough yet. */
   #begin(head: Buffer, isFinal: boolean): boolean {
     try {
-      const found = detectEncoding(head, isFinal);
-      if (found === undefined) return false;
+      const detected = detectEncoding(head, isFinal);
+      if (detected === undefined) return false;
       const named = new FileText(this.options.encoding);
       // Without a byte order mark, UTF-16 is recognized by its NUL bytes, which UTF-8 text does not contain.
-      this.#text = found.markBytes > 0 || named.encoding === 'utf-8' ? new FileText(found.encoding) : named;
-      if (this.#position === 0) this.#drop(found.markBytes);
+      this.#text = detected.markBytes > 0 || named.encoding === 'utf-8' ? new FileText(detected.encoding) : named;
+      if (this.#position === 0) this.#drop(detected.markBytes);
     } catch (error) {
       if (!(error instanceof TextEncodingError)) throw error;
       this.#text = new FileText(this.options.encoding);
@@ -191,17 +191,17 @@ export class RecordReader {
   /** Returns the position after the next line break, or -1. */
   #lineEnd(): number {
     if (this.#text?.isWide !== true) {
-      const found = this.#remainder.indexOf(10, this.#scanned);
-      if (found === -1) this.#scanned = this.#remainder.length;
-      return found === -1 ? -1 : found + 1;
+      const index = this.#remainder.indexOf(10, this.#scanned);
+      if (index === -1) this.#scanned = this.#remainder.length;
+      return index === -1 ? -1 : index + 1;
     }
     const low = this.#text.encoding === 'utf-16le' ? 0 : 1;
     // Characters start at even file positions, and so do records.
-    let at = this.#scanned - (this.#scanned % 2);
-    for (; at + 1 < this.#remainder.length; at += 2) {
-      if (this.#remainder[at + low] === 10 && this.#remainder[at + 1 - low] === 0) return at + 2;
+    let position = this.#scanned - (this.#scanned % 2);
+    for (; position + 1 < this.#remainder.length; position += 2) {
+      if (this.#remainder[position + low] === 10 && this.#remainder[position + 1 - low] === 0) return position + 2;
     }
-    this.#scanned = at;
+    this.#scanned = position;
     return -1;
   }
 

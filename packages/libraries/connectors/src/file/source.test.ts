@@ -13,7 +13,7 @@ afterEach(async () => {
   for (const item of opened.splice(0)) await item.stop();
   fs.rmSync(folder, { recursive: true });
 });
-const at = (name: string) => path.join(folder, name);
+const pathOf = (name: string) => path.join(folder, name);
 
 /** A runtime that remembers offsets up to the last record that `take` accepted. */
 class Runtime {
@@ -114,14 +114,14 @@ test.each([1, 2, 3, 4, 5, 6])(
   'no line is missed when a log is copied and truncated twice within %i polls',
   async (polls) => {
     const runtime = new Runtime();
-    fs.writeFileSync(at('a.log'), '0\n');
+    fs.writeFileSync(pathOf('a.log'), '0\n');
     const task = await runtime.run({});
     await task.take(1);
     let line = 0;
     const rotate = () => {
-      if (fs.existsSync(at('a.log.1'))) fs.renameSync(at('a.log.1'), at('a.log.2'));
-      fs.copyFileSync(at('a.log'), at('a.log.1'));
-      fs.writeFileSync(at('a.log'), `${++line} is longer\n`);
+      if (fs.existsSync(pathOf('a.log.1'))) fs.renameSync(pathOf('a.log.1'), pathOf('a.log.2'));
+      fs.copyFileSync(pathOf('a.log'), pathOf('a.log.1'));
+      fs.writeFileSync(pathOf('a.log'), `${++line} is longer\n`);
     };
     rotate();
     const values: string[] = [];
@@ -137,15 +137,15 @@ test.each(['beginning', 'end'])(
   'reads a log without a stored offset from its %s, even while other files rotate',
   async (start) => {
     const runtime = new Runtime();
-    fs.writeFileSync(at('a.log'), start === 'end' ? 'old\n' : '');
-    fs.writeFileSync(at('a.log.7'), '');
+    fs.writeFileSync(pathOf('a.log'), start === 'end' ? 'old\n' : '');
+    fs.writeFileSync(pathOf('a.log.7'), '');
     const task = await runtime.run({ 'start.position': start });
     await task.idle();
-    fs.rmSync(at('a.log.7'));
+    fs.rmSync(pathOf('a.log.7'));
     await task.idle();
-    fs.appendFileSync(at('a.log'), 'new\n');
-    fs.renameSync(at('a.log'), at('a.log.1'));
-    fs.writeFileSync(at('a.log'), 'newer\n');
+    fs.appendFileSync(pathOf('a.log'), 'new\n');
+    fs.renameSync(pathOf('a.log'), pathOf('a.log.1'));
+    fs.writeFileSync(pathOf('a.log'), 'newer\n');
     expect(await task.take(2)).toEqual(['new', 'newer']);
     await task.idle();
   },
@@ -153,29 +153,29 @@ test.each(['beginning', 'end'])(
 
 test('reads each line once across renames, both while running and while stopped', async () => {
   const runtime = new Runtime();
-  fs.writeFileSync(at('a.log.1'), 'oldest\n');
-  fs.utimesSync(at('a.log.1'), 1, 1);
-  fs.writeFileSync(at('a.log'), 'one\ntwo\nthr');
+  fs.writeFileSync(pathOf('a.log.1'), 'oldest\n');
+  fs.utimesSync(pathOf('a.log.1'), 1, 1);
+  fs.writeFileSync(pathOf('a.log'), 'one\ntwo\nthr');
   let task = await runtime.run({});
   expect(await task.take(3)).toEqual(['oldest', 'one', 'two']);
-  fs.appendFileSync(at('a.log'), 'ee\n');
-  fs.renameSync(at('a.log.1'), at('a.log.2'));
-  fs.renameSync(at('a.log'), at('a.log.1'));
-  fs.appendFileSync(at('a.log.1'), 'late\n');
-  fs.writeFileSync(at('a.log'), 'new\n');
+  fs.appendFileSync(pathOf('a.log'), 'ee\n');
+  fs.renameSync(pathOf('a.log.1'), pathOf('a.log.2'));
+  fs.renameSync(pathOf('a.log'), pathOf('a.log.1'));
+  fs.appendFileSync(pathOf('a.log.1'), 'late\n');
+  fs.writeFileSync(pathOf('a.log'), 'new\n');
   expect(await task.take(3)).toEqual(['three', 'late', 'new']);
   await task.idle();
   await task.stop();
 
   // The log was rotated twice and the last read file was compressed while no task ran.
-  fs.appendFileSync(at('a.log'), 'missed 1\n');
-  const { mtime } = fs.statSync(at('a.log'));
-  fs.writeFileSync(at('a.log.2.gz'), gzipSync(fs.readFileSync(at('a.log'))));
-  fs.utimesSync(at('a.log.2.gz'), mtime, mtime);
-  fs.writeFileSync(at('a.log.1'), 'missed 2\n');
-  fs.utimesSync(at('a.log.1'), mtime.getTime() / 1000 + 5, mtime.getTime() / 1000 + 5);
-  fs.rmSync(at('a.log'));
-  fs.writeFileSync(at('a.log'), 'now\n');
+  fs.appendFileSync(pathOf('a.log'), 'missed 1\n');
+  const { mtime } = fs.statSync(pathOf('a.log'));
+  fs.writeFileSync(pathOf('a.log.2.gz'), gzipSync(fs.readFileSync(pathOf('a.log'))));
+  fs.utimesSync(pathOf('a.log.2.gz'), mtime, mtime);
+  fs.writeFileSync(pathOf('a.log.1'), 'missed 2\n');
+  fs.utimesSync(pathOf('a.log.1'), mtime.getTime() / 1000 + 5, mtime.getTime() / 1000 + 5);
+  fs.rmSync(pathOf('a.log'));
+  fs.writeFileSync(pathOf('a.log'), 'now\n');
   task = await runtime.run({});
   expect(await task.take(3)).toEqual(['missed 1', 'missed 2', 'now']);
   await task.idle();
@@ -184,37 +184,37 @@ test('reads each line once across renames, both while running and while stopped'
 test('reads files that are renamed after they are listed and before they are opened', async () => {
   const runtime = new Runtime();
   for (const [age, name] of ['a.log', 'a.log.1', 'a.log.2', 'a.log.3'].entries()) {
-    fs.writeFileSync(at(name), `generation ${age}\n`);
-    fs.utimesSync(at(name), 100 - age, 100 - age);
+    fs.writeFileSync(pathOf(name), `generation ${age}\n`);
+    fs.utimesSync(pathOf(name), 100 - age, 100 - age);
   }
   const task = await runtime.run({});
   expect(await task.take(1)).toEqual(['generation 3']);
-  for (const number of [3, 2, 1]) fs.renameSync(at(`a.log.${number}`), at(`a.log.${number + 1}`));
-  fs.renameSync(at('a.log'), at('a.log.1'));
-  fs.writeFileSync(at('a.log'), 'new\n');
+  for (const number of [3, 2, 1]) fs.renameSync(pathOf(`a.log.${number}`), pathOf(`a.log.${number + 1}`));
+  fs.renameSync(pathOf('a.log'), pathOf('a.log.1'));
+  fs.writeFileSync(pathOf('a.log'), 'new\n');
   expect(await task.take(4)).toEqual(['generation 2', 'generation 1', 'generation 0', 'new']);
 });
 
 test('after copytruncate, reads the remaining lines from the copy', async () => {
   const runtime = new Runtime();
-  fs.writeFileSync(at('a.log'), 'one\ntwo\n');
+  fs.writeFileSync(pathOf('a.log'), 'one\ntwo\n');
   const task = await runtime.run({});
   await task.take(2);
-  fs.appendFileSync(at('a.log'), 'three\n');
-  fs.copyFileSync(at('a.log'), at('a.log.1'));
-  fs.truncateSync(at('a.log'));
-  fs.appendFileSync(at('a.log'), 'four\n');
+  fs.appendFileSync(pathOf('a.log'), 'three\n');
+  fs.copyFileSync(pathOf('a.log'), pathOf('a.log.1'));
+  fs.truncateSync(pathOf('a.log'));
+  fs.appendFileSync(pathOf('a.log'), 'four\n');
   expect(await task.take(2)).toEqual(['three', 'four']);
   // The log is truncated without a copy, and is longer than before at the next poll.
-  fs.writeFileSync(at('a.log'), 'a longer line\nanother\n');
+  fs.writeFileSync(pathOf('a.log'), 'a longer line\nanother\n');
   expect(await task.take(2)).toEqual(['a longer line', 'another']);
   await task.idle();
 });
 
 test('a large log does not block other logs', async () => {
   const runtime = new Runtime();
-  fs.writeFileSync(at('a.log'), 'long\n'.repeat(30_000));
-  for (const name of ['b.log', 'c.log']) fs.writeFileSync(at(name), 'short\n');
+  fs.writeFileSync(pathOf('a.log'), 'long\n'.repeat(30_000));
+  for (const name of ['b.log', 'c.log']) fs.writeFileSync(pathOf(name), 'short\n');
   const task = await runtime.run({});
   const values: string[] = [];
   while (values.filter((value) => value === 'short').length < 2) values.push(...(await task.turn()));
@@ -223,41 +223,41 @@ test('a large log does not block other logs', async () => {
 
 test('reports an unreadable log without blocking other logs', async () => {
   const runtime = new Runtime();
-  fs.writeFileSync(at('a.log'), 'one\ntwo\n');
-  fs.writeFileSync(at('b.log.1.gz'), 'no gzip');
+  fs.writeFileSync(pathOf('a.log'), 'one\ntwo\n');
+  fs.writeFileSync(pathOf('b.log.1.gz'), 'no gzip');
   const task = await runtime.run({});
   expect(await task.take(2)).toEqual(['one', 'two']);
-  expect(runtime.warnings).toEqual([expect.stringContaining(`Failed to read ${at('b.log')}, retrying`)]);
-  const singleFile = await runtime.run({ files: at('b.log.1.gz') });
+  expect(runtime.warnings).toEqual([expect.stringContaining(`Failed to read ${pathOf('b.log')}, retrying`)]);
+  const singleFile = await runtime.run({ files: pathOf('b.log.1.gz') });
   await expect(singleFile.take(1)).rejects.toThrow('incorrect header check');
 });
 
 test('warns once while no file matches', async () => {
   const runtime = new Runtime();
-  const task = await runtime.run({ files: at('*.log') });
+  const task = await runtime.run({ files: pathOf('*.log') });
   await task.idle();
-  expect(runtime.warnings).toEqual([`Waiting for a file: no file matches files=${at('*.log')}`]);
-  fs.writeFileSync(at('a.log'), 'one\n');
+  expect(runtime.warnings).toEqual([`Waiting for a file: no file matches files=${pathOf('*.log')}`]);
+  fs.writeFileSync(pathOf('a.log'), 'one\n');
   expect(await task.take(1)).toEqual(['one']);
 });
 
 test('tracks the encoding of each file across restarts, and warns once if it cannot be detected', async () => {
   const runtime = new Runtime();
   const wide = (text: string) => Buffer.from(text, 'utf16le');
-  fs.writeFileSync(at('wide.log'), wide('\uFEFFone\r\n'));
-  fs.writeFileSync(at('western.log'), Buffer.from('café\ncafé\n', 'latin1'));
+  fs.writeFileSync(pathOf('wide.log'), wide('\uFEFFone\r\n'));
+  fs.writeFileSync(pathOf('western.log'), Buffer.from('café\ncafé\n', 'latin1'));
   const task = await runtime.run({});
   expect((await task.take(3)).sort()).toEqual(['café', 'café', 'one']);
-  expect(runtime.warnings).toEqual([expect.stringContaining(`${at('western.log')} is not valid utf-8`)]);
+  expect(runtime.warnings).toEqual([expect.stringContaining(`${pathOf('western.log')} is not valid utf-8`)]);
   await task.stop();
-  fs.appendFileSync(at('wide.log'), wide('zwölf\r\n'));
+  fs.appendFileSync(pathOf('wide.log'), wide('zwölf\r\n'));
   expect(await (await runtime.run({})).take(1)).toEqual(['zwölf']);
 });
 
 test('after a crash, resumes after the last record that was written to the topic', async () => {
   const runtime = new Runtime();
   const lines = Array.from({ length: 50 }, (_, index) => `line ${index}${index % 3 === 0 ? '\n  more' : ''}`);
-  fs.writeFileSync(at('a.log'), `${lines.join('\n')}\n`);
+  fs.writeFileSync(pathOf('a.log'), `${lines.join('\n')}\n`);
   const config = { 'multiline.start.pattern': '^\\S', 'multiline.timeout.ms': '1', 'batch.size': '7' };
   for (let left = lines.length; left > 0; left -= 10) {
     const task = await runtime.run(config);
@@ -269,18 +269,18 @@ test('after a crash, resumes after the last record that was written to the topic
 
 test('FileStreamSource uses the same keys, offsets and values as in Kafka', async () => {
   const runtime = new Runtime();
-  const partition = JSON.stringify({ filename: at('in.txt') });
+  const partition = JSON.stringify({ filename: pathOf('in.txt') });
   runtime.offsets.set(partition, { position: 4 });
-  const task = await runtime.run({ file: at('in.txt') }, fileStreamSource);
+  const task = await runtime.run({ file: pathOf('in.txt') }, fileStreamSource);
   await task.idle();
-  fs.writeFileSync(at('in.txt'), 'one\ntwo\nthree');
+  fs.writeFileSync(pathOf('in.txt'), 'one\ntwo\nthree');
   expect(await task.take(1)).toEqual(['two']);
   expect(runtime.offsets.get(partition)).toMatchObject({ position: 8 });
 });
 
 test('reads CSV rows once across a restart, with their header and line numbers', async () => {
   fs.writeFileSync(
-    at('a.csv'),
+    pathOf('a.csv'),
     Buffer.from('\ufeffOrders\r\nid;note\r\n1;"two\r\nlines"\r\n2;b\r\n3;c\r\n', 'utf16le'),
   );
   const runtime = new Runtime();
@@ -288,40 +288,40 @@ test('reads CSV rows once across a restart, with their header and line numbers',
   const first = await runtime.run(config);
   await first.take(3, 1);
   await first.stop();
-  fs.appendFileSync(at('a.csv'), Buffer.from('4\r\n5;e', 'utf16le'));
+  fs.appendFileSync(pathOf('a.csv'), Buffer.from('4\r\n5;e', 'utf16le'));
   await (await runtime.run(config)).take(4);
   expect(runtime.values).toEqual([
     '{"id":1,"note":"two\\nlines"}',
     '{"id":2,"note":"b"}',
     '{"id":3,"note":"c"}',
-    `${at('a.csv')}: line 7 has 1 field instead of 2: "4"`,
+    `${pathOf('a.csv')}: line 7 has 1 field instead of 2: "4"`,
     '{"id":5,"note":"e"}',
   ]);
 });
 
 test('uses the header of a CSV file that is tailed from its end', async () => {
-  fs.writeFileSync(at('a.csv'), 'id,note\n1,a\n');
+  fs.writeFileSync(pathOf('a.csv'), 'id,note\n1,a\n');
   const task = await new Runtime().run({ format: 'csv', 'multiline.timeout.ms': '1', 'start.position': 'end' });
   await task.idle();
-  fs.appendFileSync(at('a.csv'), '2,b\n');
+  fs.appendFileSync(pathOf('a.csv'), '2,b\n');
   expect(await task.take(1)).toEqual(['{"id":2,"note":"b"}']);
 });
 
 test('the task status lists each path that matches no file, until a file appears', async () => {
   for (const [connector, config] of [
-    [fileSource, { files: `${at('b.json')},${folder}/none*`, format: 'json' }],
-    [fileStreamSource, { file: at('b.json'), format: 'json' }],
+    [fileSource, { files: `${pathOf('b.json')},${folder}/none*`, format: 'json' }],
+    [fileStreamSource, { file: pathOf('b.json'), format: 'json' }],
   ] as const) {
     const runtime = new Runtime();
     const task = await runtime.run(config, connector);
     await task.idle();
-    expect(runtime.status).toContain(`waiting for a file that matches ${at('b.json')}`);
-    fs.writeFileSync(at('b.json'), '[{"a": 1}]');
+    expect(runtime.status).toContain(`waiting for a file that matches ${pathOf('b.json')}`);
+    fs.writeFileSync(pathOf('b.json'), '[{"a": 1}]');
     expect(await task.take(1)).toEqual(['{"a":1}']);
     await task.idle();
     expect(runtime.status).toBe(
       connector === fileSource ? `waiting for a file that matches ${folder}/none*` : undefined,
     );
-    fs.rmSync(at('b.json'));
+    fs.rmSync(pathOf('b.json'));
   }
 });

@@ -293,12 +293,12 @@ class FileSourceTask implements SourceTask {
     const isWanted = (file: string) => !excluded.some((matches) => matches(path.basename(file)));
     const [task, tasks] = [this.#settings.config[TASK_KEYS.task], this.#settings.config[TASK_KEYS.of]];
     const patterns = this.#settings.list('files');
-    const found = await Promise.all(patterns.map(async (pattern) => (await findFiles([pattern])).filter(isWanted)));
+    const files = await Promise.all(patterns.map(async (pattern) => (await findFiles([pattern])).filter(isWanted)));
     this.#setMissing(
       context,
-      patterns.filter((_, index) => found[index]?.length === 0),
+      patterns.filter((_, index) => files[index]?.length === 0),
     );
-    return [...new Set(found.flat())].sort().filter((file) => isShareOf(file, Number(task ?? 0), Number(tasks ?? 1)));
+    return [...new Set(files.flat())].sort().filter((file) => isShareOf(file, Number(task ?? 0), Number(tasks ?? 1)));
   }
 
   #setMissing(context: SourceTaskContext, missing: readonly string[]): void {

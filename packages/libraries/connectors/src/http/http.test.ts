@@ -21,9 +21,9 @@ async function serve(reply: Reply): Promise<{ readonly url: string; readonly req
     const chunks: Buffer[] = [];
     request.on('data', (chunk: Buffer) => chunks.push(chunk));
     request.on('end', () => {
-      const one = { url: request.url ?? '', headers: request.headers, body: Buffer.concat(chunks).toString() };
-      requested.push(one);
-      const { status = 200, headers = {}, body } = reply(one);
+      const received = { url: request.url ?? '', headers: request.headers, body: Buffer.concat(chunks).toString() };
+      requested.push(received);
+      const { status = 200, headers = {}, body } = reply(received);
       response
         .writeHead(status, { connection: 'close', ...headers })
         .end(body === undefined ? '' : JSON.stringify(body));

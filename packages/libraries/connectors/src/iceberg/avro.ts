@@ -66,8 +66,8 @@ const MAX_TYPES = 64;
 
 function typeOf(schema: AvroType): Avsc.Type {
   const text = JSON.stringify(schema);
-  const known = types.get(text);
-  if (known !== undefined) return known;
+  const existingType = types.get(text);
+  if (existingType !== undefined) return existingType;
   const avsc = require('avsc') as typeof Avsc;
   // avsc's own long loses digits above 2^53, and snapshot IDs are larger.
   const long = avsc.types.LongType.__with({

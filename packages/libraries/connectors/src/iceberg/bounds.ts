@@ -26,10 +26,10 @@ export function boundOf(
 function isLess(one: Value, other: Value): boolean {
   if (typeof one !== 'string' || typeof other !== 'string') return one < other;
   const length = Math.min(one.length, other.length);
-  let at = 0;
-  while (at < length && one.charCodeAt(at) === other.charCodeAt(at)) at += 1;
-  if (at === length) return one.length < other.length;
-  const [left, right] = [one.charCodeAt(at), other.charCodeAt(at)];
+  let position = 0;
+  while (position < length && one.charCodeAt(position) === other.charCodeAt(position)) position += 1;
+  if (position === length) return one.length < other.length;
+  const [left, right] = [one.charCodeAt(position), other.charCodeAt(position)];
   const isSurrogate = (unit: number): boolean => unit >= 0xd800 && unit < 0xe000;
   return isSurrogate(left) === isSurrogate(right) ? left < right : isSurrogate(right);
 }

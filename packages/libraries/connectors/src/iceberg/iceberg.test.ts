@@ -430,7 +430,8 @@ test('accepts timestamps in both epoch seconds and epoch milliseconds', () => {
   const fields = (['timestamptz', 'date'] as const).map((type, id) => ({ id, name: type, type, required: false }));
   const rowAt = (at: number) => rowFor({ type: 'struct', fields }, { timestamptz: at, date: at });
   const micros = 1_767_225_600_000_000n;
-  for (const at of [1_767_225_600, 1_767_225_600_000]) expect(rowAt(at)).toEqual({ timestamptz: micros, date: 20_454 });
+  for (const timestamp of [1_767_225_600, 1_767_225_600_000])
+    expect(rowAt(timestamp)).toEqual({ timestamptz: micros, date: 20_454 });
   expect(rowFor({ type: 'struct', fields }, { timestamptz: 1_767_225_600_000.5, date: 20_454 })).toEqual({
     timestamptz: micros + 500n,
     date: 20_454,

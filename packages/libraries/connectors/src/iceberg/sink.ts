@@ -55,8 +55,8 @@ export class IcebergSinkTask implements SinkTask {
   }
 
   async open(partitions: readonly GivenPartition[]): Promise<void> {
-    for (const given of partitions) {
-      const opened = { ...given, next: undefined, committed: undefined };
+    for (const partition of partitions) {
+      const opened = { ...partition, next: undefined, committed: undefined };
       this.#partitions.set(partitionKey(opened), opened);
     }
     for (const table of this.#tables.values()) await table.open(partitions.map(partitionKey));

@@ -113,10 +113,10 @@ export class TableWriter {
   async add(records: readonly SinkRecord[]): Promise<(readonly [SinkRecord, Error])[]> {
     const rejected: (readonly [SinkRecord, Error])[] = [];
     const exists = this.#table !== undefined || (await this.#load());
-    const known = (record: SinkRecord): boolean =>
+    const isAlreadyWritten = (record: SinkRecord): boolean =>
       record.offset < (this.#offsets.get(partitionKey(record.original)) ?? 0n);
     const taken = records.filter((record) => {
-      if (known(record)) return false;
+      if (isAlreadyWritten(record)) return false;
       if (isStruct(record.value)) return true;
       rejected.push([record, new Error('The record value has no fields to map to table columns')]);
       return false;

@@ -17,9 +17,9 @@ const UUID = /^[\da-f]{8}-[\da-f]{4}-[\da-f]{4}-[\da-f]{4}-[\da-f]{12}$/i;
 export function rowFor({ fields }: StructType, value: Row, path = ''): Row {
   const row: Record<string, unknown> = {};
   for (const { name, type, required } of fields) {
-    const given = Object.hasOwn(value, name) ? value[name] : undefined;
+    const fieldValue = Object.hasOwn(value, name) ? value[name] : undefined;
     const place = path === '' ? name : `${path}.${name}`;
-    if (given !== undefined && given !== null) row[name] = valueFor(type, given, place);
+    if (fieldValue !== undefined && fieldValue !== null) row[name] = valueFor(type, fieldValue, place);
     else if (required) throw new Error(`${place} is required, but has no value`);
     else row[name] = null;
   }
@@ -29,7 +29,7 @@ export function rowFor({ fields }: StructType, value: Row, path = ''): Row {
 function valueFor(type: ColumnType, value: unknown, path: string): unknown {
   if (typeof type === 'string') {
     const converted = primitive(type, value);
-    if (converted === undefined) throw new Error(`${path} has type ${type}, which cannot hold ${shown(value)}`);
+    if (converted === undefined) throw new Error(`${path} has type ${type}, which cannot hold ${formatValue(value)}`);
     return converted;
   }
   const inside = (inner: ColumnType, isRequired: boolean, member: unknown, place: string): unknown => {
@@ -55,7 +55,7 @@ function valueFor(type: ColumnType, value: unknown, path: string): unknown {
       }));
     }
   }
-  throw new Error(`${path} has type ${type.type}, which cannot hold ${shown(value)}`);
+  throw new Error(`${path} has type ${type.type}, which cannot hold ${formatValue(value)}`);
 }
 
 /** Maps with non-string keys arrive as pairs. */
@@ -66,7 +66,7 @@ function entriesOf(value: unknown): (readonly [unknown, unknown])[] | undefined 
   return Array.isArray(value) && value.every(isPair) ? value : undefined;
 }
 
-function shown(value: unknown): string {
+function formatValue(value: unknown): string {
   const text = toJson(value);
   return text.length > 60 ? `${text.slice(0, 60)}…` : text;
 }

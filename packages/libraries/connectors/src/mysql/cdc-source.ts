@@ -117,7 +117,7 @@ class CdcTask implements SourceTask {
   readonly #bufferedRows = new BufferedRows((text) => this.#context?.log(text, 'warn'));
   /** Row events that are ready but not yet handed to the runtime. */
   #ready: BufferedEvent[] = [];
-  #reading: SnapshotProgress | undefined;
+  #snapshotProgress: SnapshotProgress | undefined;
   /** Tables waiting for a snapshot. */
   #unread: Table[] = [];
   #suspendedTables: SuspendedTables | undefined;
@@ -170,7 +170,7 @@ class CdcTask implements SourceTask {
     if (context === undefined || connection === undefined || server === undefined) return [];
     const failure = connection.failure();
     if (failure !== undefined) throw failure;
-    if (this.#reading !== undefined) return this.#readRows(this.#reading);
+    if (this.#snapshotProgress !== undefined) return this.#readRows(this.#snapshotProgress);
     const [stream, transactions] = [this.#stream, this.#transactions];
     if (stream === undefined || transactions === undefined) return [];
     const batchSize = this.#settings.number('max.batch.size');
@@ -207,7 +207,7 @@ class CdcTask implements SourceTask {
 
   async stop(): Promise<void> {
     this.#stream?.close();
-    this.#reading?.connection.abort();
+    this.#snapshotProgress?.connection.abort();
     await this.#connection?.end();
     this.#connection = undefined;
   }
@@ -267,16 +267,16 @@ class CdcTask implements SourceTask {
   /** Finds tables that still need a snapshot, and warns about changes that the log will not contain. */
   async #discoverTables(connection: Connection, server: Server, context: SourceTaskContext): Promise<void> {
     this.#tableSchedule.postpone();
-    const found = await this.#findTables(connection);
+    const tables = await this.#findTables(connection);
     for (const pattern of this.#settings.list('table.include.list')) {
-      if (found.some((table) => matches(table, [pattern], this.#database))) continue;
+      if (tables.some((table) => matches(table, [pattern], this.#database))) continue;
       this.#warnOnce(
         `No table matches ${pattern} in table.include.list, or the user lacks permission to read it. Views cannot be captured.`,
       );
     }
-    if (!server.logsCascades) await this.#warnOfCascades(found, connection);
+    if (!server.logsCascades) await this.#warnOfCascades(tables, connection);
     if (!this.#readsRows) return;
-    const unknown = found.filter(({ fullName }) => !this.#read.has(fullName));
+    const unknown = tables.filter(({ fullName }) => !this.#read.has(fullName));
     const offsets = await context.offsets(unknown.map(partitionOf));
     unknown.forEach(({ fullName }, index) => {
       const offset = offsets[index];
@@ -323,7 +323,7 @@ class CdcTask implements SourceTask {
       );
       const origin = originOf(position, undefined, Date.now());
       const rows = readTable(reader, events, origin, this.#settings.number('max.batch.size'));
-      this.#reading = { position, table, rows, connection: reader, held: [] };
+      this.#snapshotProgress = { position, table, rows, connection: reader, held: [] };
     } catch (error) {
       this.#suspendTable(table, error);
     }
@@ -336,7 +336,7 @@ class CdcTask implements SourceTask {
     try {
       next = await rows.next();
     } catch (error) {
-      this.#reading = undefined;
+      this.#snapshotProgress = undefined;
       connection.abort();
       this.#suspendTable(table, error);
       return [];
@@ -347,7 +347,7 @@ class CdcTask implements SourceTask {
       reading.held = next.value;
       return records;
     }
-    this.#reading = undefined;
+    this.#snapshotProgress = undefined;
     await connection.end();
     this.#read.set(table.fullName, position);
     this.#suspendedTables?.remove(table.fullName);
@@ -396,15 +396,15 @@ class CdcTask implements SourceTask {
     try {
       const transactions = new Transactions(place, this.#server?.isMariaDb === true);
       const kept = new BufferedRows((text) => context.log(text, 'warn'));
-      const found: BufferedEvent[] = [];
+      const bufferedEvents: BufferedEvent[] = [];
       while (!context.signal.aborted) {
         for (const logged of await this.#next(stream, 1_000, context)) {
           const before = transactions.current;
           transactions.next(logged);
           const isPrepared = logged.event.kind === 'prepare';
           const event = isPrepared ? ({ kind: 'commit' } as const) : logged.event;
-          found.push(...kept.next(event, transactions.current ?? before));
-          if (isPrepared) return found.map((event) => ({ ...event, transaction: by }));
+          bufferedEvents.push(...kept.next(event, transactions.current ?? before));
+          if (isPrepared) return bufferedEvents.map((event) => ({ ...event, transaction: by }));
         }
       }
       return [];

@@ -22,14 +22,19 @@ test('generates MySQL statements with quoted identifiers', () => {
 });
 
 test('derives MySQL column types from schemas, and ignores unknown type names in records', () => {
-  const own = (type: string, isKey = false) =>
+  const columnTypeOf = (type: string, isKey = false) =>
     columnType({ type: 'string', parameters: { 'mysql.type': type } }, isKey);
-  expect([own('decimal(10,2) unsigned'), own('varchar(20)'), own('tinyint(1)'), own('timestamp(6)')]).toEqual([
-    ...['decimal(10,2) unsigned', 'varchar(20)', 'tinyint(1)', 'timestamp(6)'],
-  ]);
-  expect([own('int DEFAULT secret()'), own('text; DROP TABLE a'), own('text', true)]).toEqual([
-    ...['longtext', 'longtext', 'varchar(255)'],
-  ]);
+  expect([
+    columnTypeOf('decimal(10,2) unsigned'),
+    columnTypeOf('varchar(20)'),
+    columnTypeOf('tinyint(1)'),
+    columnTypeOf('timestamp(6)'),
+  ]).toEqual([...['decimal(10,2) unsigned', 'varchar(20)', 'tinyint(1)', 'timestamp(6)']]);
+  expect([
+    columnTypeOf('int DEFAULT secret()'),
+    columnTypeOf('text; DROP TABLE a'),
+    columnTypeOf('text', true),
+  ]).toEqual([...['longtext', 'longtext', 'varchar(255)']]);
   const types = ['int(11) unsigned zerofill', 'TINYINT(1)', 'tinyint(4)', "enum('a(b','c')", 'varchar(20)', 'year(4)'];
   expect(types.map(plainType)).toEqual(['int unsigned', 'tinyint(1)', 'tinyint', 'enum', 'varchar(20)', 'year']);
 });

@@ -93,12 +93,12 @@ export async function* readTable(
   const rows = driver
     .query(`SELECT ${names.join(', ')} FROM ${quoteTable(events.table)}`)
     .stream({ highWaterMark: batchRows }) as AsyncIterable<readonly (Buffer | null)[]>;
-  let found: Event[] = [];
+  let foundEvents: Event[] = [];
   for await (const row of rows) {
-    found.push(...events.events('r', undefined, events.row(row), origin));
-    if (found.length < batchRows) continue;
-    yield found;
-    found = [];
+    foundEvents.push(...events.events('r', undefined, events.row(row), origin));
+    if (foundEvents.length < batchRows) continue;
+    yield foundEvents;
+    foundEvents = [];
   }
-  if (found.length > 0) yield found;
+  if (foundEvents.length > 0) yield foundEvents;
 }

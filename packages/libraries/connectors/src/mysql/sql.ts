@@ -23,9 +23,14 @@ const KEY_LENGTH = 255;
 
 /** A record's schema is untrusted input, so only known type names are accepted from it. */
 export function columnType(schema: Schema, isKey: boolean): string {
-  const own = schema.parameters?.[TYPE_PARAMETER];
+  const ownParameter = schema.parameters?.[TYPE_PARAMETER];
   // A table's first TIMESTAMP column would be updated automatically with its row if it is NOT NULL.
-  if (own !== undefined && KNOWN_TYPES.test(own) && !(isKey && /text|blob|json|timestamp/.test(own))) return own;
+  if (
+    ownParameter !== undefined &&
+    KNOWN_TYPES.test(ownParameter) &&
+    !(isKey && /text|blob|json|timestamp/.test(ownParameter))
+  )
+    return ownParameter;
   switch (schema.name) {
     case 'org.apache.kafka.connect.data.Timestamp':
       return 'datetime(6)';

@@ -26,21 +26,21 @@ export function unloggedChange(
   schema: string,
 ): { readonly table: Table; readonly description: string } | undefined {
   const text = statement.replace(/^(\s|\/\*.*?\*\/)+/s, '');
-  const found = (pattern: RegExp): Table | undefined => {
+  const findTable = (pattern: RegExp): Table | undefined => {
     const name = pattern.exec(text)?.[1];
     return name === undefined ? undefined : named(name, schema);
   };
-  const emptied = found(TRUNCATE);
+  const emptied = findTable(TRUNCATE);
   if (emptied !== undefined) return { table: emptied, description: 'was truncated, but its rows remain in the topic' };
-  const dropped = found(DROP);
+  const dropped = findTable(DROP);
   if (dropped !== undefined) return { table: dropped, description: 'was dropped, but its rows remain in the topic' };
-  const partitionChange = found(PARTITION);
+  const partitionChange = findTable(PARTITION);
   if (partitionChange !== undefined)
     return {
       table: partitionChange,
       description: 'had a partition removed or changed, but its rows remain in the topic',
     };
-  const changed = found(CHANGE);
+  const changed = findTable(CHANGE);
   if (changed === undefined) return undefined;
   return {
     table: changed,

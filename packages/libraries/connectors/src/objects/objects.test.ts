@@ -153,8 +153,8 @@ test('shortens names that are too long for a directory, and keeps them distinct'
   const store = new FolderStore(folder);
   const names = ['a', 'b'].map((end) => `${'t'.repeat(240)}${end}+0+0000000000-0000000009.json`);
   for (const name of names) await store.put(`t/${name}`, Buffer.from(name));
-  const found = await Promise.all(names.map((name) => store.get(`t/${name}`)));
-  expect(found.map(String)).toEqual(names);
+  const objects = await Promise.all(names.map((name) => store.get(`t/${name}`)));
+  expect(objects.map(String)).toEqual(names);
   fs.rmSync(folder, { recursive: true });
 });
 

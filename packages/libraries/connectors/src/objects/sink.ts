@@ -74,15 +74,15 @@ export class ObjectsSinkTask implements SinkTask {
   async open(partitions: readonly GivenPartition[]): Promise<void> {
     const { store, rules } = this.#started();
     const positions: TopicPartitionOffset[] = [];
-    for (const given of partitions) {
-      const { topic, partition } = given;
+    for (const currentPartition of partitions) {
+      const { topic, partition } = currentPartition;
       const text = (await store.get(this.#marker(topic, partition)))?.toString('utf8');
-      const marker = text === undefined ? undefined : markerForTopic(JSON.parse(text) as Marker, given);
+      const marker = text === undefined ? undefined : markerForTopic(JSON.parse(text) as Marker, currentPartition);
       const next = marker === undefined ? undefined : BigInt(marker.next);
       const bound = marker?.end === undefined ? undefined : BigInt(marker.end);
       const { generation = 0 } = marker ?? {};
       const rotation = new PartitionRotation(rules, bound);
-      const opened = { ...given, rotation, next, seen: next, generation, marker: text };
+      const opened = { ...currentPartition, rotation, next, seen: next, generation, marker: text };
       this.#partitions.set(keyOf(topic, partition), opened);
       if (marker === undefined || next === undefined) continue;
       await this.#note(opened, marker);

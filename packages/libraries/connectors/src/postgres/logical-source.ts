@@ -116,7 +116,7 @@ class LogicalTask implements SourceTask {
   readonly #failed = new Set<string>();
   #reportedWalBytes = WAL_WARNING_BYTES / 2;
   readonly #reported = new Set<string>();
-  #reading: SnapshotProgress | undefined;
+  #snapshotProgress: SnapshotProgress | undefined;
   /** For tables discovered later, the transactions that their snapshot already includes. */
   readonly #seen = new Map<string, TransactionFilter>();
   /** All records up to this position are in the topic. */
@@ -232,8 +232,8 @@ class LogicalTask implements SourceTask {
     if (this.#snapshot !== undefined) return this.#pollSnapshot(this.#snapshot, replication, context);
     const failure = connection.failure();
     if (failure !== undefined) throw failure;
-    if (this.#reading?.isFinished === false) return this.#readRows(this.#reading);
-    if (this.#reading === undefined && (this.#tableSchedule.isNow || this.#isUnsettled)) {
+    if (this.#snapshotProgress?.isFinished === false) return this.#readRows(this.#snapshotProgress);
+    if (this.#snapshotProgress === undefined && (this.#tableSchedule.isNow || this.#isUnsettled)) {
       if (await this.#discoverTables(connection, context)) return [];
     }
     const records: SourceRecord[] = [];
@@ -250,9 +250,9 @@ class LogicalTask implements SourceTask {
 
   async commit(record: SourceRecord): Promise<void> {
     const { sourceOffset } = record;
-    if (this.#reading !== undefined && record === this.#reading.last) {
-      this.#reading.last = undefined;
-      if (this.#reading.isFinished) await this.#endReading(this.#reading);
+    if (this.#snapshotProgress !== undefined && record === this.#snapshotProgress.last) {
+      this.#snapshotProgress.last = undefined;
+      if (this.#snapshotProgress.isFinished) await this.#endReading(this.#snapshotProgress);
     }
     if (typeof sourceOffset.lsn === 'string') {
       this.#confirmations.stored({ lsn: parseLsn(sourceOffset.lsn), index: Number(sourceOffset.index) });
@@ -300,11 +300,11 @@ class LogicalTask implements SourceTask {
     const seen = await transactionsSeen(client);
     // Keep the changes of a table whose snapshot is repeated. Rows already in the topic may have been deleted since.
     for (const name of unread) if (publication.added.delete(name)) this.#seen.set(name, seen);
-    const found = tables.filter(({ fullName }) => unread.includes(fullName));
-    const events = await this.#allEvents(connection, found);
+    const matches = tables.filter(({ fullName }) => unread.includes(fullName));
+    const events = await this.#allEvents(connection, matches);
     const failed = new Set<string>();
     const rows = this.#rowsOf(client, events, this.#last.lsn, failed);
-    this.#reading = { tables: unread, rows, failed, last: undefined, isFinished: false };
+    this.#snapshotProgress = { tables: unread, rows, failed, last: undefined, isFinished: false };
     return false;
   }
 
@@ -362,7 +362,7 @@ class LogicalTask implements SourceTask {
   }
 
   async #endReading({ tables, failed }: SnapshotProgress): Promise<void> {
-    this.#reading = undefined;
+    this.#snapshotProgress = undefined;
     const read = tables.filter((name) => !failed.has(name));
     for (const name of read) this.#suspendedTables?.remove(name);
     await this.#publication?.read(read);
@@ -482,11 +482,11 @@ class LogicalTask implements SourceTask {
   }
 
   async #allEvents(connection: Connection, tables: readonly Table[]): Promise<SnapshotTable[]> {
-    const found: SnapshotTable[] = [];
+    const snapshotTables: SnapshotTable[] = [];
     for (const table of tables) {
-      found.push({ events: await this.#events(connection, table), isPartitioned: table.isPartitioned });
+      snapshotTables.push({ events: await this.#events(connection, table), isPartitioned: table.isPartitioned });
     }
-    return found;
+    return snapshotTables;
   }
 
   async #events(connection: Connection, table: Table): Promise<TableEvents> {

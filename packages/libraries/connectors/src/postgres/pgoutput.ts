@@ -60,7 +60,7 @@ export type StreamMessage =
 const EPOCH_MS = Date.UTC(2000, 0, 1);
 
 class Reader {
-  #at = 0;
+  #position = 0;
 
   constructor(private readonly bytes: Buffer) {}
 
@@ -99,19 +99,19 @@ class Reader {
 
   /** Reads a NUL-terminated string. */
   name(): string {
-    const end = this.bytes.indexOf(0, this.#at);
-    const name = this.text(end - this.#at);
+    const end = this.bytes.indexOf(0, this.#position);
+    const name = this.text(end - this.#position);
     this.#advance(1);
     return name;
   }
 
   rest(): Buffer {
-    return this.bytes.subarray(this.#at);
+    return this.bytes.subarray(this.#position);
   }
 
   #advance(length: number): number {
-    const from = this.#at;
-    this.#at += length;
+    const from = this.#position;
+    this.#position += length;
     return from;
   }
 }
@@ -135,7 +135,7 @@ export function readStreamMessage(bytes: Buffer): StreamMessage {
 export function statusUpdate(confirmed: Lsn, nowMs: number, wantsReply = false): Buffer {
   const bytes = Buffer.alloc(34);
   bytes.write('r', 0, 'latin1');
-  for (const at of [1, 9, 17]) bytes.writeBigUInt64BE(confirmed, at);
+  for (const position of [1, 9, 17]) bytes.writeBigUInt64BE(confirmed, position);
   bytes.writeBigInt64BE(BigInt(Math.round(nowMs - EPOCH_MS)) * 1000n, 25);
   bytes.writeUInt8(wantsReply ? 1 : 0, 33);
   return bytes;

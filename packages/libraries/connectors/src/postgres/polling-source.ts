@@ -218,13 +218,15 @@ class PollingTask implements SourceTask {
     const given = settings.config[TABLES.own];
     const names = given === undefined ? undefined : (JSON.parse(given) as readonly string[]);
     // Task configurations from an older version have only a task number.
-    const own = tables.filter(({ fullName }, index) => names?.includes(fullName) ?? (!tasks || index % tasks === task));
-    const found: PolledTable[] = [];
+    const ownTables = tables.filter(
+      ({ fullName }, index) => names?.includes(fullName) ?? (!tasks || index % tasks === task),
+    );
+    const polledTables: PolledTable[] = [];
     const typeMismatch: string[] = [];
-    for (const table of own) {
+    for (const table of ownTables) {
       try {
         if (!table.isReadable) throw new Error(unreadable(client, table));
-        found.push({
+        polledTables.push({
           offset: {},
           source: table.sql,
           table: table.sql,
@@ -237,9 +239,9 @@ class PollingTask implements SourceTask {
         typeMismatch.push((error as Error).message);
       }
     }
-    if (found.length === 0 && typeMismatch.length > 0) throw new Error(typeMismatch.join('; '));
+    if (polledTables.length === 0 && typeMismatch.length > 0) throw new Error(typeMismatch.join('; '));
     for (const item of typeMismatch) this.#context?.log(`Skipped a table: ${item}`, 'warn');
-    return found;
+    return polledTables;
   }
 
   async #discoverTables({ client }: Connection, context: SourceTaskContext): Promise<void> {
@@ -336,8 +338,8 @@ class PollingTask implements SourceTask {
     fields: readonly { readonly name: string; readonly dataTypeID: number; readonly dataTypeModifier: number }[],
   ): Promise<Schema> {
     const key = JSON.stringify(fields.map((field) => [field.name, field.dataTypeID, field.dataTypeModifier]));
-    const known = this.#schemas.get(polled.source);
-    if (known?.key === key) return known.schema;
+    const existingSchema = this.#schemas.get(polled.source);
+    if (existingSchema?.key === key) return existingSchema.schema;
     const types = await typesOf(
       client,
       fields.map((field) => ({ oid: field.dataTypeID, modifier: field.dataTypeModifier })),

@@ -28,13 +28,13 @@ test('quotes PostgreSQL identifiers and strings, and rejects invalid table names
 });
 
 test('derives PostgreSQL column types from schemas, and ignores unknown type names in records', () => {
-  const own = (type: string) => columnType({ type: 'string', parameters: { 'postgres.type': type } });
-  expect([own('numeric(10,2)'), own('character varying(5)[]'), own('timestamp(3) without time zone')]).toEqual([
-    'numeric(10,2)',
-    'character varying(5)[]',
-    'timestamp(3) without time zone',
-  ]);
-  expect([own('text; DROP TABLE a'), own('text DEFAULT secret()')]).toEqual(['text', 'text']);
+  const columnTypeOf = (type: string) => columnType({ type: 'string', parameters: { 'postgres.type': type } });
+  expect([
+    columnTypeOf('numeric(10,2)'),
+    columnTypeOf('character varying(5)[]'),
+    columnTypeOf('timestamp(3) without time zone'),
+  ]).toEqual(['numeric(10,2)', 'character varying(5)[]', 'timestamp(3) without time zone']);
+  expect([columnTypeOf('text; DROP TABLE a'), columnTypeOf('text DEFAULT secret()')]).toEqual(['text', 'text']);
   const key = { name: 'id', type: 'bigint', isNullable: false };
   const other = { name: 'n', type: 'text', isNullable: true };
   expect(createTable(postgres, '"t"', [key, other], ['id'])).toBe(
@@ -265,14 +265,14 @@ test('collapses the changes of a row into at most one delete and one write, grou
     change(3, { a: 1 }),
     change(3, undefined),
   ]);
-  const shown = groups(last).map((group) =>
+  const displayed = groups(last).map((group) =>
     group.map(({ row, keyValues }) =>
       row === undefined
         ? keyValues.get('id')?.value
         : Object.fromEntries([...row].map(([name, { value }]) => [name, value])),
     ),
   );
-  expect(shown).toEqual([[2, 3], [{ a: 1, b: 2, id: 1 }], [{ b: 3, id: 2 }]]);
+  expect(displayed).toEqual([[2, 3], [{ a: 1, b: 2, id: 1 }], [{ b: 3, id: 2 }]]);
   expect(() => change(1, 'text')).toThrow('must be a struct');
   expect(() => rowOf({ ...change(1, {}).record, value: null }, { ...options, deletes: false })).toThrow(
     'delete.enabled',
@@ -311,8 +311,8 @@ test('warns of entries in table.include.list that the source cannot capture', ()
 });
 
 test('selects tables by the patterns in the include list', () => {
-  const found = ['public.orders', 'public.items', 'shop.orders', 'shop.items'].filter((name) =>
+  const matches = ['public.orders', 'public.items', 'shop.orders', 'shop.items'].filter((name) =>
     isListed(name, ['orders', 'shop.i*']),
   );
-  expect(found).toEqual(['public.orders', 'shop.items']);
+  expect(matches).toEqual(['public.orders', 'shop.items']);
 });

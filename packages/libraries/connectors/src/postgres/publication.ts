@@ -62,8 +62,8 @@ export class Publication {
   }
 
   get #hasInserts(): boolean {
-    const known = this.#known.get(this.#inserts);
-    return known !== undefined && !this.isWaiting;
+    const existing = this.#known.get(this.#inserts);
+    return existing !== undefined && !this.isWaiting;
   }
 
   /** Creates missing publications. `hasSlot` means that the slot predates them. */
@@ -114,27 +114,27 @@ export class Publication {
       [this.name, this.#inserts],
     );
     const published = new Map(rows.map((row) => [row.table, row.publication]));
-    const found: Table[] = [];
+    const foundTables: Table[] = [];
     for (const table of tables) {
       const from = published.get(table.fullName);
       const to = table.hasIdentity ? this.name : this.#hasInserts ? this.#inserts : from;
       if (!table.hasIdentity) this.#warnOfIdentity(table, to);
       // A table whose changes were not all captured needs a new snapshot.
       const isUnread = isNew && (from === undefined || to === this.name);
-      if (to !== undefined && (from === to || (await this.#move(table, from, to, isUnread)))) found.push(table);
+      if (to !== undefined && (from === to || (await this.#move(table, from, to, isUnread)))) foundTables.push(table);
     }
-    return found;
+    return foundTables;
   }
 
   #warnOfIdentity({ fullName, sql, isPartitioned }: Table, publication: string | undefined): void {
-    const what =
+    const description =
       publication === undefined
         ? 'it is not captured'
         : publication === this.name
           ? 'the application cannot update or delete its rows'
           : 'only its inserts are captured';
     this.#warnOnce(
-      `${fullName} has no primary key and no replica identity: ${what}, because PostgreSQL rejects UPDATE and DELETE on such a table if they are published. To capture all changes, run: ALTER TABLE ${sql} REPLICA IDENTITY FULL${isPartitioned ? ', and the same for each of its partitions' : ''}`,
+      `${fullName} has no primary key and no replica identity: ${description}, because PostgreSQL rejects UPDATE and DELETE on such a table if they are published. To capture all changes, run: ALTER TABLE ${sql} REPLICA IDENTITY FULL${isPartitioned ? ', and the same for each of its partitions' : ''}`,
     );
   }
 

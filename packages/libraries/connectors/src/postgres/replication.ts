@@ -62,11 +62,11 @@ export class Replication {
     this.wire.once('end', () => this.#fail(new Error('PostgreSQL closed the replication connection')));
     const names = publications.map(quoteName).join(',').replaceAll("'", "''");
     // The query completes only when streaming ends.
-    const ended = this.connection.client.query(
+    const completion = this.connection.client.query(
       `START_REPLICATION SLOT ${quoteName(slot)} LOGICAL ${formatLsn(0n)} (proto_version '1', publication_names '${names}')`,
     );
-    ended.catch((error: Error) => this.#fail(error));
-    await Promise.race([started, ended]);
+    completion.catch((error: Error) => this.#fail(error));
+    await Promise.race([started, completion]);
     this.#status = setInterval(() => this.#report(), STATUS_INTERVAL_MS);
     this.#status.unref();
   }

@@ -27,8 +27,8 @@ const KNOWN_TYPES =
 
 /** A record's schema is untrusted input, so only known type names are accepted from it. */
 export function columnType(schema: Schema): string {
-  const own = schema.parameters?.[TYPE_PARAMETER];
-  if (own !== undefined && KNOWN_TYPES.test(own)) return own;
+  const ownParameter = schema.parameters?.[TYPE_PARAMETER];
+  if (ownParameter !== undefined && KNOWN_TYPES.test(ownParameter)) return ownParameter;
   switch (schema.name) {
     case 'org.apache.kafka.connect.data.Timestamp':
       return 'timestamp with time zone';

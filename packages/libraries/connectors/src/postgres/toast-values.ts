@@ -70,21 +70,21 @@ export async function completed(
   const missing = table.columns.filter((_, index) => filled[index] === undefined);
   const key = table.columns.flatMap((column, index) => (column.isKey ? [{ column, text: filled[index] }] : []));
   if (missing.length === 0 || key.length === 0) return filled;
-  const found = await currentRow(
+  const result = await currentRow(
     client,
     table,
     missing.map(({ name }) => name),
     key,
   );
-  if (found === undefined) return filled;
+  if (result === undefined) return filled;
   // A row last written by this transaction is unchanged since. After a savepoint, the row has a different transaction
   // id.
-  const isOwn = found.writer === String(transaction);
-  if (!isOwn && !(await replication.hasReached(found.lsn, signal))) return filled;
+  const isOwn = result.writer === String(transaction);
+  if (!isOwn && !(await replication.hasReached(result.lsn, signal))) return filled;
   upcoming.record(batch, 0);
   upcoming.record(replication.waiting, batch.length);
   if (upcoming.isChangedAfter(change, place)) return filled;
-  const values = new Map(missing.map(({ name }, index) => [name, found.values[index] ?? null]));
+  const values = new Map(missing.map(({ name }, index) => [name, result.values[index] ?? null]));
   return filled.map((text, index) => (text === undefined ? values.get(table.columns[index]?.name ?? '') : text));
 }
 

@@ -32,11 +32,11 @@ export function uncapturedWarnings(
   const texts = relations.flatMap(({ schema, name, kind, parent, isLogged, isFiltered }): string[] => {
     const fullName = `${schema}.${name}`;
     const sql = quoteTable({ schema, name });
-    const what = WITHOUT_LOG[kind];
-    if (what !== undefined || parent !== null) {
+    const description = WITHOUT_LOG[kind];
+    if (description !== undefined || parent !== null) {
       if (!isListed(fullName, names)) return [];
-      if (what !== undefined)
-        return [`${fullName} is not captured: it is ${what}, which logical replication does not support`];
+      if (description !== undefined)
+        return [`${fullName} is not captured: it is ${description}, which logical replication does not support`];
       return [
         `${fullName} is a partition. Its rows are captured through ${parent}, which must be in table.include.list`,
       ];

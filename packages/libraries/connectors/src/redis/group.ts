@@ -72,12 +72,12 @@ export class GroupReader {
   async read(streams: readonly string[], count: string, blockMs: number): Promise<Map<string, Entry[]>> {
     const group = ['XREADGROUP', 'GROUP', this.#group, this.consumer, 'COUNT', count];
     for (const [stream, last] of this.#taken) {
-      const found = entriesOf(await this.connection.one(...group, 'STREAMS', stream, last));
-      const next = found.get(stream)?.at(-1)?.id;
+      const entries = entriesOf(await this.connection.one(...group, 'STREAMS', stream, last));
+      const next = entries.get(stream)?.at(-1)?.id;
       if (next === undefined) this.#taken.delete(stream);
       else {
         this.#taken.set(stream, next);
-        return found;
+        return entries;
       }
     }
     const newEntries = streams.map(() => '>');

@@ -144,12 +144,13 @@ class RedisServer {
   #runInGroup(name: string, stream: Stream, rest: string[]): FakeReply {
     const group = stream.groups.get(rest[name === 'XINFO' ? 1 : 0] ?? '');
     if (group === undefined) return 'OK';
-    const of = (consumer: string) => [...group.pending].filter(([, owner]) => owner === consumer).map(([id]) => [id]);
+    const pendingOf = (consumer: string) =>
+      [...group.pending].filter(([, owner]) => owner === consumer).map(([id]) => [id]);
     switch (name) {
       case 'XINFO':
-        return [...group.consumers].map((item) => ['name', item, 'pending', of(item).length, 'idle', 0]);
+        return [...group.consumers].map((item) => ['name', item, 'pending', pendingOf(item).length, 'idle', 0]);
       case 'XPENDING':
-        return of(rest[4] ?? '');
+        return pendingOf(rest[4] ?? '');
       case 'XACK':
         return rest.slice(1).filter((id) => group.pending.delete(id)).length;
       case 'XCLAIM':

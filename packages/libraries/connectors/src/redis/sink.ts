@@ -187,10 +187,10 @@ class RedisSinkTask implements SinkTask {
    * roll back the others.
    */
   async #reportErrors(writes: readonly Write[], results: readonly Reply[]): Promise<void> {
-    let at = 0;
+    let position = 0;
     for (const { record, commands } of writes) {
-      const error = results.slice(at, at + commands.length).find((result) => result instanceof RedisError);
-      at += commands.length;
+      const error = results.slice(position, position + commands.length).find((result) => result instanceof RedisError);
+      position += commands.length;
       if (error === undefined) continue;
       try {
         await this.#running.context.report(record, error);
@@ -209,11 +209,11 @@ function rejectedWrites(writes: readonly Write[], replies: readonly Reply[]): Wr
   const first = replies.find((reply) => reply instanceof RedisError);
   if (first === undefined) throw new Error('Another task has written the same partition, so this task must restart');
   if (isRetriable(first) || affectsAllRecords(first)) throw first;
-  let at = 1;
+  let position = 1;
   const marked = writes.map((write) => {
-    const own = replies.slice(at, at + write.commands.length);
-    at += write.commands.length;
-    const rejection = own.find((reply) => reply instanceof RedisError);
+    const ownReplies = replies.slice(position, position + write.commands.length);
+    position += write.commands.length;
+    const rejection = ownReplies.find((reply) => reply instanceof RedisError);
     return rejection === undefined ? write : { ...write, rejection };
   });
   if (marked.every(({ rejection }) => rejection === undefined)) throw first;

@@ -145,17 +145,17 @@ class RedisStreamSourceTask implements SourceTask {
     const names = streams.map(({ name }) => name);
     if (group !== undefined) {
       await group.acknowledge();
-      const found = await group.read(names, count, MAX_POLL_MS);
-      return streams.flatMap((stream) => this.#recordsOf(stream, found.get(stream.name) ?? []));
+      const result = await group.read(names, count, MAX_POLL_MS);
+      return streams.flatMap((stream) => this.#recordsOf(stream, result.get(stream.name) ?? []));
     }
     const places = [...names, ...streams.map(({ last }) => last)];
     const reply = await connection.one('XREAD', 'COUNT', count, 'BLOCK', String(MAX_POLL_MS), 'STREAMS', ...places);
-    const found = entriesOf(reply);
+    const entries = entriesOf(reply);
     // While the task lags, the stream may be trimmed before it is read.
     for (const stream of streams) {
-      if (found.get(stream.name)?.length === Number(count)) await this.#warnOfTrimming(connection, stream);
+      if (entries.get(stream.name)?.length === Number(count)) await this.#warnOfTrimming(connection, stream);
     }
-    return streams.flatMap((stream) => this.#recordsOf(stream, found.get(stream.name) ?? []));
+    return streams.flatMap((stream) => this.#recordsOf(stream, entries.get(stream.name) ?? []));
   }
 
   /** Streams are trimmed from the start, so nothing is missing as long as the last entry read is still there. */

@@ -77,13 +77,13 @@ const TIME = new RegExp(
 );
 
 function parseRfc3164(text: string, now: Date): Content {
-  const found = TIME.exec(text);
-  const timestamp = found === null ? undefined : timeOf(found, now);
+  const match = TIME.exec(text);
+  const timestamp = match === null ? undefined : timeOf(match, now);
   const none = { msgid: null, data: null };
-  if (found === null || timestamp === undefined) {
+  if (match === null || timestamp === undefined) {
     return { ...none, timestamp: null, host: null, app: null, pid: null, message: text };
   }
-  const rest = text.slice(found[0].length);
+  const rest = text.slice(match[0].length);
   const [, host = null, app = null, pid = null, message = rest] =
     /^(\S+) (?:([^\s:[\]]{1,48})(?:\[([^\]]*)\])?: ?)?(.*)$/su.exec(rest) ?? [];
   return { ...none, timestamp, host, app, pid, message };
@@ -99,7 +99,7 @@ function timeOf(
   if (month === -1) return undefined;
   const [hour = 0, minute = 0, seconds = 0] = clock.replace(',', '.').split(':').map(Number);
   const second = Math.trunc(seconds);
-  const at = (year: number): Date => {
+  const dateInYear = (year: number): Date => {
     const parts = [
       year,
       month,
@@ -111,10 +111,10 @@ function timeOf(
     ] as const;
     return zone === undefined ? new Date(...parts) : new Date(Date.UTC(...parts));
   };
-  if (ownYear !== undefined) return at(Number(ownYear)).toISOString();
+  if (ownYear !== undefined) return dateInYear(Number(ownYear)).toISOString();
   // The year is missing. Choose the one that does not put the message in the future, allowing for clock skew.
   const year = now.getFullYear();
-  return at(at(year).getTime() > now.getTime() + 86_400_000 ? year - 1 : year).toISOString();
+  return dateInYear(dateInYear(year).getTime() > now.getTime() + 86_400_000 ? year - 1 : year).toISOString();
 }
 
 /** Devices also send windows-1252, though the RFCs ask for UTF-8. */

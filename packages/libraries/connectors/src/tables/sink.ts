@@ -201,16 +201,21 @@ export class TableSinkTask implements SinkTask {
       partition: Number(partition),
       offset: BigInt(next ?? 0),
     }));
-    const own: TopicPartitionOffset[] = [];
-    for (const given of partitions) {
+    const ownTopicPartitionOffsets: TopicPartitionOffset[] = [];
+    for (const currentPartition of partitions) {
       const rowOfPartition = (partition: number): TopicPartitionOffset | undefined =>
-        found.find((item) => item.topic === given.topic && item.partition === partition);
-      const known = rowOfPartition(given.partition);
-      const next = await this.#identify(database, given, known, rowOfPartition(-1 - given.partition));
-      if (next !== undefined) own.push(next);
+        found.find((item) => item.topic === currentPartition.topic && item.partition === partition);
+      const known = rowOfPartition(currentPartition.partition);
+      const next = await this.#identify(
+        database,
+        currentPartition,
+        known,
+        rowOfPartition(-1 - currentPartition.partition),
+      );
+      if (next !== undefined) ownTopicPartitionOffsets.push(next);
     }
-    for (const offset of own) this.#next.set(keyOf(offset), offset);
-    if (own.length > 0) this.#context?.seek(own);
+    for (const offset of ownTopicPartitionOffsets) this.#next.set(keyOf(offset), offset);
+    if (ownTopicPartitionOffsets.length > 0) this.#context?.seek(ownTopicPartitionOffsets);
   }
 
   /** Returns the offset that applies to the current topic, which may have been recreated. */
@@ -430,7 +435,7 @@ export class TableSinkTask implements SinkTask {
     const fields = [...(change.row ?? change.keyValues)];
     const known = this.#columns.get(table);
     if (known !== undefined && fields.every(([name]) => known.some((column) => column.name === name))) return known;
-    const wanted: Column[] = fields.map(([name, { schema }]) => {
+    const desiredColumns: Column[] = fields.map(([name, { schema }]) => {
       const isKey = change.key.includes(name);
       return { name, type: dialect.columnType(schema, isKey), isNullable: !isKey };
     });
@@ -438,11 +443,11 @@ export class TableSinkTask implements SinkTask {
     if (columns === undefined) {
       if (!this.#settings.boolean('auto.create'))
         throw new DataError(`Table ${table} does not exist. Create it, or set auto.create=true.`);
-      await database.define(createTable(dialect, table, wanted, change.key));
+      await database.define(createTable(dialect, table, desiredColumns, change.key));
       columns = (await database.columnsOf(table)) ?? [];
     }
     const existing = columns;
-    const missing = wanted.filter(({ name }) => !existing.some((column) => column.name === name));
+    const missing = desiredColumns.filter(({ name }) => !existing.some((column) => column.name === name));
     if (missing.length > 0 && this.#settings.boolean('auto.evolve')) {
       await database.define(addColumns(dialect, table, missing));
       columns = (await database.columnsOf(table)) ?? [];

@@ -61,12 +61,12 @@ class Comparison {
 
   /** One compatible branch is enough. If there is none, the branch with the same name explains why. */
   #intoUnion(branches: readonly AvroType[], writer: AvroType, path: string): readonly string[] {
-    const found = branches.map((branch) => this.compare(branch, writer, path));
-    if (found.some((problems) => problems.length === 0)) return [];
+    const comparisons = branches.map((branch) => this.compare(branch, writer, path));
+    if (comparisons.some((problems) => problems.length === 0)) return [];
     const matching = branches.findIndex(
       (branch) => branch.kind === writer.kind && (!('name' in branch) || isSameName(branch, writer as AvroRecord)),
     );
-    if (matching !== -1) return found[matching] ?? [];
+    if (matching !== -1) return comparisons[matching] ?? [];
     return [
       `${place(path)} can be ${described(writer)} in ${this.names.writer}, which ${this.names.reader} does not allow`,
     ];
@@ -75,17 +75,17 @@ class Comparison {
   #records(reader: AvroRecord, writer: AvroRecord, path: string): readonly string[] {
     const compared = this.#seen.get(reader) ?? new Map<AvroRecord, readonly string[]>();
     this.#seen.set(reader, compared);
-    const known = compared.get(writer);
-    if (known !== undefined) return known;
+    const existing = compared.get(writer);
+    if (existing !== undefined) return existing;
     compared.set(writer, []);
     const before = new Map(writer.fields.map((field) => [field.name, field]));
     const problems = reader.fields.flatMap((field) => {
-      const at = path === '' ? field.name : `${path}.${field.name}`;
+      const childPath = path === '' ? field.name : `${path}.${field.name}`;
       const alias = field.aliases.find((name) => before.has(name));
       const written = before.get(field.name) ?? before.get(alias ?? '');
-      if (written !== undefined) return this.compare(field.type, written.type, at);
+      if (written !== undefined) return this.compare(field.type, written.type, childPath);
       if (field.hasDefault) return [];
-      return [`field ${at} of ${this.names.reader} has no default value and is missing in ${this.names.writer}`];
+      return [`field ${childPath} of ${this.names.reader} has no default value and is missing in ${this.names.writer}`];
     });
     // Limit the list, because a nested record's problems are repeated wherever it is used.
     const reported = problems.slice(0, MAX_PROBLEMS);

@@ -119,10 +119,10 @@ function toAvro(type: AvroType, value: unknown, path: string): unknown {
       if (unknown !== undefined) throw new Error(`Unknown field ${within(path, unknown)} in ${type.name}`);
       return Object.fromEntries(
         type.fields.map((field) => {
-          const given = value[field.name];
+          const fieldValue = value[field.name];
           // avsc fills in the default value.
-          if (given === undefined && field.hasDefault) return [field.name, undefined];
-          return [field.name, toAvro(field.type, given, within(path, field.name))];
+          if (fieldValue === undefined && field.hasDefault) return [field.name, undefined];
+          return [field.name, toAvro(field.type, fieldValue, within(path, field.name))];
         }),
       );
     }

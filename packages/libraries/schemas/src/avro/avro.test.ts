@@ -15,7 +15,7 @@ const parse = (schema: unknown, isNew = true, references: readonly object[] = []
     isNew,
   );
 const record = (...fields: readonly object[]) => ({ type: 'record', name: 'R', fields });
-const of = (type: unknown, more: object = {}) => record({ name: 'f', type, ...more });
+const recordWith = (type: unknown, more: object = {}) => record({ name: 'f', type, ...more });
 const inner = (...types: readonly string[]) => ({
   ...record(...types.map((type) => ({ name: 'g', type }))),
   name: 'S',
@@ -25,49 +25,64 @@ const names = { reader: 'the new schema', writer: 'version 1' };
 
 const missing = 'field f of the new schema has no default value and is missing in version 1';
 test.each<[what: string, reader: object, writer: object, problem: string | undefined]>([
-  ['a new field with a default value', of('int', { default: 0 }), record(), undefined],
-  ['a new field without a default value', of('int'), record(), missing],
-  ['a removed field', record(), of('int'), undefined],
-  ['a new nullable field without a default value', of(['null', 'int']), record(), missing],
-  ['a renamed field with an alias', record({ name: 'g', type: 'int', aliases: ['f'] }), of('int'), undefined],
-  ['int to long', of('long'), of('int'), undefined],
-  ['long to int', of('int'), of('long'), 'field f is int in the new schema and long in version 1'],
-  ['string to bytes', of('bytes'), of('string'), undefined],
-  ['a type widened to a union', of(['null', 'string']), of('string'), undefined],
-  ['a union of one type', of('string'), of(['string']), undefined],
+  ['a new field with a default value', recordWith('int', { default: 0 }), record(), undefined],
+  ['a new field without a default value', recordWith('int'), record(), missing],
+  ['a removed field', record(), recordWith('int'), undefined],
+  ['a new nullable field without a default value', recordWith(['null', 'int']), record(), missing],
+  ['a renamed field with an alias', record({ name: 'g', type: 'int', aliases: ['f'] }), recordWith('int'), undefined],
+  ['int to long', recordWith('long'), recordWith('int'), undefined],
+  ['long to int', recordWith('int'), recordWith('long'), 'field f is int in the new schema and long in version 1'],
+  ['string to bytes', recordWith('bytes'), recordWith('string'), undefined],
+  ['a type widened to a union', recordWith(['null', 'string']), recordWith('string'), undefined],
+  ['a union of one type', recordWith('string'), recordWith(['string']), undefined],
   [
     'a union narrowed to one of its types',
-    of('string'),
-    of(['null', 'string']),
+    recordWith('string'),
+    recordWith(['null', 'string']),
     'field f is string in the new schema and null in version 1',
   ],
-  ['a removed union branch', of(['null', 'int']), of(['null', 'string']), 'field f can be string in version 1, which'],
-  ['a new enum symbol', of(choice('ABC')), of(choice('AB')), undefined],
-  ['a removed enum symbol', of(choice('A')), of(choice('ABC')), 'field f can be B, C in version 1, but enum E'],
-  ['a removed enum symbol with a default value', of(choice('A', { default: 'A' })), of(choice('ABC')), undefined],
-  ['a changed namespace', { ...of('int'), namespace: 'a' }, of('int'), undefined],
+  [
+    'a removed union branch',
+    recordWith(['null', 'int']),
+    recordWith(['null', 'string']),
+    'field f can be string in version 1, which',
+  ],
+  ['a new enum symbol', recordWith(choice('ABC')), recordWith(choice('AB')), undefined],
+  [
+    'a removed enum symbol',
+    recordWith(choice('A')),
+    recordWith(choice('ABC')),
+    'field f can be B, C in version 1, but enum E',
+  ],
+  [
+    'a removed enum symbol with a default value',
+    recordWith(choice('A', { default: 'A' })),
+    recordWith(choice('ABC')),
+    undefined,
+  ],
+  ['a changed namespace', { ...recordWith('int'), namespace: 'a' }, recordWith('int'), undefined],
   [
     'a changed record name',
-    { ...of('int'), name: 'S' },
-    of('int'),
+    { ...recordWith('int'), name: 'S' },
+    recordWith('int'),
     'the schema is record S in the new schema and record R in',
   ],
   [
     'a changed fixed size',
-    of({ type: 'fixed', name: 'F', size: 2 }),
-    of({ type: 'fixed', name: 'F', size: 3 }),
+    recordWith({ type: 'fixed', name: 'F', size: 2 }),
+    recordWith({ type: 'fixed', name: 'F', size: 3 }),
     'field f has 2 b',
   ],
   [
     'a change inside an array',
-    of({ type: 'array', items: 'int' }),
-    of({ type: 'array', items: 'string' }),
+    recordWith({ type: 'array', items: 'int' }),
+    recordWith({ type: 'array', items: 'string' }),
     'field f[] is int in',
   ],
   [
     'a change inside a map',
-    of({ type: 'map', values: inner('int') }),
-    of({ type: 'map', values: inner() }),
+    recordWith({ type: 'map', values: inner('int') }),
+    recordWith({ type: 'map', values: inner() }),
     'field f{}.g of the new',
   ],
 ])('checks Avro compatibility for %s', (_name, reader, writer, problem) => {
@@ -84,7 +99,7 @@ test('supports recursive Avro records', () => {
 
 test.each<[what: string, schema: unknown, why: string]>([
   ['no JSON', '{', 'invalid JSON'],
-  ['an unknown type', of('Missing'), 'field R.f: undefined type "Missing"'],
+  ['an unknown type', recordWith('Missing'), 'field R.f: undefined type "Missing"'],
   ['no name', { type: 'record', fields: [] }, 'has no name'],
   ['an illegal name', { ...record(), name: 'a-b' }, 'not a valid name'],
   ['an illegal alias', { ...record(), aliases: ['a-b'] }, 'alias "a-b" of R is not a valid name'],
@@ -94,15 +109,19 @@ test.each<[what: string, schema: unknown, why: string]>([
     record({ name: 'f', type: choice('A') }, { name: 'g', type: choice('B') }),
     'E is defined twice',
   ],
-  ['a default value of the wrong type', of('int', { default: 'x' }), 'the default "x", which does not match its type'],
-  ['a union in a union', of(['null', ['int']]), 'cannot directly contain another union'],
-  ['a duplicate union branch', of(['int', 'int']), 'contains int twice'],
+  [
+    'a default value of the wrong type',
+    recordWith('int', { default: 'x' }),
+    'the default "x", which does not match its type',
+  ],
+  ['a union in a union', recordWith(['null', ['int']]), 'cannot directly contain another union'],
+  ['a duplicate union branch', recordWith(['int', 'int']), 'contains int twice'],
 ])('rejects an Avro schema with %s', (_name, schema, reason) => {
   expect(() => parse(schema)).toThrow(reason);
 });
 
 test('still parses a stored Avro schema that violates a newer rule', () => {
-  expect(parse(of('int', { default: 'x' }), false).type).toMatchObject({ kind: 'record' });
+  expect(parse(recordWith('int', { default: 'x' }), false).type).toMatchObject({ kind: 'record' });
 });
 
 test('equivalent Avro schemas have the same canonical form, which preserves numeric precision', () => {
@@ -184,13 +203,13 @@ test.each<[reader: unknown, writer: unknown, isCompatible: boolean]>([
   [long('timestamp-millis'), 'long', true],
   [long('unknown'), long('timestamp-millis'), true],
 ])('logical type %j can read %j: %s', (reader, writer, isCompatible) => {
-  expect(avro.problems(parse(of(reader)), parse(of(writer)), names)).toHaveLength(isCompatible ? 0 : 1);
+  expect(avro.problems(parse(recordWith(reader)), parse(recordWith(writer)), names)).toHaveLength(isCompatible ? 0 : 1);
 });
 
 test('ignores comments in an Avro schema, except inside strings', () => {
   const text = fc.string({ unit: fc.constantFrom('/', '*', '"', '\\', 'a') });
   const check = fc.property(text, text, (doc, comment) => {
-    const [plain, block] = [JSON.stringify(of('int', { doc })), comment.replaceAll('/', '')];
+    const [plain, block] = [JSON.stringify(recordWith('int', { doc })), comment.replaceAll('/', '')];
     expect(parse(`// ${comment}\n{/*${block}*/${plain.slice(1)}//${comment}`).text).toBe(plain);
   });
   fc.assert(check, { seed: 1 });

@@ -162,8 +162,12 @@ test('decodes arbitrary bytes or rejects them with an error', () => {
 
 test('treats a Protobuf timestamp without a time zone as UTC, and rejects an invalid one', () => {
   const order = proto('shop.Order');
-  const at = (text: string) => (order.decode(order.encode({ at: text })) as { readonly at: unknown }).at;
+  const roundTrip = (text: string) => (order.decode(order.encode({ at: text })) as { readonly at: unknown }).at;
   const noon = new Date('2026-01-31T12:00:00Z');
-  expect(['2026-01-31 12:00:00', '2026/01/31 13:00 +01', '2026-01-31T12:00:00Z'].map(at)).toEqual([noon, noon, noon]);
-  expect(() => at('order 1')).toThrow('a timestamp such as 2026-01-31T12:00:00Z');
+  expect(['2026-01-31 12:00:00', '2026/01/31 13:00 +01', '2026-01-31T12:00:00Z'].map(roundTrip)).toEqual([
+    noon,
+    noon,
+    noon,
+  ]);
+  expect(() => roundTrip('order 1')).toThrow('a timestamp such as 2026-01-31T12:00:00Z');
 });

@@ -80,8 +80,8 @@ export class SchemaSerde {
   /** Returns a writer that encodes values synchronously for a subject. */
   writer(subject: string, { version = -1, message }: EncodeOptions = {}): Promise<SchemaWriter> {
     const key = JSON.stringify([subject, version, message]);
-    const known = this.#writers.get(key);
-    if (known !== undefined && this.#now() < known.untilMs) return known.writer;
+    const existingWriter = this.#writers.get(key);
+    if (existingWriter !== undefined && this.#now() < existingWriter.untilMs) return existingWriter.writer;
     const untilMs = version === -1 ? this.#now() + LATEST_MS : Number.POSITIVE_INFINITY;
     const writer = this.#write(subject, version, message);
     this.#writers.set(key, { writer, untilMs });
@@ -97,8 +97,8 @@ export class SchemaSerde {
 
   /** Returns a reader that decodes records synchronously for a schema id. */
   reader(id: number): Promise<SchemaReader> {
-    const known = this.#readers.get(id);
-    if (known !== undefined) return known;
+    const existingReader = this.#readers.get(id);
+    if (existingReader !== undefined) return existingReader;
     const reader = this.#read(id);
     this.#readers.set(id, reader);
     reader.catch(() => this.#readers.delete(id));

@@ -36,9 +36,9 @@ export const isFields = (value: unknown): value is Fields =>
   typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array);
 
 export function typeMismatch(path: string, expected: string, value: unknown): Error {
-  const what =
+  const description =
     value === null ? 'null' : value === undefined ? 'missing' : Array.isArray(value) ? 'an array' : `a ${typeof value}`;
-  const given = typeof value === 'string' ? JSON.stringify(value.slice(0, 50)) : what;
+  const given = typeof value === 'string' ? JSON.stringify(value.slice(0, 50)) : description;
   return new Error(`${path === '' ? 'the record' : `field ${path}`} must be ${expected}, but is ${given}`);
 }
 

@@ -93,9 +93,10 @@ class Comparison {
     const known = isCacheable ? compared.get(writer.node) : undefined;
     if (known !== undefined) return known;
     if (isCacheable) this.#seen.set(reader.node, compared.set(writer.node, []));
-    const found = this.#decide(reader, writer, path);
+    const comparison = this.#decide(reader, writer, path);
     // Contradictory conditions are not analyzed, but identical schemas are always compatible.
-    const problems = found.length > 0 && this.#isSame(reader.node, writer.node) ? [] : found.slice(0, MAX_PROBLEMS);
+    const problems =
+      comparison.length > 0 && this.#isSame(reader.node, writer.node) ? [] : comparison.slice(0, MAX_PROBLEMS);
     if (isCacheable) compared.set(writer.node, problems);
     return problems;
   }
@@ -116,18 +117,18 @@ class Comparison {
     // Each of the reader's conditions must hold.
     if (readerParts !== undefined) return readerParts.flatMap((part) => this.compare(part, writer, path));
     if (writerParts !== undefined) {
-      const found = writerParts.map((part) => this.compare(reader, part, path));
-      if (found.some((problems) => problems.length === 0)) return [];
+      const comparisons = writerParts.map((part) => this.compare(reader, part, path));
+      if (comparisons.some((problems) => problems.length === 0)) return [];
       const merged = mergedOf(writerParts, writer.document);
-      return merged === undefined ? (found[0] ?? []) : this.compare(reader, merged, path);
+      return merged === undefined ? (comparisons[0] ?? []) : this.compare(reader, merged, path);
     }
     const choices = alternativesOf(reader);
     if (choices !== undefined) {
-      const found = choices.map((choice) => this.compare(choice, writer, path));
-      if (found.some((problems) => problems.length === 0)) return [];
+      const comparisons = choices.map((choice) => this.compare(choice, writer, path));
+      if (comparisons.some((problems) => problems.length === 0)) return [];
       const types = typesOf(writer.node);
       const matching = choices.findIndex(({ node }) => typesOf(node).some((type) => types.includes(type)));
-      return found[matching === -1 ? 0 : matching] ?? [];
+      return comparisons[matching === -1 ? 0 : matching] ?? [];
     }
     return this.#plain(reader, writer, path);
   }
@@ -142,8 +143,10 @@ class Comparison {
     if (allowed !== undefined) {
       const missing = values && [...values].filter((value) => !allowed.has(value));
       if (missing?.length === 0) return [];
-      const what = missing === undefined ? 'other values' : missing.slice(0, 10).join(', ');
-      return [`${place(path)} can have ${what} in ${this.names.writer}, which ${this.names.reader} does not allow`];
+      const description = missing === undefined ? 'other values' : missing.slice(0, 10).join(', ');
+      return [
+        `${place(path)} can have ${description} in ${this.names.writer}, which ${this.names.reader} does not allow`,
+      ];
     }
     if (own['not'] !== undefined) {
       const forbidden: Located = { node: own['not'] as Node, document: reader.document };
@@ -211,22 +214,22 @@ class Comparison {
     ];
     this.budget.spend((names.length * (patternsOf(reader).size + patternsOf(writer).size)) / 10);
     const problems = names.flatMap((name) => {
-      const at = path === '' ? name : `${path}.${name}`;
+      const childPath = path === '' ? name : `${path}.${name}`;
       const [now, then] = [propertyOf(reader, name, false), propertyOf(writer, name, true)];
       const isNew = objectOf(before['properties'])[name] === undefined;
-      const found = this.compare(now, then, at);
-      if (found.length === 0 || !isNew || !allowsAll(then.node)) return found;
+      const comparison = this.compare(now, then, childPath);
+      if (comparison.length === 0 || !isNew || !allowsAll(then.node)) return comparison;
       return [
-        `property ${at} is constrained in ${this.names.reader}, but can have any value in ${this.names.writer}, which allows additionalProperties`,
+        `property ${childPath} is constrained in ${this.names.reader}, but can have any value in ${this.names.writer}, which allows additionalProperties`,
       ];
     });
     const [needed, given] = [textsOf(own['required']), new Set(textsOf(before['required']))];
     for (const name of needed) {
       const { node } = followed(propertyOf(reader, name, false), this.reader);
       if (given.has(name) || (isObject(node) && node['default'] !== undefined)) continue;
-      const at = path === '' ? name : `${path}.${name}`;
+      const childPath = path === '' ? name : `${path}.${name}`;
       problems.push(
-        `property ${at} is required in ${this.names.reader}, has no default value, and may be missing in ${this.names.writer}`,
+        `property ${childPath} is required in ${this.names.reader}, has no default value, and may be missing in ${this.names.writer}`,
       );
     }
     problems.push(...this.#unnamed(reader, writer, path));
@@ -319,12 +322,12 @@ function withoutReference({ $ref: _, ...beside }: JsonObject): JsonObject {
 function followed(given: Located, { resolve }: JsonSchema): Located {
   let { node, document } = given;
   for (let steps = 0; steps < 100 && isObject(node) && typeof node['$ref'] === 'string'; steps++) {
-    const found = resolve(node['$ref'], document);
+    const resolved = resolve(node['$ref'], document);
     const hasMore = Object.keys(node).some((key) => KEYWORDS[key] !== undefined || key === 'type');
-    if (hasMore && found.document === document && isObject(found.node)) {
-      return { node: both(found.node, document)(node), document };
+    if (hasMore && resolved.document === document && isObject(resolved.node)) {
+      return { node: both(resolved.node, document)(node), document };
     }
-    ({ node, document } = found);
+    ({ node, document } = resolved);
   }
   return { node, document };
 }
@@ -384,8 +387,10 @@ function allowsAll(node: Node): boolean {
 
 function typesOf(node: Node): readonly Type[] {
   if (node === false) return [];
-  const given = isObject(node) ? node['type'] : undefined;
-  const named = TYPES.filter((type) => (Array.isArray(given) ? given.includes(type) : given === type));
+  const declaredType = isObject(node) ? node['type'] : undefined;
+  const named = TYPES.filter((type) =>
+    Array.isArray(declaredType) ? declaredType.includes(type) : declaredType === type,
+  );
   if (named.length > 0 || !isObject(node)) return named.length > 0 ? named : TYPES;
   const values = valuesOf(node);
   if (values !== undefined) return [...new Set([...values].map(typeOfValue))];
@@ -453,12 +458,12 @@ function othersOf({ node, document }: Located): Located {
 
 /** Returns the schemas of the positional items, and that of all remaining items. */
 function itemsOf({ node, document }: Located): { readonly first: readonly Located[]; readonly others: Located } {
-  const at = (item: unknown): Located => ({ node: (item as Node | undefined) ?? true, document });
-  if (!isObject(node)) return { first: [], others: at(true) };
+  const locate = (item: unknown): Located => ({ node: (item as Node | undefined) ?? true, document });
+  if (!isObject(node)) return { first: [], others: locate(true) };
   const { items, prefixItems, additionalItems, unevaluatedItems } = node;
-  if (Array.isArray(items)) return { first: items.map(at), others: at(additionalItems ?? unevaluatedItems) };
-  const first = Array.isArray(prefixItems) ? prefixItems.map(at) : [];
-  return { first, others: at(items ?? additionalItems ?? unevaluatedItems) };
+  if (Array.isArray(items)) return { first: items.map(locate), others: locate(additionalItems ?? unevaluatedItems) };
+  const first = Array.isArray(prefixItems) ? prefixItems.map(locate) : [];
+  return { first, others: locate(items ?? additionalItems ?? unevaluatedItems) };
 }
 
 const objectOf = (value: unknown): JsonObject => (isObject(value) ? value : {});

@@ -161,8 +161,8 @@ function checkReferences(root: Node, document: Document, resolve: JsonSchema['re
 }
 
 function find(reference: string, from: Document, others: ReadonlyMap<string, Document>): Located {
-  const known = from.named.get(reference);
-  if (known !== undefined) return { node: known, document: from };
+  const existing = from.named.get(reference);
+  if (existing !== undefined) return { node: existing, document: from };
   const [place = '', fragment = ''] = reference.split('#');
   const file = place.slice(place.lastIndexOf('/') + 1);
   const own = place === '' ? from.root : from.named.get(place);
@@ -170,8 +170,8 @@ function find(reference: string, from: Document, others: ReadonlyMap<string, Doc
   const document = own === undefined ? other : from;
   const start = own ?? other?.named.get(place) ?? other?.root;
   if (document !== undefined && start !== undefined) {
-    const found = fragment.startsWith('/') ? resolvePointer(start, fragment) : fragment === '' ? start : undefined;
-    const node = found ?? document.named.get(`#${fragment}`);
+    const resolved = fragment.startsWith('/') ? resolvePointer(start, fragment) : fragment === '' ? start : undefined;
+    const node = resolved ?? document.named.get(`#${fragment}`);
     if (isNode(node)) return { node, document };
   }
   throw new Error(`cannot resolve $ref ${JSON.stringify(reference)}. Add it to the schema’s references`);

@@ -131,9 +131,9 @@ class Comparison {
   }
 
   #outermostOf(file: ProtoFile): ReadonlySet<string> {
-    const known = this.#outermost.get(file) ?? new Set(file.messages.map(({ name }) => name));
-    this.#outermost.set(file, known);
-    return known;
+    const existing = this.#outermost.get(file) ?? new Set(file.messages.map(({ name }) => name));
+    this.#outermost.set(file, existing);
+    return existing;
   }
 
   /** Strips the package, which may change when a message moves to another file. */

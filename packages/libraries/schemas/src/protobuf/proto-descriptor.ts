@@ -245,8 +245,9 @@ function fieldDescriptor(field: ProtoField, types: Types, oneofs: readonly strin
 }
 
 function typeFields(type: string, types: Types): Pick<FieldDescriptor, 'type' | 'typeName'> {
-  const known = types.get(type);
-  if (known !== undefined) return { type: isMessage(known) ? 'TYPE_MESSAGE' : 'TYPE_ENUM', typeName: type };
+  const existingType = types.get(type);
+  if (existingType !== undefined)
+    return { type: isMessage(existingType) ? 'TYPE_MESSAGE' : 'TYPE_ENUM', typeName: type };
   // The kind of an unknown type is left for the reader to resolve.
   return /^[a-z0-9]+$/.test(type) ? { type: `TYPE_${type.toUpperCase()}` } : { typeName: type };
 }

@@ -135,8 +135,8 @@ class Rules {
   }
 
   #isPackable(type: string): boolean {
-    const known = this.types.get(type);
-    return known === undefined ? !['string', 'bytes'].includes(type) : !isMessage(known);
+    const existingType = this.types.get(type);
+    return existingType === undefined ? !['string', 'bytes'].includes(type) : !isMessage(existingType);
   }
 
   #defaultValue({ type, label, keyType, options }: ProtoField, place: string): void {
@@ -144,11 +144,11 @@ class Rules {
     if (value === undefined) return;
     if (label === 'repeated' || keyType !== undefined)
       throw new Error(`${place}: repeated fields cannot have a default value`);
-    const known = this.types.get(type);
-    if (isMessage(known)) throw new Error(`${place}: messages cannot have a default value`);
+    const existingType = this.types.get(type);
+    if (isMessage(existingType)) throw new Error(`${place}: messages cannot have a default value`);
     const isRight =
-      known !== undefined
-        ? known.values.some(([name]) => name === value)
+      existingType !== undefined
+        ? existingType.values.some(([name]) => name === value)
         : type === 'bool'
           ? typeof value === 'boolean'
           : type === 'string' || type === 'bytes'
@@ -215,16 +215,18 @@ class Rules {
 
   /** Rejects names that collide in JSON, such as `foo_bar` and `fooBar`. */
   #jsonNames(message: string, fields: readonly ProtoField[]): void {
-    const known = new Map<string, string>();
+    const cache = new Map<string, string>();
     for (const { name, options } of fields) {
-      const own = options['json_name'];
+      const ownOption = options['json_name'];
       const json =
-        typeof own === 'string' ? own : name.replaceAll(/_+(.?)/g, (_, character: string) => character.toUpperCase());
-      const other = known.get(json);
-      if (other !== undefined && (this.#isProto3 || typeof own === 'string')) {
+        typeof ownOption === 'string'
+          ? ownOption
+          : name.replaceAll(/_+(.?)/g, (_, character: string) => character.toUpperCase());
+      const other = cache.get(json);
+      if (other !== undefined && (this.#isProto3 || typeof ownOption === 'string')) {
         throw new Error(`fields ${other} and ${name} of ${message} have the same JSON name, ${json}`);
       }
-      known.set(json, name);
+      cache.set(json, name);
     }
   }
 }

@@ -58,10 +58,11 @@ function reservedLines({ reserved, extensionRanges }: ProtoMessage, indent: stri
 }
 
 function fieldLine({ name, number, label, type, keyType, options }: ProtoField, indent: string): string {
-  const given = Object.entries(options).map(([key, value]) => `${key} = ${valueText(value, key)}`);
-  const brackets = given.length === 0 ? '' : ` [${given.join(', ')}]`;
-  const what = keyType === undefined ? `${label === undefined ? '' : `${label} `}${type}` : `map<${keyType}, ${type}>`;
-  return `${indent}${what} ${name} = ${number}${brackets};`;
+  const optionTexts = Object.entries(options).map(([key, value]) => `${key} = ${valueText(value, key)}`);
+  const brackets = optionTexts.length === 0 ? '' : ` [${optionTexts.join(', ')}]`;
+  const description =
+    keyType === undefined ? `${label === undefined ? '' : `${label} `}${type}` : `map<${keyType}, ${type}>`;
+  return `${indent}${description} ${name} = ${number}${brackets};`;
 }
 
 function enumLines({ name, values, options }: ProtoEnum, indent: string): readonly string[] {

@@ -121,9 +121,10 @@ test.each<[what: string, reader: string, writer: string, problem: string | undef
 
 test('checks the compatibility of imported messages too', () => {
   const text = 'syntax = "proto3"; import "n.proto"; message M { n.N n = 1; }';
-  const of = (type: string) => parse(text, { 'n.proto': `syntax = "proto3"; package n; message N { ${type} a = 1; }` });
-  expect(protobuf.problems(of('int64'), of('int32'), names)).toEqual([]);
-  expect(protobuf.problems(of('string'), of('int32'), names)).toEqual([
+  const parseWith = (type: string) =>
+    parse(text, { 'n.proto': `syntax = "proto3"; package n; message N { ${type} a = 1; }` });
+  expect(protobuf.problems(parseWith('int64'), parseWith('int32'), names)).toEqual([]);
+  expect(protobuf.problems(parseWith('string'), parseWith('int32'), names)).toEqual([
     'field n.N.a is string in the new schema and int32 in version 1',
   ]);
 });

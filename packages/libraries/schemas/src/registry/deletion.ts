@@ -22,7 +22,9 @@ export function remove(
   const highest = all.at(-1);
   if (highest === undefined) throw noSubject(subject);
   const chosen =
-    version === undefined ? chosenOf(state, subject, isPermanent) : [one(state, subject, version, isPermanent)];
+    version === undefined
+      ? chosenOf(state, subject, isPermanent)
+      : [deleteVersion(state, subject, version, isPermanent)];
   for (const stored of chosen) assertNotReferenced(state, stored, version === undefined, isPermanent);
   const deletedVersions = chosen.map((stored) => stored.version);
   if (!isPermanent) {
@@ -57,7 +59,7 @@ function chosenOf(state: RegistryState, subject: string, isPermanent: boolean): 
   );
 }
 
-function one(state: RegistryState, subject: string, version: number, isPermanent: boolean): StoredSchema {
+function deleteVersion(state: RegistryState, subject: string, version: number, isPermanent: boolean): StoredSchema {
   const stored = versionOf(state, subject, version, version !== -1);
   const what = `Version ${stored.version} of subject ${subject}`;
   if (isPermanent && !stored.deleted) {

@@ -202,8 +202,8 @@ function findVersion(
   const parsed = parsedOf(state, content, false);
   const matching = versions.filter((stored) => hasSchema(state, stored, content, parsed));
   for (const contract of contracts) {
-    const found = matching.findLast((stored) => hasContract(stored, contract));
-    if (found !== undefined) return found;
+    const match = matching.findLast((stored) => hasContract(stored, contract));
+    if (match !== undefined) return match;
   }
   return undefined;
 }

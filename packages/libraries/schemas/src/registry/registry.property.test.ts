@@ -57,7 +57,7 @@ interface Version {
 }
 
 const REJECTED = 'rejected';
-const shown = ({ subject, version, id, deleted }: Omit<Version, 'schema'>): string =>
+const formatVersion = ({ subject, version, id, deleted }: Omit<Version, 'schema'>): string =>
   `${subject} v${version} #${id}${deleted ? ' deleted' : ''}`;
 
 class Model {
@@ -67,12 +67,12 @@ class Model {
 
   run(operation: Operation): string {
     const { subject } = operation;
-    const own = this.versions
+    const subjectVersions = this.versions
       .filter((version) => version.subject === subject)
       .sort((one, other) => one.version - other.version);
     const mode = this.modes.get(subject) ?? 'READWRITE';
-    if (operation.do === 'register') return this.#register(operation, own, mode);
-    if (operation.do === 'delete') return mode === 'READONLY' ? REJECTED : this.#delete(operation, own);
+    if (operation.do === 'register') return this.#register(operation, subjectVersions, mode);
+    if (operation.do === 'delete') return mode === 'READONLY' ? REJECTED : this.#delete(operation, subjectVersions);
     this.modes.set(subject, operation.mode);
     return '';
   }
@@ -85,7 +85,7 @@ class Model {
         (id ?? item.id) === item.id &&
         (version ?? item.version) === item.version,
     );
-    if (known !== undefined) return shown(known);
+    if (known !== undefined) return formatVersion(known);
     if (mode !== (id === undefined ? 'READWRITE' : 'IMPORT')) return REJECTED;
     const next = (own.at(-1)?.version ?? 0) + 1;
     if (id === undefined && version !== undefined) return REJECTED;
@@ -105,7 +105,7 @@ class Model {
       (version) => version.deleted && version.id === created.id && version.version <= created.version,
     );
     this.versions = [...this.versions.filter((version) => !replaced.includes(version)), created];
-    return shown(created);
+    return formatVersion(created);
   }
 
   #delete({ subject, version, isPermanent }: Operation & { do: 'delete' }, own: Version[]): string {
@@ -138,7 +138,7 @@ class Registry {
         return this.#apply(configure(state, subject, { mode: operation.mode, force: true })) ?? '';
       const { schema, spelling, id, version } = operation;
       const entry = SCHEMAS[schema] ?? ['AVRO', '', ''];
-      return shown(
+      return formatVersion(
         this.#apply(register(state, { subject, type: entry[0], text: entry[spelling], references: [], id, version })),
       );
     } catch (error) {
@@ -190,7 +190,7 @@ function contentsOf(state: RegistryState): string[] {
   const nameOf = (id: number) =>
     Object.keys(SCHEMAS).find((name) => state.withId(id).every(({ text }) => SCHEMAS[name]?.includes(text)));
   return SUBJECTS.flatMap((subject) => state.versions(subject, true))
-    .map((schema) => `${shown(schema)} ${nameOf(schema.id)}`)
+    .map((schema) => `${formatVersion(schema)} ${nameOf(schema.id)}`)
     .sort();
 }
 
@@ -202,7 +202,7 @@ test('the registry matches a reference model, also after compaction', () => {
       const operation = nextOperation(random, model);
       const at = { seed, step, operation };
       const result = model.run(operation);
-      const contents = model.versions.map((version) => `${shown(version)} ${version.schema}`).sort();
+      const contents = model.versions.map((version) => `${formatVersion(version)} ${version.schema}`).sort();
       const actual = { result: registry.run(operation), contents: contentsOf(registry.state) };
       const node = registry.restarted();
       expect({ at, ...actual, restarted: { contents: contentsOf(node), highestId: node.highestId } }).toEqual({

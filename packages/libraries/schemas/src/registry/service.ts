@@ -27,14 +27,14 @@ export function schemaService(registry: SchemaRegistry, onFault?: FaultListener)
     v1.SchemaServiceDefinition,
     {
       registerSchema: async ({ subject, schema, id, version }) => {
-        const given = { ...contentOf(schema), subject, id, version };
-        const registered = await registry.ensure((state) => register(state, given));
+        const content = { ...contentOf(schema), subject, id, version };
+        const registered = await registry.ensure((state) => register(state, content));
         return { version: versionMessage(registered), schema: schemaMessage(registered) };
       },
       lookupSchema: async ({ subject, schema, includeDeleted }) => {
-        const given = contentOf(schema);
-        const found = await registry.read((state) => lookup(state, subject, given, includeDeleted));
-        return { version: versionMessage(found), schema: schemaMessage(found) };
+        const content = contentOf(schema);
+        const result = await registry.read((state) => lookup(state, subject, content, includeDeleted));
+        return { version: versionMessage(result), schema: schemaMessage(result) };
       },
       getSchema: ({ id, ...format }) =>
         registry.read((state) => {
@@ -48,11 +48,11 @@ export function schemaService(registry: SchemaRegistry, onFault?: FaultListener)
         }),
       getSchemaVersion: ({ subject, version = -1, includeDeleted, ...format }) =>
         registry.read((state) => {
-          const found = versionOf(state, subject, version, includeDeleted);
-          const referencedBy = state.referencesTo(found).filter(({ deleted }) => includeDeleted || !deleted);
+          const schemaVersion = versionOf(state, subject, version, includeDeleted);
+          const referencedBy = state.referencesTo(schemaVersion).filter(({ deleted }) => includeDeleted || !deleted);
           return {
-            version: versionMessage(found),
-            schema: formatted(state, found, format),
+            version: versionMessage(schemaVersion),
+            schema: formatted(state, schemaVersion, format),
             referencedBy: referencedBy.map(versionMessage),
           };
         }),
@@ -64,8 +64,8 @@ export function schemaService(registry: SchemaRegistry, onFault?: FaultListener)
           };
         }),
       checkCompatibility: async ({ subject, schema, version }) => {
-        const given = contentOf(schema);
-        const problems = await registry.read((state) => check(state, subject, given, version));
+        const content = contentOf(schema);
+        const problems = await registry.read((state) => check(state, subject, content, version));
         return { compatible: problems.length === 0, problems: [...problems] };
       },
       deleteSchemas: async ({ subject, version, permanent }) => ({

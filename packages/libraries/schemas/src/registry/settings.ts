@@ -69,8 +69,8 @@ function checkOptions(options: Fields): void {
     if (value === null) continue;
     const [expected, isValid] = OPTIONS.get(name) ?? [];
     if (isValid === undefined) {
-      const known = ['compatibility', ...OPTIONS.keys()].join(', ');
-      throw registryError('invalidCompatibility', `The setting "${name}" is not supported. Use ${known}.`);
+      const optionList = ['compatibility', ...OPTIONS.keys()].join(', ');
+      throw registryError('invalidCompatibility', `The setting "${name}" is not supported. Use ${optionList}.`);
     }
     if (!isValid(value)) throw registryError('invalidCompatibility', `The setting "${name}" must be ${expected}.`);
     if (name.endsWith('RuleSet')) checkRuleSet(value);

@@ -155,8 +155,8 @@ export class RegistryState {
 
   /** All versions of all subjects with this schema. */
   withId(id: number): readonly StoredSchema[] {
-    const found = this.#byId.get(id);
-    if (found !== undefined) return [...found];
+    const entry = this.#byId.get(id);
+    if (entry !== undefined) return [...entry];
     const inContexts = [...(this.#inContextsById.get(id) ?? [])];
     return inContexts.every(({ text }) => text === inContexts[0]?.text) ? inContexts : [];
   }
@@ -185,15 +185,16 @@ export class RegistryState {
 
   compatibility(subject: string | undefined): CompatibilityLevel {
     const level = (of: string | undefined) => this.setting('config', of)?.['compatibilityLevel'];
-    const given = level(subject) ?? level(undefined);
-    return COMPATIBILITY_LEVELS.find((item) => item === given) ?? 'BACKWARD';
+    const effectiveLevel = level(subject) ?? level(undefined);
+    return COMPATIBILITY_LEVELS.find((item) => item === effectiveLevel) ?? 'BACKWARD';
   }
 
   mode(subject: string | undefined): Mode {
     const mode = (of: string | undefined) => this.setting('mode', of)?.['mode'];
     // READONLY_OVERRIDE on the whole registry takes precedence over each subject's mode.
-    const given = mode(undefined) === 'READONLY_OVERRIDE' ? mode(undefined) : (mode(subject) ?? mode(undefined));
-    return MODES.find((item) => item === given) ?? 'READWRITE';
+    const effectiveMode =
+      mode(undefined) === 'READONLY_OVERRIDE' ? mode(undefined) : (mode(subject) ?? mode(undefined));
+    return MODES.find((item) => item === effectiveMode) ?? 'READWRITE';
   }
 
   // --- schema contents ---
@@ -236,8 +237,8 @@ export class RegistryState {
 
   /** Throws INVALID_SCHEMA for a schema that another registry accepted but this one cannot parse. */
   parsed(stored: StoredSchema): ParsedSchema {
-    const known = this.#parsed.get(stored);
-    if (known !== undefined) return known;
+    const existing = this.#parsed.get(stored);
+    if (existing !== undefined) return existing;
     const parsed = parseSchema(stored.type, { text: stored.text, references: this.resolve(stored.references) }, false);
     this.#parsed.set(stored, parsed);
     return parsed;
@@ -246,7 +247,7 @@ export class RegistryState {
   /** Resolves references transitively, dependencies first. Throws INVALID_SCHEMA. */
   resolve(references: readonly SchemaReference[]): readonly ReferredSchema[] {
     const seen = new Set<string>();
-    const found: ReferredSchema[] = [];
+    const referredSchemas: ReferredSchema[] = [];
     const visit = (wanted: readonly SchemaReference[]): void => {
       for (const { name, subject, version } of wanted) {
         if (seen.has(name)) continue;
@@ -257,11 +258,11 @@ export class RegistryState {
           throw registryError('invalidSchema', `The schema refers to ${where}, which does not exist.`);
         }
         visit(stored.references);
-        found.push({ name, text: stored.text });
+        referredSchemas.push({ name, text: stored.text });
       }
     };
     visit(references);
-    return found;
+    return referredSchemas;
   }
 }
 

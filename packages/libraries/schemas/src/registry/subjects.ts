@@ -8,14 +8,14 @@ export const LATEST = -1;
 
 /** Throws `invalidSubject`. */
 export function checkSubject(subject: string): void {
-  const shown = JSON.stringify(subject.slice(0, 100));
+  const displayed = JSON.stringify(subject.slice(0, 100));
   if (subject.startsWith(':.')) {
-    throw registryError('invalidSubject', `Subject ${shown} names a context. Contexts are not supported: omit it.`);
+    throw registryError('invalidSubject', `Subject ${displayed} names a context. Contexts are not supported: omit it.`);
   }
   if (subject !== '' && subject.length <= MAX_SUBJECT_LENGTH && !/\p{Cc}/u.test(subject)) return;
   throw registryError(
     'invalidSubject',
-    `Subject ${shown} is invalid. Use 1 to ${MAX_SUBJECT_LENGTH} characters, and no control characters.`,
+    `Subject ${displayed} is invalid. Use 1 to ${MAX_SUBJECT_LENGTH} characters, and no control characters.`,
   );
 }
 

@@ -165,12 +165,12 @@ export class Build {
   /** Repartitions for a key-based operator. May reuse the topic of an earlier operator on the same stream. */
   partitionByKey(from: StreamState, name: string, keepsNullKeys = false): StreamState {
     const isMerged = this.isOn('merge.repartition.topics') || this.isOn('merge.repartition.topics.across.steps');
-    const known = this.#repartitioned.find(
+    const existing = this.#repartitioned.find(
       (item) => item.from.node === from.node && item.from.key === from.key && item.from.value === from.value,
     );
-    if (isMerged && known !== undefined) {
-      if (keepsNullKeys) this.keepNullKeys(known.to.node);
-      return known.to;
+    if (isMerged && existing !== undefined) {
+      if (keepsNullKeys) this.keepNullKeys(existing.to.node);
+      return existing.to;
     }
     const to = this.repartition(from, name, { keepsNullKeys });
     this.#repartitioned.push({ from, to });

@@ -17,8 +17,8 @@ export function defaultPartition(topology: Topology, topic: string, key: unknown
 export function partitioningSerde(topology: Topology, topic: string): AnySerde {
   const internal = new Set(topology.internalTopics.map(({ name }) => name));
   const together = new Set([topic]);
-  for (let known = 0; known < together.size; ) {
-    known = together.size;
+  for (let previousSize = 0; previousSize < together.size; ) {
+    previousSize = together.size;
     for (const group of topology.copartitionedTopics) {
       if (group.some((item) => together.has(item))) for (const item of group) together.add(item);
     }

@@ -52,9 +52,9 @@ test('stores still read entries whose keys an earlier release wrote', async () =
   now.put('to', (now.get('to') ?? 0) + 1);
   now.put('be', 1);
   const listed = async (from?: string, to?: string) => {
-    const found: unknown[] = [];
-    for await (const entry of now.range(from, to)) found.push(entry);
-    return found;
+    const results: unknown[] = [];
+    for await (const entry of now.range(from, to)) results.push(entry);
+    return results;
   };
   const [be, to] = [
     ['be', 1],
@@ -93,9 +93,9 @@ test('keeps a key in the partition of its state, and co-partitions it with the j
   const topology = builder.build();
   const [counts, joined] = topology.internalTopics.map(({ name }) => name);
   const keys = ['1', '2', 'to', 'be', 'or', 'not'];
-  const of = (topic = '') => keys.map((key) => defaultPartition(topology, topic, key, 16));
-  expect(of(counts)).toEqual(keys.map((key) => partitionForKey(Buffer.from(JSON.stringify(key)), 16)));
-  expect(of(joined)).toEqual(keys.map((key) => partitionForKey(Buffer.from(key), 16)));
+  const partitionsFor = (topic = '') => keys.map((key) => defaultPartition(topology, topic, key, 16));
+  expect(partitionsFor(counts)).toEqual(keys.map((key) => partitionForKey(Buffer.from(JSON.stringify(key)), 16)));
+  expect(partitionsFor(joined)).toEqual(keys.map((key) => partitionForKey(Buffer.from(key), 16)));
 });
 
 test('looks up store entries by string key, whether or not the key is valid JSON', async () => {

@@ -77,10 +77,10 @@ export function joinByForeignKey(
     notify,
   );
 
-  const answer = label('subscription-response', 'KTABLE-FK-JOIN-SUBSCRIPTION-RESPONSE-');
-  const responses = `${answer}-topic`;
-  const back = (_topic: string, _key: unknown, response: unknown) => (response as Response).partition;
-  const responseSerdes = { key: bytes, value: responseSerde, partitioner: back };
+  const responseName = label('subscription-response', 'KTABLE-FK-JOIN-SUBSCRIPTION-RESPONSE-');
+  const responses = `${responseName}-topic`;
+  const responsePartitioner = (_topic: string, _key: unknown, response: unknown) => (response as Response).partition;
+  const responseSerdes = { key: bytes, value: responseSerde, partitioner: responsePartitioner };
   topology.addSink(`${responses}-sink`, responses, responseSerdes, receive, notify);
   topology.addInternalTopic({ name: responses, partitions: undefined });
   topology.addSource(`${responses}-source`, [responses], {
@@ -91,13 +91,13 @@ export function joinByForeignKey(
   });
   topology.copartition([...left.state.topics, responses]);
   topology.addProcessor(
-    answer,
+    responseName,
     () => joinResponse(leftView, joiner, isLeftJoin, value, rightValue),
     `${responses}-source`,
   );
   build.atLast(() => {
     topology.connectProcessorAndStateStores(receive, ...rightView.stores());
-    topology.connectProcessorAndStateStores(answer, ...leftView.stores());
+    topology.connectProcessorAndStateStores(responseName, ...leftView.stores());
   });
 
   const output = build.next('KTABLE-FK-JOIN-OUTPUT-');
@@ -105,7 +105,7 @@ export function joinByForeignKey(
   const serdes = { key: left.state.key, value: materialized?.value as AnySerde | undefined };
   const spec = build.keyValueStore(result, materialized, serdes as never);
   const kept = storeOnDemand(build, output, spec, materialized);
-  topology.addProcessor(output, () => tableSource(kept.name, kept.traits), answer);
+  topology.addProcessor(output, () => tableSource(kept.name, kept.traits), responseName);
   const topics = [...left.state.topics, responses];
   const state = { ...serdes, node: output, isRekeyed: false, topics };
   return new KTable(build, state, kept.traits, kept.view, materialized?.name);

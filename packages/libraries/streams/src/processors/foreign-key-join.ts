@@ -108,9 +108,9 @@ export const respondToSubscription = (right: TableView, { store, foreignKey, val
       const { instruction, partition, hash, primaryKey } = record.value;
       const isEnd = instruction === 'end' || instruction === 'end-result';
       if (!isNothing(record.key)) {
-        const of = asBuffer(foreignKey.serialize(record.key));
-        if (isEnd) subscriptions.remove(of, primaryKey);
-        else subscriptions.put(of, { primaryKey, hash, partition });
+        const foreignKeyBytes = asBuffer(foreignKey.serialize(record.key));
+        if (isEnd) subscriptions.remove(foreignKeyBytes, primaryKey);
+        else subscriptions.put(foreignKeyBytes, { primaryKey, hash, partition });
       }
       if (instruction === 'end') return;
       const row = isNothing(record.key) ? undefined : get(record.key);

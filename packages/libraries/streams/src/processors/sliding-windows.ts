@@ -81,14 +81,14 @@ class Sliding {
   #add(record: Input): void {
     const { key, timestamp } = record;
     const { timeDifferenceMs: difference } = this.windows;
-    const found: Slide[] = this.values.fetch(key, Math.max(0, timestamp - 2 * difference), timestamp + 1);
-    const starts = new Set(found.map(({ start }) => start));
+    const slides: Slide[] = this.values.fetch(key, Math.max(0, timestamp - 2 * difference), timestamp + 1);
+    const starts = new Set(slides.map(({ start }) => start));
     const leftStart = timestamp - difference;
     let previousRecord: number | undefined;
     let beforeLeft: Slide | undefined;
     let right: Slide | undefined;
     // As in Kafka, updates are emitted from the latest window backward.
-    for (const slide of found.toReversed()) {
+    for (const slide of slides.toReversed()) {
       if (slide.start > timestamp) continue;
       if (slide.start < leftStart) {
         previousRecord = slide.timestamp;
@@ -112,11 +112,11 @@ class Sliding {
   /** Handles records whose left window would start before time 0. They all share one window. */
   #addEarly(record: Input): void {
     const { key, timestamp } = record;
-    const found: Slide[] = this.values.fetch(key, 0, timestamp + 1);
-    const starts = new Set(found.map(({ start }) => start));
-    const shared = found.find(({ start }) => start === 0);
+    const slides: Slide[] = this.values.fetch(key, 0, timestamp + 1);
+    const starts = new Set(slides.map(({ start }) => start));
+    const shared = slides.find(({ start }) => start === 0);
     let right: Slide | undefined;
-    for (const slide of found) {
+    for (const slide of slides) {
       if (slide.start === 0 || slide.start > timestamp) continue;
       right = slide;
       this.#update(record, slide.start, slide);

@@ -61,12 +61,13 @@ export const tableMap = (
 ): AnyProcessor =>
   processor<unknown, Change<unknown>>((context) => {
     const values = store === undefined ? undefined : context.getStateStore<Values>(store);
-    const of = (key: unknown, value: unknown) => (isNothing(value) ? null : (compute(key, value) ?? null));
+    const computeOrNull = (key: unknown, value: unknown) => (isNothing(value) ? null : (compute(key, value) ?? null));
     return (record) => {
       const { key, value: change } = record;
-      const newValue = of(key, change.newValue);
+      const newValue = computeOrNull(key, change.newValue);
       let oldValue: unknown = null;
-      if (traits.sendsOldValues) oldValue = values === undefined ? of(key, change.oldValue) : values.get(key);
+      if (traits.sendsOldValues)
+        oldValue = values === undefined ? computeOrNull(key, change.oldValue) : values.get(key);
       // Without an old value, downstream processors have nothing to retract.
       if (dropsRedundant && traits.sendsOldValues && newValue === null && oldValue === null) return;
       putAndForward(context, values, record.withValue({ ...change, newValue, oldValue }));

@@ -20,14 +20,14 @@ export class ApplicationIdConflicts {
   /** Compares members with this instance's input `topics`. If the group cannot be described, the next call retries. */
   async check(topics: readonly string[]): Promise<void> {
     const group = await this.describe().catch(() => undefined);
-    const own = [...topics].sort();
+    const sortedTopics = [...topics].sort();
     for (const { clientId, clientHost, subscription } of group?.members ?? []) {
       const others = [...subscription.topics].sort();
       const id = others.join(' ');
-      if (others.length === 0 || id === own.join(' ') || this.#reported.has(id)) continue;
+      if (others.length === 0 || id === sortedTopics.join(' ') || this.#reported.has(id)) continue;
       this.#reported.add(id);
       this.notices.warn(
-        `Another program uses the application id ${this.applicationId}: ${clientId} at ${clientHost} reads ${others.join(', ')}, but this instance reads ${own.join(', ')}`,
+        `Another program uses the application id ${this.applicationId}: ${clientId} at ${clientHost} reads ${others.join(', ')}, but this instance reads ${sortedTopics.join(', ')}`,
         'give each program a unique application id, or their results will be mixed; ignore this warning during an upgrade of a single program',
       );
     }

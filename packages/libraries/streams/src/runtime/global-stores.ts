@@ -30,7 +30,7 @@ const RECORDS_PER_COMMIT = 10_000;
 const POLL_MS = 20;
 
 class GlobalTable {
-  #reading: Promise<void> = Promise.resolve();
+  #pendingRead: Promise<void> = Promise.resolve();
 
   constructor(
     readonly task: StreamTask,
@@ -51,7 +51,7 @@ class GlobalTable {
       const resolveIfCurrent = () => {
         if (isCurrent()) resolve();
       };
-      this.#reading = this.#read(resolveIfCurrent).catch((error: unknown) => {
+      this.#pendingRead = this.#read(resolveIfCurrent).catch((error: unknown) => {
         reject(error instanceof Error ? error : new Error(String(error)));
         this.onEnd(error);
       });
@@ -64,7 +64,7 @@ class GlobalTable {
 
   async close(): Promise<void> {
     await this.consumer.close(1_000);
-    await this.#reading;
+    await this.#pendingRead;
     this.task.close();
     for (const state of this.states.values()) await state.close();
   }
@@ -131,9 +131,9 @@ export class GlobalStores {
       await state.reset();
     }
     const state = (name: string) => {
-      const found = states.get(name);
-      if (found === undefined) throw new StreamsError('ILLEGAL_STATE', `Global store ${name} does not exist`);
-      return found;
+      const foundState = states.get(name);
+      if (foundState === undefined) throw new StreamsError('ILLEGAL_STATE', `Global store ${name} does not exist`);
+      return foundState;
     };
     const task = new StreamTask({
       applicationId,

@@ -15,8 +15,8 @@ export async function deleteState(directory: string): Promise<void> {
 
 export async function instanceId(directory: string): Promise<string> {
   const file = path.join(directory, FILE);
-  const known = await readFile(file, 'utf8').catch(() => '');
-  if (/^[0-9a-f-]{36}$/.test(known)) return known;
+  const existingText = await readFile(file, 'utf8').catch(() => '');
+  if (/^[0-9a-f-]{36}$/.test(existingText)) return existingText;
   const id = randomUUID();
   await mkdir(directory, { recursive: true });
   await writeFile(file, id);

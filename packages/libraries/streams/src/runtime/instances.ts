@@ -11,8 +11,8 @@ const SEPARATOR = '@';
 export const clientIdOf = (name: string, server: string): string => `${name}${SEPARATOR}${server}`;
 
 const serverIn = (clientId: string): string | undefined => {
-  const at = clientId.lastIndexOf(SEPARATOR);
-  return at === -1 ? undefined : clientId.slice(at + 1);
+  const index = clientId.lastIndexOf(SEPARATOR);
+  return index === -1 ? undefined : clientId.slice(index + 1);
 };
 
 const nameOf = ({ instanceId, memberId }: GroupDescription['members'][number]): string => instanceId || memberId;

@@ -43,8 +43,8 @@ export class TopicNames {
   }
 
   inTopology(topic: string): string {
-    const own = topic.startsWith(`${this.applicationId}-`) ? topic.slice(this.applicationId.length + 1) : topic;
-    return this.#internal.has(own) ? own : topic;
+    const localName = topic.startsWith(`${this.applicationId}-`) ? topic.slice(this.applicationId.length + 1) : topic;
+    return this.#internal.has(localName) ? localName : topic;
   }
 
   /** Whether a cluster topic is one of this application's internal topics. */
@@ -159,8 +159,8 @@ function countInternal(topology: Topology, subTopologies: readonly SubTopology[]
   for (const { name, partitions } of internalTopics) if (partitions !== undefined) counts.set(name, partitions);
   /** Topics with a fixed partition count, set by the cluster, the application, or a join with such a topic. */
   const given = new Set(counts.keys());
-  for (let known = -1; known < given.size; ) {
-    known = given.size;
+  for (let previousSize = -1; previousSize < given.size; ) {
+    previousSize = given.size;
     for (const group of copartitionedTopics) {
       const count = counts.get(group.find((topic) => given.has(topic)) ?? '');
       if (count === undefined) continue;

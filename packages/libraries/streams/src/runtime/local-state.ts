@@ -232,7 +232,7 @@ export class LocalState {
     running: readonly string[],
   ): Promise<readonly Incoming[]> {
     const { topology, names } = this.#parts;
-    const found: StandbyTask[] = [];
+    const standbyTasks: StandbyTask[] = [];
     for (const sub of topology.subTopologies()) {
       if (sub.isGlobal) continue;
       const shares = new Map(
@@ -245,16 +245,16 @@ export class LocalState {
         const isIncoming = this.#inputsOf(sub, task.partition, counts).some(
           ({ topic, partition }) => shares.get(topic)?.has(partition) && !target.has(partitionName(topic, partition)),
         );
-        if (isIncoming) found.push(task);
+        if (isIncoming) standbyTasks.push(task);
       }
     }
     // The group moves tasks with the same partition number together, so replicate one number completely before the
     // next.
-    found.sort((one, other) => one.partition - other.partition);
+    standbyTasks.sort((one, other) => one.partition - other.partition);
     const lagOf = async (task: StandbyTask) => (running.includes(task.taskId) ? 0 : this.#standbys.lagOf(task));
-    const lags = await Promise.all(found.map(lagOf));
-    const sizes = await this.#sizesOf(found.filter((_, index) => lags[index] === undefined));
-    return found.map((task, index) => ({ ...task, lag: lags[index] ?? sizes.get(task.taskId) ?? 0 }));
+    const lags = await Promise.all(standbyTasks.map(lagOf));
+    const sizes = await this.#sizesOf(standbyTasks.filter((_, index) => lags[index] === undefined));
+    return standbyTasks.map((task, index) => ({ ...task, lag: lags[index] ?? sizes.get(task.taskId) ?? 0 }));
   }
 
   #inputsOf(sub: SubTopology, partition: number, counts: PartitionCounts): readonly TopicPartition[] {

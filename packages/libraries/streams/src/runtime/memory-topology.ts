@@ -147,9 +147,9 @@ export class MemoryTopology {
 
   /** Returns a state store by name. Throws if there is none. */
   store(name: string): StateStore {
-    const found = this.#tasks.find(({ stores }) => stores.has(name))?.stores.get(name);
-    if (found === undefined) throw new StreamsError('ILLEGAL_STATE', `The topology has no store named ${name}`);
-    return found;
+    const store = this.#tasks.find(({ stores }) => stores.has(name))?.stores.get(name);
+    if (store === undefined) throw new StreamsError('ILLEGAL_STATE', `The topology has no store named ${name}`);
+    return store;
   }
 
   /** Runs a record through the topology before returning, except for asynchronous steps (see `settled`). */

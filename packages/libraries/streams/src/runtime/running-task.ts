@@ -108,9 +108,10 @@ export class RunningTask {
     if (failure !== undefined) throw failure;
     if (this.#closing.signal.aborted) return;
     const state = (name: string): StateReader => {
-      const found = this.#states.get(name);
-      if (found === undefined) throw new StreamsError('ILLEGAL_STATE', `Task ${this.id} has no store named ${name}`);
-      return found;
+      const foundState = this.#states.get(name);
+      if (foundState === undefined)
+        throw new StreamsError('ILLEGAL_STATE', `Task ${this.id} has no store named ${name}`);
+      return foundState;
     };
     const created = new StreamTask({ ...task, subTopology, partition, state });
     for (const store of created.stores.values()) {

@@ -66,8 +66,8 @@ test('an instance serves queries from its standby stores on request', async () =
     const [one, two] = instances;
     // The group description is cached briefly.
     const isSettled = async () => {
-      const found = await Promise.all(WORDS.map((word) => one.queryMetadataForKey('counts', word)));
-      return found.every(({ standbyServers }) => standbyServers?.length === 1);
+      const keyMetadata = await Promise.all(WORDS.map((word) => one.queryMetadataForKey('counts', word)));
+      return keyMetadata.every(({ standbyServers }) => standbyServers?.length === 1);
     };
     await until(isSettled);
     const responses = [];

@@ -110,7 +110,7 @@ export class Streams {
   #globals: GlobalStores | undefined;
   #tasks: TaskSet | undefined;
   #consumer: Consumer | undefined;
-  #reading: Promise<void> = Promise.resolve();
+  #pendingRead: Promise<void> = Promise.resolve();
   #ticking: NodeJS.Timeout | undefined;
   #checkTimer: NodeJS.Timeout | undefined;
   #isScheduled = false;
@@ -146,8 +146,8 @@ export class Streams {
     });
     const instances = new Instances(options.applicationId, this.#client.admin(), () => Date.now());
     const committed = async (partition: TopicPartition) => {
-      const found = this.#consumer === undefined ? [] : await committedOffsets(this.#consumer, [partition]);
-      return found[0]?.offset;
+      const offsets = this.#consumer === undefined ? [] : await committedOffsets(this.#consumer, [partition]);
+      return offsets[0]?.offset;
     };
     this.#localState = new LocalState({
       topology,
@@ -393,7 +393,7 @@ export class Streams {
       onIdle: () => this.#progress(),
     });
     this.#ticking = setInterval(() => this.#schedule(), TICK_MS);
-    this.#reading = tasks.read(() => this.#schedule()).catch((error: unknown) => this.#fail(error));
+    this.#pendingRead = tasks.read(() => this.#schedule()).catch((error: unknown) => this.#fail(error));
   }
 
   #inputTopics(): readonly string[] {
@@ -599,7 +599,7 @@ export class Streams {
     if (isFailed) await tasks?.runExclusive(() => tasks.close());
     // Leaving the group revokes every partition, which commits and closes the tasks.
     await this.#consumer?.close(timeoutMs);
-    await this.#reading;
+    await this.#pendingRead;
     await tasks?.runExclusive(() => tasks.close());
     const { applicationId, groupInstanceId: instanceId } = this.#options;
     if (leavesGroup && instanceId !== undefined && this.#consumer !== undefined) {

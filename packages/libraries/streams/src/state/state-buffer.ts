@@ -50,9 +50,9 @@ export class StateBuffer {
 
   put(key: Buffer, value: Buffer | Encodable | null): void {
     const name = key.toString('latin1');
-    const known = this.#pending.get(name);
-    if (known === undefined) this.#pending.set(name, { key, value });
-    else known.value = value;
+    const existing = this.#pending.get(name);
+    if (existing === undefined) this.#pending.set(name, { key, value });
+    else existing.value = value;
   }
 
   /**

@@ -240,8 +240,8 @@ export class WindowStore<K, V> implements StateStore {
 
   /** Returns the key's values for windows that start within [from, to], earliest first. */
   fetch(key: K, from: number, to: number): WindowValue<V>[] {
-    const found = this.#blocks.find(asBuffer(this.keySerde.serialize(key)), from, to, this.#hasFinalResults);
-    return found.map(({ time, second, value }) => ({
+    const match = this.#blocks.find(asBuffer(this.keySerde.serialize(key)), from, to, this.#hasFinalResults);
+    return match.map(({ time, second, value }) => ({
       start: time,
       timestamp: second,
       value: this.valueSerde.deserialize(value),
@@ -373,8 +373,8 @@ export class SessionStore<K, V> implements StateStore {
 
   /** Returns the value of one session, or null. */
   fetchSession(key: K, start: number, end: number): V | null {
-    const found = this.#blocks.find(asBuffer(this.keySerde.serialize(key)), end, end);
-    const session = found.find(({ second }) => second === start);
+    const match = this.#blocks.find(asBuffer(this.keySerde.serialize(key)), end, end);
+    const session = match.find(({ second }) => second === start);
     return session === undefined ? null : this.valueSerde.deserialize(session.value);
   }
 

@@ -68,11 +68,11 @@ export class SubscriptionStore implements StateStore {
 
   /** The subscriptions to a foreign key, in the order of their primary keys' bytes. */
   of(foreignKey: Buffer): readonly Subscription[] {
-    const found: Subscription[] = [];
+    const subscriptions: Subscription[] = [];
     for (let bucket = 0; bucket < this.#head(foreignKey).buckets; bucket++) {
-      found.push(...this.#bucket(foreignKey, bucket).entries.values());
+      subscriptions.push(...this.#bucket(foreignKey, bucket).entries.values());
     }
-    return found.sort((a, b) => a.primaryKey.compare(b.primaryKey));
+    return subscriptions.sort((a, b) => a.primaryKey.compare(b.primaryKey));
   }
 
   put(foreignKey: Buffer, subscription: Subscription): void {
@@ -134,15 +134,15 @@ export class SubscriptionStore implements StateStore {
   }
 
   #bucket(foreignKey: Buffer, number: number): Bucket {
-    const found = this.buffer.get(storedKey(foreignKey, number));
-    if (found === undefined) return new Bucket(new Map());
-    return found instanceof Bucket ? found : Bucket.decode(found as Buffer);
+    const entry = this.buffer.get(storedKey(foreignKey, number));
+    if (entry === undefined) return new Bucket(new Map());
+    return entry instanceof Bucket ? entry : Bucket.decode(entry as Buffer);
   }
 
   #head(foreignKey: Buffer): { readonly count: number; readonly buckets: number } {
-    const found = this.buffer.get(storedKey(foreignKey, HEAD)) as Buffer | undefined;
-    if (found === undefined) return { count: 0, buckets: 1 };
-    return { count: found.readUInt32BE(), buckets: found.readUInt32BE(4) };
+    const entry = this.buffer.get(storedKey(foreignKey, HEAD)) as Buffer | undefined;
+    if (entry === undefined) return { count: 0, buckets: 1 };
+    return { count: entry.readUInt32BE(), buckets: entry.readUInt32BE(4) };
   }
 
   #putHead(foreignKey: Buffer, count: number, buckets: number): void {

@@ -51,12 +51,12 @@ class Block implements Encodable {
     if (this.entries.length === 0) return null;
     const size = this.entries.reduce((sum, { value }) => sum + ENTRY_HEAD_BYTES + value.length, 0);
     const bytes = Buffer.allocUnsafe(size);
-    let at = 0;
+    let position = 0;
     for (const { time, second, value } of this.entries) {
-      bytes.writeDoubleBE(time, at);
-      bytes.writeDoubleBE(second, at + 8);
-      bytes.writeUInt32BE(value.length, at + 16);
-      at += ENTRY_HEAD_BYTES + value.copy(bytes, at + ENTRY_HEAD_BYTES);
+      bytes.writeDoubleBE(time, position);
+      bytes.writeDoubleBE(second, position + 8);
+      bytes.writeUInt32BE(value.length, position + 16);
+      position += ENTRY_HEAD_BYTES + value.copy(bytes, position + ENTRY_HEAD_BYTES);
     }
     return bytes;
   }
@@ -124,15 +124,15 @@ export class TimeBlocks {
    * those that are just expiring.
    */
   find(key: Buffer, from: number, to: number, isLast = false): TimedEntry[] {
-    const found: TimedEntry[] = [];
+    const timedEntries: TimedEntry[] = [];
     const first = Math.max(from, this.#newest - this.retentionMs + (isLast ? 0 : 1), 0);
     const last = Math.min(to, this.#newest);
     for (let span = this.#span(first); span <= this.#span(last); span++) {
       for (const entry of this.#block(key, span)?.entries ?? []) {
-        if (entry.time >= first && entry.time <= last) found.push(entry);
+        if (entry.time >= first && entry.time <= last) timedEntries.push(entry);
       }
     }
-    return found;
+    return timedEntries;
   }
 
   /** Adds an entry alongside any with the same timestamp. An entry that has already expired is dropped. */
@@ -145,8 +145,8 @@ export class TimeBlocks {
   set(key: Buffer, entry: TimedEntry, bySecond = false): void {
     if (!this.#observe(entry.time)) return;
     this.#change(key, entry.time, ({ entries }) => {
-      const at = indexOf(entries, entry.time, bySecond ? entry.second : undefined);
-      if (at !== -1) entries[at] = entry;
+      const index = indexOf(entries, entry.time, bySecond ? entry.second : undefined);
+      if (index !== -1) entries[index] = entry;
       else entries.splice(new Block(entries).indexAfter(entry.time), 0, entry);
     });
   }
@@ -154,8 +154,8 @@ export class TimeBlocks {
   remove(key: Buffer, time: number, second?: number): void {
     this.#observe(time);
     this.#change(key, time, ({ entries }) => {
-      const at = indexOf(entries, time, second);
-      if (at !== -1) entries.splice(at, 1);
+      const index = indexOf(entries, time, second);
+      if (index !== -1) entries.splice(index, 1);
     });
   }
 
@@ -224,9 +224,9 @@ export class TimeBlocks {
   }
 
   #block(key: Buffer, span: number): Block | undefined {
-    const found = this.#read(this.#blockKeyOf(key, span), span);
-    if (found === undefined) return undefined;
-    return found instanceof Block ? found : Block.decode(found as Buffer);
+    const block = this.#read(this.#blockKeyOf(key, span), span);
+    if (block === undefined) return undefined;
+    return block instanceof Block ? block : Block.decode(block as Buffer);
   }
 
   #read(place: Buffer, span: number): ReturnType<StateBuffer['get']> {

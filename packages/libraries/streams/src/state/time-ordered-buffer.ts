@@ -115,14 +115,14 @@ export class TimeOrderedBuffer implements StateStore {
     const text = textOf(name);
     this.#times.set(text, Math.max(time, this.#times.get(text) ?? time));
     const kept: BufferedEntry = { time, name, value, id };
-    const known = this.#byId.get(id);
+    const existing = this.#byId.get(id);
     this.#byId.set(id, kept);
     this.#bytes += name.length + value.length;
-    if (known === undefined) {
+    if (existing === undefined) {
       this.#waiting.splice(this.#indexOf(time, name), 0, kept);
       return;
     }
-    this.#bytes -= known.name.length + known.value.length;
+    this.#bytes -= existing.name.length + existing.value.length;
     this.#waiting[this.#indexOf(time, name)] = kept;
   }
 

@@ -76,11 +76,11 @@ export class VersionedKeyValueStore<K, V> implements StateStore {
     }
     const { newest: streamTime } = this.#history;
     if (asOfTimestamp >= streamTime || asOfTimestamp < streamTime - this.historyRetentionMs) return undefined;
-    const found = this.#history
+    const match = this.#history
       .find(keyBytes, asOfTimestamp + 1, streamTime)
       .find(({ second }) => second <= asOfTimestamp);
-    if (found === undefined || found.value[0] === DELETED[0]) return undefined;
-    return { value: this.valueSerde.deserialize(found.value.subarray(1)), timestamp: found.second };
+    if (match === undefined || match.value[0] === DELETED[0]) return undefined;
+    return { value: this.valueSerde.deserialize(match.value.subarray(1)), timestamp: match.second };
   }
 
   /** Returns the key's retained versions that were valid between `from` and `to` inclusive, earliest first. */

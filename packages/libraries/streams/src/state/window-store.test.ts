@@ -29,9 +29,9 @@ function opened() {
     return changes.length;
   };
   const all = async () => {
-    const found: string[] = [];
-    for await (const [key, start, value] of store.all()) found.push(`${key} ${start} ${value}`);
-    return found.sort();
+    const results: string[] = [];
+    for await (const [key, start, value] of store.all()) results.push(`${key} ${start} ${value}`);
+    return results.sort();
   };
   return { store, commit, all, reads };
 }

@@ -64,8 +64,8 @@ function ordered(nodes: readonly GraphNode[]): GraphNode[] {
   const byName = new Map(nodes.map((node) => [node.name, node]));
   const sizes = new Map<string, number>();
   const size = (name: string): number => {
-    const known = sizes.get(name);
-    if (known !== undefined) return known;
+    const existing = sizes.get(name);
+    if (existing !== undefined) return existing;
     const own = (byName.get(name)?.children ?? []).reduce((sum, child) => sum + size(child), 1);
     sizes.set(name, own);
     return own;

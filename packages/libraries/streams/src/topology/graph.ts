@@ -149,8 +149,8 @@ export class Topology {
 
   /** Adds a state store and connects it to the named processors. */
   addStateStore(store: StoreSpec, ...processors: string[]): this {
-    const known = this.#stores.get(store.name);
-    if (known !== undefined && known !== store) {
+    const existingStore = this.#stores.get(store.name);
+    if (existingStore !== undefined && existingStore !== store) {
       throw new StreamsError('TOPOLOGY', `A store named ${store.name} already exists. Give each store a unique name.`);
     }
     this.#stores.set(store.name, store);
@@ -373,14 +373,14 @@ export class Topology {
     }
     // A stream that is merged with itself emits each record once.
     for (const parent of new Set(node.parents)) {
-      const found = this.#nodes.get(parent);
-      if (found === undefined || found.kind === 'sink') {
+      const foundNode = this.#nodes.get(parent);
+      if (foundNode === undefined || foundNode.kind === 'sink') {
         throw new StreamsError(
           'TOPOLOGY',
-          `Cannot add node ${node.name}: its parent ${parent} ${found === undefined ? 'does not exist' : 'is a sink'}`,
+          `Cannot add node ${node.name}: its parent ${parent} ${foundNode === undefined ? 'does not exist' : 'is a sink'}`,
         );
       }
-      found.children.push(node.name);
+      foundNode.children.push(node.name);
     }
     this.#nodes.set(node.name, node);
     return this;

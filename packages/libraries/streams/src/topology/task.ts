@@ -222,8 +222,8 @@ export class StreamTask {
 
   /** Pattern sources can gain topics after the task is created. */
   #sourcesOf(topic: string): readonly RunningSource[] | undefined {
-    const known = this.#sources.get(topic);
-    if (known !== undefined) return known;
+    const existingSource = this.#sources.get(topic);
+    if (existingSource !== undefined) return existingSource;
     const all = [...this.#running.values()].flatMap((running) =>
       running.node.kind === 'source' ? [{ node: running.node, running }] : [],
     );
@@ -431,9 +431,10 @@ class RunningProcessor implements Running {
       else this.#cache.put(record as StreamRecord<unknown, Change<unknown>>);
       return;
     }
-    const found = this.children.find(({ node }) => node.name === child);
-    if (found === undefined) throw new StreamsError('TOPOLOGY', `Node ${this.node.name} has no child named ${child}`);
-    found.receive(record);
+    const foundChild = this.children.find(({ node }) => node.name === child);
+    if (foundChild === undefined)
+      throw new StreamsError('TOPOLOGY', `Node ${this.node.name} has no child named ${child}`);
+    foundChild.receive(record);
   }
 
   receive(record: StreamRecord<unknown, unknown>): void {

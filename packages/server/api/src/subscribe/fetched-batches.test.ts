@@ -18,14 +18,14 @@ function fetched(topic: string, values: readonly string[], from = 5): FetchedBat
 
 /** The declared length of a message, and the bytes that follow. */
 function framed(bytes: Buffer): { readonly stated: number; readonly actual: number } {
-  let at = 1;
+  let position = 1;
   let stated = 0;
   for (let shift = 0; ; shift += 7) {
-    const byte = bytes[at++] ?? 0;
+    const byte = bytes[position++] ?? 0;
     stated |= (byte & 0x7f) << shift;
     if (byte < 0x80) break;
   }
-  return { stated, actual: bytes.length - at };
+  return { stated, actual: bytes.length - position };
 }
 
 test.each([1, 10, 200, 5_000])('encodes %i records as one complete message', (count) => {

@@ -137,12 +137,12 @@ describe('a broken stream', () => {
   });
 
   test('rejects a resume with an incarnation that was already used', async () => {
-    const one = nodes.open();
-    await nodes.joined(one);
-    one.stream.cancel();
-    const two = nodes.open({ resume: one.resumption() });
+    const firstMember = nodes.open();
+    await nodes.joined(firstMember);
+    firstMember.stream.cancel();
+    const two = nodes.open({ resume: firstMember.resumption() });
     await nodes.joined(two);
-    const late = nodes.open({ resume: { ...one.resumption(), incarnation: 1 } }, 2);
+    const late = nodes.open({ resume: { ...firstMember.resumption(), incarnation: 1 } }, 2);
     await nodes.until(() => late.isEnded);
     expect(late.error?.errorName).toBe('INVALID_REQUEST');
     expect(two.of('lost')).toEqual([]);
@@ -152,13 +152,13 @@ describe('a broken stream', () => {
   test('accepts the positions that it reported on resume, including partitions without a position', async () => {
     nodes.produce(0, numbers(0, 2));
     const start = { autoOffsetReset: v1.AutoOffsetReset.NONE };
-    const one = nodes.open(start);
-    await nodes.joined(one);
-    expect(one.positions.get(0)?.offset).toBe(-1);
-    one.stream.cancel();
-    const two = nodes.open({ ...start, resume: one.resumption() });
+    const firstMember = nodes.open(start);
+    await nodes.joined(firstMember);
+    expect(firstMember.positions.get(0)?.offset).toBe(-1);
+    firstMember.stream.cancel();
+    const two = nodes.open({ ...start, resume: firstMember.resumption() });
     await nodes.joined(two);
-    expect(two.joined?.memberId).toBe(one.joined?.memberId);
+    expect(two.joined?.memberId).toBe(firstMember.joined?.memberId);
     expect(two.of('partitionError')).toHaveLength(4);
     two.seek(1, 0, -2);
     await nodes.until(() => two.values.length === 2);
@@ -183,49 +183,51 @@ describe('a broken stream', () => {
 
 describe('partition revocation', () => {
   test('a revocation waits for the client, commits its acknowledgements, and moves the partition', async () => {
-    const one = nodes.open({ autoCommitIntervalMs: 60_000 });
-    one.releases = false;
-    await nodes.joined(one);
+    const firstMember = nodes.open({ autoCommitIntervalMs: 60_000 });
+    firstMember.releases = false;
+    await nodes.joined(firstMember);
     for (const partition of [0, 1, 2, 3]) nodes.produce(partition, numbers(partition * 10, 3));
-    await nodes.until(() => one.values.length === 12);
+    await nodes.until(() => firstMember.values.length === 12);
     const two = nodes.open({}, 2);
-    await nodes.until(() => one.of('revoked').length === 1);
-    const revoked = one.of('revoked')[0]?.revoked;
-    const given = revoked?.partitions.map(({ partition }) => partition) ?? [];
-    expect(given).toHaveLength(2);
+    await nodes.until(() => firstMember.of('revoked').length === 1);
+    const revoked = firstMember.of('revoked')[0]?.revoked;
+    const revokedPartitions = revoked?.partitions.map(({ partition }) => partition) ?? [];
+    expect(revokedPartitions).toHaveLength(2);
     expect(revoked?.graceMs).toBeGreaterThan(200_000);
-    for (const partition of given) nodes.produce(partition, ['late']);
+    for (const partition of revokedPartitions) nodes.produce(partition, ['late']);
     await nodes.pass(30_000);
     // Records produced from now on go to the other member.
-    expect(one.values).not.toContain('late');
+    expect(firstMember.values).not.toContain('late');
     expect(two.positions.size).toBe(0);
-    for (const partition of given) one.ack(partition, 2);
-    one.release(...given);
+    for (const partition of revokedPartitions) firstMember.ack(partition, 2);
+    firstMember.release(...revokedPartitions);
     await nodes.until(() => two.values.length === 4);
-    expect(two.values.sort()).toEqual([...given.map((partition) => String(partition * 10 + 2)), 'late', 'late'].sort());
-    await nodes.leave(one, two);
+    expect(two.values.sort()).toEqual(
+      [...revokedPartitions.map((partition) => String(partition * 10 + 2)), 'late', 'late'].sort(),
+    );
+    await nodes.leave(firstMember, two);
   });
 
   test('revokes a fully acknowledged partition without waiting for the client', async () => {
-    const one = nodes.open();
-    one.releases = false;
-    one.acknowledges = true;
-    await nodes.joined(one);
+    const firstMember = nodes.open();
+    firstMember.releases = false;
+    firstMember.acknowledges = true;
+    await nodes.joined(firstMember);
     nodes.produce(0, numbers(0, 3));
-    await nodes.until(() => one.values.length === 3);
+    await nodes.until(() => firstMember.values.length === 3);
     const two = nodes.open({}, 2);
     expect(await nodes.until(() => two.positions.size === 2)).toBeLessThan(12_000);
-    await nodes.leave(one, two);
+    await nodes.leave(firstMember, two);
   });
 
   test('a revocation times out if the client does not respond', async () => {
-    const one = nodes.open({ maxPollIntervalMs: 20_000, autoCommitIntervalMs: -1 });
-    one.releases = false;
-    await nodes.joined(one);
+    const firstMember = nodes.open({ maxPollIntervalMs: 20_000, autoCommitIntervalMs: -1 });
+    firstMember.releases = false;
+    await nodes.joined(firstMember);
     const two = nodes.open({}, 2);
     expect(await nodes.until(() => two.positions.size === 2)).toBeLessThan(25_000);
-    expect(one.isEnded).toBe(false);
-    await nodes.leave(one, two);
+    expect(firstMember.isEnded).toBe(false);
+    await nodes.leave(firstMember, two);
   });
 });
 
@@ -260,20 +262,20 @@ test('reports a missing subscribed topic once, also after a subscription change'
 });
 
 test('a static member leaves the group only temporarily', async () => {
-  const one = nodes.open({ instanceId: 'i' });
-  await nodes.joined(one);
-  await nodes.leave(one);
+  const firstMember = nodes.open({ instanceId: 'i' });
+  await nodes.joined(firstMember);
+  await nodes.leave(firstMember);
   expect(nodes.memberCount()).toBe(1);
   const two = nodes.open({ instanceId: 'i' });
   await nodes.joined(two);
-  expect(two.joined?.memberId).not.toBe(one.joined?.memberId);
+  expect(two.joined?.memberId).not.toBe(firstMember.joined?.memberId);
   expect(nodes.memberCount()).toBe(1);
   await nodes.leave(two);
 });
 
 test('tells a duplicate static member why it is waiting', async () => {
-  const one = nodes.open({ instanceId: 'i' });
-  await nodes.joined(one);
+  const firstMember = nodes.open({ instanceId: 'i' });
+  await nodes.joined(firstMember);
   const two = nodes.open({ instanceId: 'i' });
   await nodes.until(() => two.received.length > 0, 1_000);
   const [reported] = two.of('partitionError');
@@ -281,7 +283,7 @@ test('tells a duplicate static member why it is waiting', async () => {
   expect(reported?.partitionError).toMatchObject({ partition: undefined });
   await nodes.pass(5_000);
   expect(two.received).toHaveLength(1);
-  await nodes.leave(one);
+  await nodes.leave(firstMember);
   await nodes.joined(two);
   await nodes.leave(two);
 });

@@ -72,12 +72,12 @@ test('commits acknowledged records periodically', async () => {
 test('a group that starts at the log end skips no records if its first member fails immediately', async () => {
   const start = { autoOffsetReset: v1.AutoOffsetReset.LATEST };
   nodes.produce(0, numbers(0, 2));
-  const one = nodes.open(start);
-  await nodes.joined(one);
+  const firstMember = nodes.open(start);
+  await nodes.joined(firstMember);
   nodes.produce(0, numbers(2, 3));
-  await nodes.until(() => one.values.length === 3);
-  one.stream.cancel();
-  nodes.harness.cluster.groups.remove('g', one.joined?.memberId ?? '');
+  await nodes.until(() => firstMember.values.length === 3);
+  firstMember.stream.cancel();
+  nodes.harness.cluster.groups.remove('g', firstMember.joined?.memberId ?? '');
   const two = nodes.open(start);
   await nodes.until(() => two.values.length === 3);
   expect(two.values).toEqual(numbers(2, 3));
@@ -327,10 +327,10 @@ test('an unavailable leader blocks only its own partitions', async () => {
 describe('log changes', () => {
   test('applies the offset reset policy if the committed offset was deleted', async () => {
     nodes.produce(0, numbers(0, 5));
-    const one = nodes.open();
-    await nodes.until(() => one.values.length === 5);
-    one.ack(0, 1);
-    await nodes.leave(one);
+    const firstMember = nodes.open();
+    await nodes.until(() => firstMember.values.length === 5);
+    firstMember.ack(0, 1);
+    await nodes.leave(firstMember);
     nodes.harness.cluster.partition('t', 0).deleteRecordsBefore(3);
     const two = nodes.open();
     await nodes.until(() => two.values.length === 2);
@@ -350,10 +350,10 @@ describe('log changes', () => {
     ['LATEST', 'the log end', ['5']],
   ] as const)('if the committed offset was deleted, reset policy %s starts at %s', async (reset, _start, expected) => {
     nodes.produce(0, numbers(0, 5));
-    const one = nodes.open();
-    await nodes.until(() => one.values.length === 5);
-    one.ack(0, 1);
-    await nodes.leave(one);
+    const firstMember = nodes.open();
+    await nodes.until(() => firstMember.values.length === 5);
+    firstMember.ack(0, 1);
+    await nodes.leave(firstMember);
     nodes.harness.cluster.partition('t', 0).deleteRecordsBefore(3);
     const two = nodes.open({ autoOffsetReset: v1.AutoOffsetReset[reset] });
     await nodes.until(() => two.of('sought').length === 1);
@@ -365,10 +365,10 @@ describe('log changes', () => {
 
   test('a group that consumed a deleted topic reads the recreated topic from its first record', async () => {
     nodes.produce(0, numbers(0, 5));
-    const one = nodes.open({ autoOffsetReset: v1.AutoOffsetReset.EARLIEST });
-    await nodes.until(() => one.values.length === 5);
-    one.ack(0, 5);
-    await nodes.leave(one);
+    const firstMember = nodes.open({ autoOffsetReset: v1.AutoOffsetReset.EARLIEST });
+    await nodes.until(() => firstMember.values.length === 5);
+    firstMember.ack(0, 5);
+    await nodes.leave(firstMember);
     nodes.harness.cluster.deleteTopic('t');
     nodes.harness.cluster.createTopic('t', 4);
     nodes.produce(0, numbers(10, 2));

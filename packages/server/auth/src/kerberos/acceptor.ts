@@ -83,13 +83,13 @@ export class KerberosAcceptor {
     const [service, realm] = [nameOf(ticket.raw(2)), ticket.text(1)];
     const sealed = new DerFields(ticket.raw(3));
     const [type, version] = [sealed.integer(0), sealed.has(1) ? sealed.integer(1) : undefined];
-    const own = keytab.entries().filter((entry) => entry.principal === service && entry.realm === realm);
-    if (own.length === 0 || service.split('/')[0] !== serviceName) {
+    const serviceEntries = keytab.entries().filter((entry) => entry.principal === service && entry.realm === realm);
+    if (serviceEntries.length === 0 || service.split('/')[0] !== serviceName) {
       throw authenticationFailed(
         `This server has no key for ${service}@${realm}. Add it to the keytab, or check the service name and realm that the client uses.`,
       );
     }
-    const ofType = own.filter((entry) => entry.type === type);
+    const ofType = serviceEntries.filter((entry) => entry.type === type);
     if (ofType.length === 0) {
       throw authenticationFailed(
         `The keytab has no key for ${service} with the ticket's encryption type ${type}. Supported types: ${ENCRYPTION_TYPES.join(', ')}`,

@@ -11,20 +11,20 @@ export const TAG = { integer: 0x02, bitString: 0x03, octets: 0x04, text: 0x1b, t
 /** Reads all consecutive values. */
 export function readAll(bytes: Buffer): DerValue[] {
   const values: DerValue[] = [];
-  let at = 0;
-  while (at < bytes.length) {
-    const tag = bytes.readUInt8(at);
-    let length = bytes.readUInt8(at + 1);
-    at += 2;
+  let position = 0;
+  while (position < bytes.length) {
+    const tag = bytes.readUInt8(position);
+    let length = bytes.readUInt8(position + 1);
+    position += 2;
     if (length > 0x84 || length === 0x80) throw new RangeError('invalid DER length');
     if (length > 0x80) {
       const size = length - 0x80;
-      length = bytes.readUIntBE(at, size);
-      at += size;
+      length = bytes.readUIntBE(position, size);
+      position += size;
     }
-    if (at + length > bytes.length) throw new RangeError('truncated DER value');
-    values.push({ tag, content: bytes.subarray(at, at + length) });
-    at += length;
+    if (position + length > bytes.length) throw new RangeError('truncated DER value');
+    values.push({ tag, content: bytes.subarray(position, position + length) });
+    position += length;
   }
   return values;
 }

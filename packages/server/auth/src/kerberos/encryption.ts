@@ -41,9 +41,9 @@ export class KerberosKey {
     readonly type: number,
     private readonly bytes: Buffer,
   ) {
-    const known = TYPES.get(type);
-    if (known?.keyBytes !== bytes.length) throw new RangeError(`invalid or unsupported key of encryption type ${type}`);
-    this.#type = known;
+    const match = TYPES.get(type);
+    if (match?.keyBytes !== bytes.length) throw new RangeError(`invalid or unsupported key of encryption type ${type}`);
+    this.#type = match;
   }
 
   get checksumBytes(): number {
@@ -151,6 +151,6 @@ function decryptCts(key: Buffer, text: Buffer): Buffer {
   const [head, last, tail] = [text.subarray(0, cut - BLOCK), text.subarray(cut - BLOCK, cut), text.subarray(cut)];
   const open = createDecipheriv(cipherOf(key, 'ecb'), key, null).setAutoPadding(false).update(last);
   const before = Buffer.concat([tail, open.subarray(tail.length)]);
-  const end = Buffer.from(tail.map((byte, at) => byte ^ (open[at] ?? 0)));
+  const end = Buffer.from(tail.map((byte, index) => byte ^ (open[index] ?? 0)));
   return Buffer.concat([cbc(Buffer.concat([head, before])), end]);
 }

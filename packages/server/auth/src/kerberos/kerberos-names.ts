@@ -62,9 +62,9 @@ function parse(text: string): readonly Rule[] {
   const rules: Rule[] = [];
   RULE.lastIndex = 0;
   while (RULE.lastIndex < text.length) {
-    const at = RULE.lastIndex;
+    const position = RULE.lastIndex;
     const match = RULE.exec(text);
-    if (match === null) throw malformed(text.slice(at));
+    if (match === null) throw malformed(text.slice(position));
     const [, isDefault, parts, format = '', pattern, from, to = '', isGlobal = '', letters = ''] = match;
     try {
       rules.push(
@@ -78,7 +78,7 @@ function parse(text: string): readonly Rule[] {
           : {},
       );
     } catch (error) {
-      throw malformed(text.slice(at), error);
+      throw malformed(text.slice(position), error);
     }
   }
   if (rules.length === 0) throw malformed(text);

@@ -74,8 +74,8 @@ export class KerberosService implements Mechanism {
   }
 
   #userOf(principal: string): string {
-    const at = principal.lastIndexOf('@');
-    return this.options.names.userOf(principal.slice(0, at), principal.slice(at + 1));
+    const index = principal.lastIndexOf('@');
+    return this.options.names.userOf(principal.slice(0, index), principal.slice(index + 1));
   }
 
   #sign(body: string): string {

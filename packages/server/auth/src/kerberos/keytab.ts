@@ -60,34 +60,34 @@ function readKeytab(file: string): readonly KeytabEntry[] {
 
 function parse(bytes: Buffer): KeytabEntry[] {
   const entries: KeytabEntry[] = [];
-  for (let at = 2; at + 4 <= bytes.length; ) {
-    const size = bytes.readInt32BE(at);
-    at += 4;
-    if (size > 0) entries.push(readEntry(bytes.subarray(at, at + size)));
-    at += Math.abs(size);
+  for (let position = 2; position + 4 <= bytes.length; ) {
+    const size = bytes.readInt32BE(position);
+    position += 4;
+    if (size > 0) entries.push(readEntry(bytes.subarray(position, position + size)));
+    position += Math.abs(size);
     if (size === 0) break;
   }
   return entries;
 }
 
 function readEntry(bytes: Buffer): KeytabEntry {
-  let at = 2;
+  let position = 2;
   const counted = (): Buffer => {
-    const length = bytes.readUInt16BE(at);
-    at += 2 + length;
-    if (at > bytes.length) throw new RangeError('truncated keytab entry');
-    return bytes.subarray(at - length, at);
+    const length = bytes.readUInt16BE(position);
+    position += 2 + length;
+    if (position > bytes.length) throw new RangeError('truncated keytab entry');
+    return bytes.subarray(position - length, position);
   };
   const realm = counted().toString('utf8');
   const components = Array.from({ length: bytes.readUInt16BE(0) }, () => counted().toString('utf8'));
   // Skip the name type and the timestamp.
-  at += 8;
-  const shortVersion = bytes.readUInt8(at);
-  const type = bytes.readUInt16BE(at + 1);
-  at += 3;
+  position += 8;
+  const shortVersion = bytes.readUInt8(position);
+  const type = bytes.readUInt16BE(position + 1);
+  position += 3;
   const key = counted();
   // Newer entries repeat the version as a full 32-bit number.
-  const version = at + 4 <= bytes.length ? bytes.readUInt32BE(at) : 0;
+  const version = position + 4 <= bytes.length ? bytes.readUInt32BE(position) : 0;
   return { principal: components.join('/'), realm, version: version || shortVersion, type, key };
 }
 

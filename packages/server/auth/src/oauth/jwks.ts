@@ -34,8 +34,8 @@ export class JwkSet {
     const { keys } = (typeof set === 'object' && set !== null ? set : {}) as { readonly keys?: unknown };
     if (!Array.isArray(keys)) throw new Error('it is not a JWK set: the array "keys" is missing');
     const read = keys.map((jwk: unknown) => readKey(jwk));
-    this.#keys = read.filter((one) => typeof one !== 'string');
-    this.problems = read.filter((one) => typeof one === 'string');
+    this.#keys = read.filter((item) => typeof item !== 'string');
+    this.problems = read.filter((item) => typeof item === 'string');
   }
 
   get isEmpty(): boolean {
@@ -49,7 +49,7 @@ export class JwkSet {
   /** `algorithm` and `id` are from the token's header. */
   candidates(algorithm: string, id: string | undefined): readonly KeyObject[] {
     return this.#keys
-      .filter((one) => id === undefined || one.id === undefined || one.id === id)
+      .filter((key) => id === undefined || key.id === undefined || key.id === id)
       .filter(({ key, algorithm: own = algorithm }) => exactName(own, key) === exactName(algorithm, key))
       .map(({ key }) => key);
   }

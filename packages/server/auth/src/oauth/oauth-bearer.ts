@@ -47,7 +47,7 @@ export class OauthBearerMechanism {
   #mismatchReloadAt = -Infinity;
   /** Why the keys could not be read. */
   #problem: unknown;
-  #reading: Promise<void> | undefined;
+  #pendingRead: Promise<void> | undefined;
 
   constructor(private readonly options: OauthBearerOptions) {}
 
@@ -86,7 +86,8 @@ export class OauthBearerMechanism {
     const { aud, exp, [principalClaim]: name } = claims;
     // Some providers separate several audiences with spaces, which jose does not accept.
     const audiences = typeof aud === 'string' ? [aud, ...texts(aud)] : texts(aud);
-    const hasAudience = expectedAudience.length === 0 || expectedAudience.some((one) => audiences.includes(one));
+    const hasAudience =
+      expectedAudience.length === 0 || expectedAudience.some((candidate) => audiences.includes(candidate));
     const hasScopes = requiredScopes.every((scope) => texts(claims[scopeClaim]).includes(scope));
     const expiresAtMs = Number(exp) * 1000;
     const isValid = () => this.#now() < expiresAtMs + clockSkewSeconds * 1000;
@@ -99,8 +100,8 @@ export class OauthBearerMechanism {
   /** Reloads the keys if they are older than `maxAgeMs`. `waitsForReload` also waits for a reload in progress. */
   async #refresh(maxAgeMs: number, waitsForReload: boolean): Promise<void> {
     const isDue = this.#now() - this.#readAt > maxAgeMs;
-    if (isDue) this.#reading ??= this.#read().finally(() => (this.#reading = undefined));
-    if (isDue || waitsForReload) await this.#reading;
+    if (isDue) this.#pendingRead ??= this.#read().finally(() => (this.#pendingRead = undefined));
+    if (isDue || waitsForReload) await this.#pendingRead;
   }
 
   /** If loading fails, the previous keys stay in use. */
@@ -130,7 +131,7 @@ async function load(url: string): Promise<string> {
 /** Parses a claim that is either a space-separated string or an array. */
 function texts(value: unknown): readonly string[] {
   if (typeof value === 'string') return value.split(' ');
-  return Array.isArray(value) ? value.filter((one): one is string => typeof one === 'string') : [];
+  return Array.isArray(value) ? value.filter((item): item is string => typeof item === 'string') : [];
 }
 
 /** Not an authentication failure: the token may be valid, but this node cannot verify it. */

@@ -125,7 +125,7 @@ export class AclAuthorizer {
     groups: readonly string[] = [],
   ): AccessDecision {
     const groupPrincipals = groups.map(groupPrincipal);
-    const superUser = [principal, ...groupPrincipals].find((one) => isSuperUser(one, settings.superUsers));
+    const superUser = [principal, ...groupPrincipals].find((candidate) => isSuperUser(candidate, settings.superUsers));
     if (superUser !== undefined) return { allowed: true, rule: undefined, reason: `${superUser} is in super.users` };
     const { operation, resourceType, resourceName } = access;
     const rules = this.#aclsFor(resourceType, resourceName);
@@ -158,11 +158,11 @@ export class AclAuthorizer {
 
   #aclsFor(type: ResourceType, name: string): readonly AccessRule[] {
     if (name === '*') return this.all.filter(({ resourceType }) => resourceType === type);
-    const found = [...(this.#literal.get(`${type}:${name}`) ?? []), ...(this.#literal.get(`${type}:*`) ?? [])];
+    const rules = [...(this.#literal.get(`${type}:${name}`) ?? []), ...(this.#literal.get(`${type}:*`) ?? [])];
     for (const length of this.#lengths) {
-      if (length <= name.length) found.push(...(this.#prefixed.get(`${type}:${name.slice(0, length)}`) ?? []));
+      if (length <= name.length) rules.push(...(this.#prefixed.get(`${type}:${name.slice(0, length)}`) ?? []));
     }
-    return found;
+    return rules;
   }
 }
 

@@ -9,8 +9,8 @@ test('a delegation token round-trips, even with special characters in its princi
     expiresAt: 1_800_086_400_000,
     maxTime: 1_800_604_800_000,
   };
-  for (const one of [token, { ...token, renewers: [] }]) {
-    expect(delegationTokenOf(new Map([[DELEGATION_TOKEN, formatDelegationToken(one)]]))).toEqual(one);
+  for (const variant of [token, { ...token, renewers: [] }]) {
+    expect(delegationTokenOf(new Map([[DELEGATION_TOKEN, formatDelegationToken(variant)]]))).toEqual(variant);
   }
 });
 

@@ -228,11 +228,15 @@ export class ControllerClient {
       const options = callOptions(Math.max(QUORUM_PROBE_MS, untilMs - clock.monotonic()), signal);
       const { addresses, voters } = controllers;
       const lookups = addresses.map((address) => controllerOf(this.#channel(address)).describeQuorum({}, options));
-      const responses = (await Promise.allSettled(lookups)).flatMap((one) =>
-        one.status === 'fulfilled' ? [one.value] : [],
+      const responses = (await Promise.allSettled(lookups)).flatMap((item) =>
+        item.status === 'fulfilled' ? [item.value] : [],
       );
       if (!this.isLeaderless) return;
-      if (responses.some((one) => one.leaderId !== -1 || responses.length > (one.voters.length || Infinity) / 2))
+      if (
+        responses.some(
+          (response) => response.leaderId !== -1 || responses.length > (response.voters.length || Infinity) / 2,
+        )
+      )
         return;
       if (signal?.aborted === true || clock.monotonic() + QUORUM_PROBE_MS >= untilMs) {
         throw new BarnabasError(

@@ -27,7 +27,7 @@ export class TestNetwork {
 
   /** Lets all pending work run without advancing time. */
   async settle(): Promise<void> {
-    for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
+    for (let round = 0; round < 20; round++) await new Promise((resolve) => setImmediate(resolve));
   }
 
   /** Advances time until the promise settles. */

@@ -319,14 +319,14 @@ export class AccessControl {
 
   #allows(caller: Caller, access: Access): boolean {
     const { decisions } = this.#policy();
-    let known = decisions.get(caller);
-    if (known === undefined) decisions.set(caller, (known = new Map()));
+    let existing = decisions.get(caller);
+    if (existing === undefined) decisions.set(caller, (existing = new Map()));
     const key = keyOf(access);
-    const before = known.get(key);
+    const before = existing.get(key);
     if (before !== undefined) return before;
     const { allowed } = this.decide(caller.principal, caller.address, access, caller.groups);
-    if (known.size >= MAX_REMEMBERED) known.clear();
-    known.set(key, allowed);
+    if (existing.size >= MAX_REMEMBERED) existing.clear();
+    existing.set(key, allowed);
     return allowed;
   }
 
@@ -448,8 +448,8 @@ const keyOf = ({ operation, resourceType, resourceName }: Access) => `${operatio
 function accessOf({ operation, resourceType, resourceName }: v1.ExplainAccessRequest): Access {
   const isKnown =
     operation !== 'ALL' &&
-    OPERATIONS.some((one) => one === operation) &&
-    RESOURCE_TYPES.some((one) => one === resourceType);
+    OPERATIONS.some((candidate) => candidate === operation) &&
+    RESOURCE_TYPES.some((candidate) => candidate === resourceType);
   if (isKnown) return { operation, resourceType, resourceName } as Access;
   throw new BarnabasError(
     'INVALID_REQUEST',

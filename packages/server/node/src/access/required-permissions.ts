@@ -113,7 +113,7 @@ const ADMIN = Object.fromEntries(Object.entries(ADMIN_CALLS).map(([method, { nee
 function transact({ transactionalId, records, offsets }: v1.TransactRequest, known: TopicsImage): Access[] {
   const id = transactionalId === '' ? [] : each('WRITE', 'TRANSACTIONAL_ID', [transactionalId]);
   const groups = offsets.map(({ groupId }) => groupId);
-  const positions = offsets.flatMap((one) => one.positions);
+  const positions = offsets.flatMap((offset) => offset.positions);
   return [
     ...id,
     ...topics('WRITE', records),

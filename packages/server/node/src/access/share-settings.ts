@@ -69,7 +69,7 @@ export async function missingForShareChange(
   if (group === undefined || isMissing(group.error)) return undefined;
   const consumed = new Set([
     ...group.partitions.map(({ topic }) => topic),
-    ...group.members.flatMap((one) => one.topics),
+    ...group.members.flatMap((member) => member.topics),
   ]);
   const forbidden = [...consumed].find((topic) => !isAllowed('READ', topic));
   const configured = group.config?.deadLetterTopic ?? '';

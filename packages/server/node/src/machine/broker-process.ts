@@ -66,8 +66,8 @@ export function startBrokerProcess(order: BrokerCommand & { readonly order: 'sta
 
 /** Limits the heaps to half of the memory in total, unless the operator has set a heap size. */
 function heapOptions(count: number): readonly string[] {
-  const given = [...process.execArgv, process.env['NODE_OPTIONS'] ?? ''].join(' ');
-  if (/--max[-_]old[-_]space[-_]size/.test(given)) return [];
+  const nodeOptions = [...process.execArgv, process.env['NODE_OPTIONS'] ?? ''].join(' ');
+  if (/--max[-_]old[-_]space[-_]size/.test(nodeOptions)) return [];
   const memory = Math.min(os.totalmem(), process.constrainedMemory() || Infinity);
   const bytes = Math.min(getHeapStatistics().heap_size_limit, Math.max(MIN_HEAP_BYTES, memory / 2 / count));
   return [`--max-old-space-size=${Math.floor(bytes / MiB)}`];

@@ -48,8 +48,8 @@ export function brokersOfMachine(options: MachineOptions): MachineBrokers | unde
     brokers,
     environment,
     startProcess: ({ id, values }) => {
-      const own: ConfigLayer = { source: 'flag', values: { ...shared, ...values } };
-      const plain = [...layers, own].map(toPlainLayer);
+      const ownLayer: ConfigLayer = { source: 'flag', values: { ...shared, ...values } };
+      const plain = [...layers, ownLayer].map(toPlainLayer);
       return startBrokerProcess({ order: 'start', nodeId: id, dataDir, layers: plain, logLevel }, count);
     },
   });

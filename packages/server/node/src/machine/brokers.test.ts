@@ -7,10 +7,10 @@ import { MachineBrokers } from './brokers.js';
 class FakeProcess implements BrokerProcess {
   readonly #serves: Deferred<Address> = deferred<Address>();
   readonly #ready: Deferred<void> = deferred<void>();
-  readonly #ended: Deferred<ProcessExit> = deferred<ProcessExit>();
+  readonly #exit: Deferred<ProcessExit> = deferred<ProcessExit>();
   readonly serves = this.#serves.promise;
   readonly ready = this.#ready.promise;
-  readonly ended = this.#ended.promise;
+  readonly ended = this.#exit.promise;
 
   constructor(
     readonly id: number,
@@ -23,7 +23,7 @@ class FakeProcess implements BrokerProcess {
   }
 
   end(reason: string): void {
-    this.#ended.resolve({ reason, code: undefined });
+    this.#exit.resolve({ reason, code: undefined });
   }
 
   metrics(): Promise<string> {
@@ -63,7 +63,7 @@ async function setUp({ serving = true } = {}) {
   start.catch(() => {});
   if (serving) for (const one of started) one.serve();
   await settle();
-  const last = (id: number) => started.filter((one) => one.id === id).at(-1) as FakeProcess;
+  const last = (id: number) => started.filter((item) => item.id === id).at(-1) as FakeProcess;
   return { time, started, brokers, start, last };
 }
 

@@ -9,9 +9,9 @@ export function mergePages(pages: readonly string[]): string {
     for (const line of page.split('\n')) {
       const [, name] = /^# HELP (\S+)/.exec(line) ?? [];
       if (name !== undefined) {
-        const known = metrics.get(name);
-        isKnown = known !== undefined;
-        metric = known ?? { head: [], samples: [] };
+        const existingMetric = metrics.get(name);
+        isKnown = existingMetric !== undefined;
+        metric = existingMetric ?? { head: [], samples: [] };
         metrics.set(name, metric);
       }
       if (line.startsWith('#')) {

@@ -53,7 +53,7 @@ export function planBrokers(config: SharedConfig, count: number, kafka: KafkaCon
       ...one,
       port: one.port === 0 ? 0 : one.port + index * (steps.get(name) ?? 1),
     });
-    const listeners = (all: readonly Listener[] | null) => all?.map((one) => moved(one, one.name)) ?? null;
+    const listeners = (all: readonly Listener[] | null) => all?.map((item) => moved(item, item.name)) ?? null;
     const clientListenerValue = (key: keyof KafkaConfig) => {
       const address = kafka[key];
       return gatewayConfig.format(key, address && moved(address, KAFKA));
@@ -111,7 +111,7 @@ function portSteps(listeners: readonly Listener[]): ReadonlyMap<string, number> 
 function checkPorts(listeners: readonly Listener[], steps: ReadonlyMap<string, number>, count: number): void {
   const taken = new Map<string, string>();
   for (let index = 0; index < count; index++) {
-    for (const { name, host, port } of listeners.filter((one) => one.port !== 0)) {
+    for (const { name, host, port } of listeners.filter((listener) => listener.port !== 0)) {
       const own = port + index * (steps.get(name) ?? 1);
       const other = taken.get(formatAddress({ host, port: own }));
       if (other !== undefined && other !== name) {

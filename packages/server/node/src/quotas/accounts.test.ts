@@ -86,14 +86,14 @@ test('clients of one user share its quota, each user gets its own default, and c
 test('users of a tenant share its quota, in addition to their own', () => {
   const accounts = new QuotaAccounts('producer_byte_rate', 1);
   const all = { quotas: quotas([{ user: 'ann' }, { producer_byte_rate: '100' }]), tenants: TENANTS };
-  const found = (name: string) => accounts.of(caller(name, ''), all, 0);
-  for (const { account } of found('ann')) account.take(30, 0);
-  expect(found('ann').map((one) => [one.found.path, one.account.waitMs(0)])).toEqual([
+  const accountsOf = (name: string) => accounts.of(caller(name, ''), all, 0);
+  for (const { account } of accountsOf('ann')) account.take(30, 0);
+  expect(accountsOf('ann').map((item) => [item.found.path, item.account.waitMs(0)])).toEqual([
     ['users/ann', 0],
     ['tenants/shop', 2_000],
   ]);
-  expect(found('bob').map((one) => [one.found.path, one.account.waitMs(0)])).toEqual([['tenants/shop', 2_000]]);
-  expect(found('carl')).toEqual([]);
+  expect(accountsOf('bob').map((item) => [item.found.path, item.account.waitMs(0)])).toEqual([['tenants/shop', 2_000]]);
+  expect(accountsOf('carl')).toEqual([]);
 });
 
 test('evicts idle accounts, but keeps overdrawn ones', () => {

@@ -132,10 +132,10 @@ export class AccountTable {
 
   /** Returns the account, creating it if necessary, and sets its rate. */
   get(name: string, rate: number, nowMs: number): QuotaAccount {
-    const known = this.#accounts.get(name);
-    if (known !== undefined) {
-      known.setRate(rate, nowMs);
-      return known;
+    const existing = this.#accounts.get(name);
+    if (existing !== undefined) {
+      existing.setRate(rate, nowMs);
+      return existing;
     }
     if (this.#accounts.size >= this.#pruneAt) this.#prune(nowMs);
     const account = new QuotaAccount(rate, this.windowSeconds, nowMs);
@@ -185,8 +185,8 @@ export class QuotaAccounts {
       this.#resolved = { quotas, tenants, byCaller: new WeakMap() };
     }
     const { byCaller } = this.#resolved;
-    const known = byCaller.get(caller);
-    if (known !== undefined) return known;
+    const existing = byCaller.get(caller);
+    if (existing !== undefined) return existing;
     const { principal, clientId } = caller;
     const resolved = [
       findQuota(quotas, this.key, userOf(principal), clientId),

@@ -74,17 +74,17 @@ export class CallerQuotas {
 
   /** Milliseconds until the caller is within all of these quotas. */
   waitMs(caller: Caller, keys: readonly CallerQuotaKey[]): number {
-    return Math.max(0, ...keys.flatMap((key) => this.#accountsOf(caller, key).map((one) => this.#waitOf(one, key))));
+    return Math.max(0, ...keys.flatMap((key) => this.#accountsOf(caller, key).map((item) => this.#waitOf(item, key))));
   }
 
   /** Like `waitMs`, but also records the throttle time in metrics. Use it when actually delaying the caller. */
   throttle(caller: Caller, keys: readonly CallerQuotaKey[]): number {
     let longest = 0;
     for (const quota of keys) {
-      for (const one of this.#accountsOf(caller, quota)) {
-        const waitMs = this.#waitOf(one, quota);
+      for (const account of this.#accountsOf(caller, quota)) {
+        const waitMs = this.#waitOf(account, quota);
         longest = Math.max(longest, waitMs);
-        if (waitMs > 0) this.#throttled.add(waitMs, { quota, entity: one.found.path });
+        if (waitMs > 0) this.#throttled.add(waitMs, { quota, entity: account.found.path });
       }
     }
     return longest;

@@ -30,7 +30,7 @@ export interface StreamMeter extends Debt {
 
 export class ThrottledStream implements MessageStream<unknown, unknown> {
   readonly ping?: () => Promise<void>;
-  readonly #reading: ThrottleDelay;
+  readonly #readThrottle: ThrottleDelay;
   readonly #writing: ThrottleDelay;
   #listener: StreamListener<unknown> | undefined;
   #isPaused = false;
@@ -46,7 +46,7 @@ export class ThrottledStream implements MessageStream<unknown, unknown> {
   ) {
     const ping = inner.ping?.bind(inner);
     if (ping !== undefined) this.ping = ping;
-    this.#reading = new ThrottleDelay(meter, timers, () => {
+    this.#readThrottle = new ThrottleDelay(meter, timers, () => {
       if (!this.#isPaused) this.inner.resume();
     });
     this.#writing = new ThrottleDelay(meter, timers, () => {
@@ -75,7 +75,7 @@ export class ThrottledStream implements MessageStream<unknown, unknown> {
         this.#drain();
       },
       onClose: (error) => {
-        this.#reading.cancel();
+        this.#readThrottle.cancel();
         this.#writing.cancel();
         this.#listener = undefined;
         listener.onClose(error);
@@ -95,7 +95,7 @@ export class ThrottledStream implements MessageStream<unknown, unknown> {
     let waitMs = this.meter.sent(message);
     const withThrottleTime = this.meter.withThrottleTime(
       message,
-      Math.max(waitMs, this.#writing.leftMs, this.#reading.leftMs),
+      Math.max(waitMs, this.#writing.leftMs, this.#readThrottle.leftMs),
     );
     const timedMs = this.meter.timed(() => {
       if (!this.inner.write(withThrottleTime)) this.#isFull = true;
@@ -119,12 +119,12 @@ export class ThrottledStream implements MessageStream<unknown, unknown> {
 
   resume(): void {
     this.#isPaused = false;
-    if (!this.#reading.isActive) this.inner.resume();
+    if (!this.#readThrottle.isActive) this.inner.resume();
   }
 
   #holdReading(waitMs: number): void {
     if (waitMs <= 0 || this.#listener === undefined) return;
-    this.#reading.extend(waitMs);
+    this.#readThrottle.extend(waitMs);
     this.inner.pause();
   }
 

@@ -80,9 +80,9 @@ export function parseServiceArguments(role: RoleName, args: readonly string[]): 
     clusterId: values['cluster-id'],
     set: values.set,
   };
-  const given = Object.fromEntries(Object.entries(optional).filter(([, value]) => value !== undefined));
+  const definedOptions = Object.fromEntries(Object.entries(optional).filter(([, value]) => value !== undefined));
   return {
-    flags: { ...given, dataDir: values['data-dir'] },
+    flags: { ...definedOptions, dataDir: values['data-dir'] },
     logLevel,
     graceMs: integer('grace-ms', MAX_INT32) ?? 30_000,
     drainMs: integer('drain-ms', MAX_INT32) ?? 0,

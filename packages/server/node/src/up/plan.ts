@@ -60,8 +60,8 @@ export function planCluster(
   const port = (role: RoleName, id: number) => nextFree?.next().value ?? basePort + OFFSETS[role] + id - 1;
   const httpPort = (role: RoleName, id: number) => {
     if (nextFree !== undefined) return nextFree.next().value;
-    const wanted = basePort + OFFSETS[role] + HTTP_OFFSET + id - 1;
-    return id > MAX_HTTP || shape[`${role}s`] > HTTP_OFFSET || wanted > MAX_PORT ? undefined : wanted;
+    const preferredPort = basePort + OFFSETS[role] + HTTP_OFFSET + id - 1;
+    return id > MAX_HTTP || shape[`${role}s`] > HTTP_OFFSET || preferredPort > MAX_PORT ? undefined : preferredPort;
   };
   const node = (role: RoleName, id: number): PlannedNode => ({
     role,

@@ -53,9 +53,9 @@ function setUp(overrides: Partial<SupervisorOptions> = {}) {
     ...overrides,
   });
   const find = (name: string) => {
-    const found = nodes.filter(({ node }) => `${node.role}-${node.id}` === name).at(-1);
-    if (found === undefined) throw new Error(`${name} was not started`);
-    return found;
+    const foundNode = nodes.filter(({ node }) => `${node.role}-${node.id}` === name).at(-1);
+    if (foundNode === undefined) throw new Error(`${name} was not started`);
+    return foundNode;
   };
   return { supervisor, journal, lines, nodes, stop, clusterReady, find };
 }

@@ -37,7 +37,7 @@ export function memberOf({ voters, learners }: Configuration, id: NodeId): Membe
 /** Returns the configuration that results from a change, or the reason to reject the change. */
 export function changed(from: Configuration, change: MembershipChange): Configuration | ChangeRejection {
   const { voters, learners } = from;
-  const without = (members: readonly Member[], id: NodeId): Member[] => members.filter((one) => one.id !== id);
+  const without = (members: readonly Member[], id: NodeId): Member[] => members.filter((member) => member.id !== id);
   switch (change.kind) {
     case 'addLearner': {
       if (memberOf(from, change.member.id) !== undefined) return 'exists';
@@ -54,10 +54,10 @@ export function changed(from: Configuration, change: MembershipChange): Configur
       return { voters: without(voters, change.id), learners: without(learners, change.id) };
     }
     case 'update': {
-      const known = memberOf(from, change.member.id);
-      if (known === undefined || !isSame(known, change.member)) return 'unknown';
+      const existingMember = memberOf(from, change.member.id);
+      if (existingMember === undefined || !isSame(existingMember, change.member)) return 'unknown';
       const replaced = (members: readonly Member[]): Member[] =>
-        members.map((member) => (member === known ? change.member : member));
+        members.map((member) => (member === existingMember ? change.member : member));
       return { voters: replaced(voters), learners: replaced(learners) };
     }
   }
@@ -75,7 +75,7 @@ export function encodeConfiguration({ voters, learners }: Configuration): Uint8A
   const text = (value: string): void => {
     assert(isPlainText(value), 'a directory id or endpoint must be a short ASCII string', { value });
     u16(value.length);
-    for (let at = 0; at < value.length; at++) bytes.push(value.charCodeAt(at));
+    for (let index = 0; index < value.length; index++) bytes.push(value.charCodeAt(index));
   };
   for (const members of [voters, learners]) {
     u16(members.length);
@@ -96,10 +96,10 @@ export function isPlainText(value: string): boolean {
 
 /** Returns undefined if the bytes are not a valid configuration. */
 export function decodeConfiguration(bytes: Uint8Array): Configuration | undefined {
-  let at = 0;
+  let position = 0;
   let isIntact = true;
   const u8 = (): number => {
-    const value = bytes[at++];
+    const value = bytes[position++];
     isIntact &&= value !== undefined;
     return value ?? 0;
   };
@@ -118,7 +118,7 @@ export function decodeConfiguration(bytes: Uint8Array): Configuration | undefine
   };
   if (u8() !== VERSION) return undefined;
   const configuration = { voters: members(), learners: members() };
-  return isIntact && at === bytes.length ? configuration : undefined;
+  return isIntact && position === bytes.length ? configuration : undefined;
 }
 
 /**
@@ -146,8 +146,8 @@ export class Configurations {
 
   /** The configuration that was in effect at an index. */
   at(index: number): Configuration {
-    const found = this.#history.findLast((one) => one.index <= index);
-    return present(found, 'configuration at an entry', { index }).configuration;
+    const match = this.#history.findLast((candidate) => candidate.index <= index);
+    return present(match, 'configuration at an entry', { index }).configuration;
   }
 
   appended({ index, kind, command }: Entry): void {

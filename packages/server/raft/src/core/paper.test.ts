@@ -50,7 +50,10 @@ class Scenario {
   }
   terms(id: NodeId): number[] {
     const { firstIndex, lastIndex } = this.core(id).status;
-    return Array.from({ length: lastIndex - firstIndex + 1 }, (_, at) => this.core(id).termAt(firstIndex + at) ?? -1);
+    return Array.from(
+      { length: lastIndex - firstIndex + 1 },
+      (_, index) => this.core(id).termAt(firstIndex + index) ?? -1,
+    );
   }
   applied(id: NodeId): string[] {
     const commands = this.run.node(id).applied.filter(({ kind }) => kind === 'command');
@@ -61,7 +64,7 @@ class Scenario {
   startWithLog(id: NodeId, terms: readonly number[], term: number): void {
     const node = this.run.node(id);
     node.crash();
-    node.disk.entries = terms.map((one, at) => entry(at + 1, one, `${at + 1}/${one}`));
+    node.disk.entries = terms.map((item, index) => entry(index + 1, item, `${index + 1}/${item}`));
     node.disk.hardState = { term, votedFor: undefined };
     node.start();
   }

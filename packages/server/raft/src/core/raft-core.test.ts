@@ -34,7 +34,7 @@ const withDirectories = (message: WithoutDirectories<Message>): Message =>
   }) as Message;
 
 const entries = (...terms: number[]): Entry[] =>
-  terms.map((term, at) => ({ index: at + 1, term, kind: 'command', command: new Uint8Array(1) }));
+  terms.map((term, index) => ({ index: index + 1, term, kind: 'command', command: new Uint8Array(1) }));
 
 /** Processes all pending work, and returns the messages sent. */
 function settle(core: RaftCore): Message[] {

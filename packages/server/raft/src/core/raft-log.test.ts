@@ -11,7 +11,7 @@ const entry = (index: number, term: number, bytes = 0): Entry => ({
   command: new Uint8Array(bytes),
 });
 /** Entries of the given terms, from index 1 on. */
-const entries = (...terms: number[]): Entry[] => terms.map((term, at) => entry(at + 1, term));
+const entries = (...terms: number[]): Entry[] => terms.map((term, index) => entry(index + 1, term));
 const indexes = (list: readonly Entry[]): number[] => list.map(({ index }) => index);
 
 describe('RaftLog', () => {

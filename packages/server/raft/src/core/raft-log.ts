@@ -107,7 +107,7 @@ export class RaftLog {
     const first = from - this.#base.index - 1;
     let end = first;
     for (let bytes = 0; end < this.#entries.length; end++) {
-      bytes += entryBytes(this.#at(end));
+      bytes += entryBytes(this.#entryAt(end));
       if (end > first && bytes > maxBytes) break;
     }
     return this.#entries.slice(first, end);
@@ -184,7 +184,7 @@ export class RaftLog {
     this.#snapshot = mark;
     let keepFrom = mark.index;
     for (let bytes = 0; keepFrom > this.#base.index && bytes < keepBytes; keepFrom--) {
-      bytes += entryBytes(this.#at(keepFrom - this.#base.index - 1));
+      bytes += entryBytes(this.#entryAt(keepFrom - this.#base.index - 1));
     }
     const base = { index: keepFrom, term: present(this.termAt(keepFrom), 'term') };
     this.#entries = this.#entries.slice(keepFrom - this.#base.index);
@@ -217,7 +217,7 @@ export class RaftLog {
     assert(this.configurationIndex <= last, 'RL5 must hold', facts);
   }
 
-  #at(position: number): Entry {
+  #entryAt(position: number): Entry {
     return present(this.#entries[position], 'entry', { position });
   }
 

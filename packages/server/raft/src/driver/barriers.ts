@@ -29,8 +29,8 @@ export class Barriers {
   applied(index: number): void {
     if (this.#unapplied.length === 0) return;
     const all = this.#unapplied;
-    this.#unapplied = all.filter((one) => one.index > index);
-    for (const one of all) if (one.index <= index) one.done.resolve(index);
+    this.#unapplied = all.filter((item) => item.index > index);
+    for (const waiter of all) if (waiter.index <= index) waiter.done.resolve(index);
   }
 
   dropAll(error: BarnabasError): void {

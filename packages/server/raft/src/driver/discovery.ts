@@ -40,8 +40,8 @@ export class Discovery {
 
   /** The voters known to this node. */
   get voters(): readonly Member[] {
-    const own = this.#configuration?.voters ?? [];
-    return own.length > 0 ? own : this.#reportedVoters;
+    const ownVoters = this.#configuration?.voters ?? [];
+    return ownVoters.length > 0 ? ownVoters : this.#reportedVoters;
   }
 
   start(configuration: Configuration): void {
@@ -87,12 +87,12 @@ export class Discovery {
       return others(this.voters)
         .filter(({ id }) => id > self.id)
         .map(target);
-    const known = new Map<string, DialTarget>();
+    const cache = new Map<string, DialTarget>();
     for (const endpoint of bootstrapServers)
-      if (endpoint !== self.endpoint) known.set(endpoint, { endpoint, id: undefined });
+      if (endpoint !== self.endpoint) cache.set(endpoint, { endpoint, id: undefined });
     for (const member of [...others(this.voters), ...others(this.#reportedVoters)])
-      known.set(member.endpoint, target(member));
-    return [...known.values()];
+      cache.set(member.endpoint, target(member));
+    return [...cache.values()];
   }
 
   #announce(): void {

@@ -3,7 +3,8 @@ import { TestQuorum, turn } from '../test-kit/test-quorum.js';
 import type { QuorumNode } from '../test-kit/test-quorum.js';
 
 const bytes = (...texts: string[]): Buffer[] => texts.map((text) => Buffer.from(text));
-const texts = (count: number, prefix = 'c'): string[] => Array.from({ length: count }, (_, at) => `${prefix}${at}`);
+const texts = (count: number, prefix = 'c'): string[] =>
+  Array.from({ length: count }, (_, index) => `${prefix}${index}`);
 const TIMEOUT = { timeoutMs: 10_000 };
 
 const idsOf = (list: readonly { readonly id: number }[]): number[] => list.map(({ id }) => id).sort();
@@ -67,7 +68,7 @@ describe('adding a voter', () => {
     }
     const leader = await quorum.untilLeader();
     expect(votersOf(leader)).toEqual([1, 2, 3, 4, 5]);
-    await quorum.until('all know', () => [...quorum.nodes.values()].every((one) => votersOf(one).length === 5));
+    await quorum.until('all know', () => [...quorum.nodes.values()].every((node) => votersOf(node).length === 5));
     // The quorum now tolerates two failures, including that of the original voter.
     await quorum.crash(1);
     await quorum.crash(leader.id === 1 ? 2 : 3);
@@ -202,7 +203,9 @@ describe('a node whose disk is lost', () => {
     const { directoryId } = fresh.node.status;
     expect(directoryId).not.toBe(oldDirectory);
     // While the old replica is a voter, the new one receives nothing and does not count toward a majority.
-    await quorum.until('it is seen', () => leader.node.status.observers.some((one) => one.directoryId === directoryId));
+    await quorum.until('it is seen', () =>
+      leader.node.status.observers.some((observer) => observer.directoryId === directoryId),
+    );
     await propose('without it');
     expect(fresh.stateMachine.commands).toEqual([]);
     expect(leader.node.status.observers).toMatchObject([{ id: lost, directoryId, matchIndex: -1 }]);
@@ -233,7 +236,7 @@ describe('leadership transfer', () => {
     await propose('after');
     expect((await quorum.untilLeader()).id).toBe(target);
     await quorum.until('all agree', () =>
-      [...quorum.nodes.values()].every((one) => one.stateMachine.commands.length === 2),
+      [...quorum.nodes.values()].every((node) => node.stateMachine.commands.length === 2),
     );
     for (const { stateMachine } of quorum.nodes.values()) expect(stateMachine.commands).toEqual(['before', 'after']);
   });

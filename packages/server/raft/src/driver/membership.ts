@@ -42,13 +42,14 @@ export class Membership {
     return this.#runExclusive(timeoutMs, async () => {
       const { term } = await this.#leading();
       const { configuration } = this.ports.core.status;
-      const known = memberOf(configuration, voter.id);
-      const votes = known !== undefined && configuration.voters.includes(known);
-      if (known !== undefined && (votes || !isTarget(voter, known))) {
-        await this.#move(voter, known, term);
+      const existingMember = memberOf(configuration, voter.id);
+      const votes = existingMember !== undefined && configuration.voters.includes(existingMember);
+      if (existingMember !== undefined && (votes || !isTarget(voter, existingMember))) {
+        await this.#move(voter, existingMember, term);
         return;
       }
-      if (known === undefined) await this.#applyChange({ kind: 'addLearner', member: this.#observer(voter) }, term);
+      if (existingMember === undefined)
+        await this.#applyChange({ kind: 'addLearner', member: this.#observer(voter) }, term);
       await this.#promote(voter.id, term);
     });
   }
@@ -56,8 +57,8 @@ export class Membership {
   remove(voter: ReplicaKey, { timeoutMs }: MembershipOptions): Promise<void> {
     return this.#runExclusive(timeoutMs, async () => {
       const { term } = await this.#leading();
-      const known = memberOf(this.ports.core.status.configuration, voter.id);
-      if (known === undefined || !isTarget(voter, known)) throw notFound(voter);
+      const existingMember = memberOf(this.ports.core.status.configuration, voter.id);
+      if (existingMember === undefined || !isTarget(voter, existingMember)) throw notFound(voter);
       await this.#applyChange({ kind: 'remove', id: voter.id }, term);
     });
   }
@@ -188,11 +189,11 @@ export class Membership {
   }
 
   #observer(voter: ReplicaKey & { readonly endpoint?: string }): Member {
-    const found = this.ports.observers().find((observer) => observer.id === voter.id && isTarget(voter, observer));
-    if (found === undefined) throw notFound(voter);
-    const endpoint = voter.endpoint ?? found.endpoint;
+    const match = this.ports.observers().find((observer) => observer.id === voter.id && isTarget(voter, observer));
+    if (match === undefined) throw notFound(voter);
+    const endpoint = voter.endpoint ?? match.endpoint;
     checkEndpoint(endpoint);
-    return { ...found, endpoint };
+    return { ...match, endpoint };
   }
 
   #until<T>(evaluate: () => T | undefined): Promise<T> {

@@ -34,10 +34,10 @@ export class Proposals {
   /** Settles the proposals up to an applied index. `termAt` returns the terms of applied entries. */
   applied(index: number, termAt: (index: number) => number | undefined): void {
     const firstPending = this.#waiting.findIndex(({ placed }) => placed.lastIndex > index);
-    for (const one of this.#waiting.splice(0, firstPending === -1 ? this.#waiting.length : firstPending)) {
-      this.#bytes -= one.bytes;
-      if (termAt(one.placed.lastIndex) === one.placed.term) one.done.resolve(one.placed);
-      else one.done.reject(unknownOutcome(one.placed));
+    for (const waiter of this.#waiting.splice(0, firstPending === -1 ? this.#waiting.length : firstPending)) {
+      this.#bytes -= waiter.bytes;
+      if (termAt(waiter.placed.lastIndex) === waiter.placed.term) waiter.done.resolve(waiter.placed);
+      else waiter.done.reject(unknownOutcome(waiter.placed));
     }
   }
 

@@ -3,7 +3,8 @@ import { RecordingStateMachine } from '../test-kit/recording-state-machine.js';
 import { TestQuorum, turn } from '../test-kit/test-quorum.js';
 
 const bytes = (...texts: string[]): Buffer[] => texts.map((text) => Buffer.from(text));
-const texts = (count: number, prefix = 'c'): string[] => Array.from({ length: count }, (_, at) => `${prefix}${at}`);
+const texts = (count: number, prefix = 'c'): string[] =>
+  Array.from({ length: count }, (_, index) => `${prefix}${index}`);
 
 describe('a quorum of one', () => {
   it('elects itself, commits, confirms reads, and recovers its log after a crash', async () => {
@@ -29,10 +30,10 @@ describe('a quorum of one', () => {
       observers: [],
     });
     await quorum.crash(1, { loseAll: true });
-    const again = await quorum.start(1);
+    const restarted = await quorum.start(1);
     await quorum.untilLeader();
-    expect(again.stateMachine.leadership).toEqual([2]);
-    expect(again.stateMachine.commands).toEqual(['x', 'y']);
+    expect(restarted.stateMachine.leadership).toEqual([2]);
+    expect(restarted.stateMachine.commands).toEqual(['x', 'y']);
     await quorum.stop();
   });
 
@@ -146,11 +147,11 @@ describe('local snapshots', () => {
     const { entries } = await store.readChunk({ gte: Buffer.from('e'), lt: Buffer.from('f'), chunkBytes: 1e9 });
     expect(entries.length).toBeLessThan(100);
     await quorum.crash(1, { loseAll: true });
-    const again = await quorum.start(1);
-    expect(again.stateMachine.restores).toBe(1);
+    const restarted = await quorum.start(1);
+    expect(restarted.stateMachine.restores).toBe(1);
     await quorum.untilLeader();
-    expect(again.stateMachine.commands).toEqual(stateMachine.commands);
-    expect(again.stateMachine.commands).toEqual(texts(300));
+    expect(restarted.stateMachine.commands).toEqual(stateMachine.commands);
+    expect(restarted.stateMachine.commands).toEqual(texts(300));
     await quorum.stop();
   });
 
@@ -165,11 +166,11 @@ describe('local snapshots', () => {
         acknowledged.push(text);
         if (acknowledged.length === crashAt) break;
       }
-      for (let turns = quorum.random.below(6); turns > 0; turns--) await Promise.resolve();
+      for (let ticksLeft = quorum.random.below(6); ticksLeft > 0; ticksLeft--) await Promise.resolve();
       await quorum.crash(1);
-      const again = await quorum.start(1);
+      const restarted = await quorum.start(1);
       await quorum.untilLeader();
-      expect(again.stateMachine.commands).toEqual(acknowledged);
+      expect(restarted.stateMachine.commands).toEqual(acknowledged);
       await quorum.stop();
     }
   });

@@ -200,8 +200,8 @@ export class RaftDriver implements RaftNode {
     const { id: nodeId, directoryId } = self;
     const isMember = (one: ReplicaId): boolean =>
       [...configuration.voters, ...configuration.learners].some((member) => isSame(member, one));
-    const others = [...core.observers, ...this.#observers.announced].filter((one) => !isMember(one));
-    const observers = others.filter((one, at) => others.findIndex((other) => isSame(other, one)) === at);
+    const others = [...core.observers, ...this.#observers.announced].filter((item) => !isMember(item));
+    const observers = others.filter((item, index) => others.findIndex((other) => isSame(other, item)) === index);
     const statusOf = (member: Member): ReplicaStatus => this.#statusOf(member);
     return {
       nodeId,

@@ -104,7 +104,7 @@ async function runWithFaults(seed: number, tally: Tally): Promise<void> {
   const [first, ...others] = nodes.map(({ stateMachine }) => stateMachine.commands);
   for (const other of others) expect(other).toEqual(first);
   // Each acknowledged proposal appears once, after all those that were acknowledged before it was made.
-  const places = new Map(first?.map((text, at) => [text, at]));
+  const places = new Map(first?.map((text, index) => [text, index]));
   let furthest = -1;
   const furthestOf = [
     furthest,

@@ -10,7 +10,7 @@ import { SnapshotSender } from './snapshot-sender.js';
 
 const MARK = { index: 50, term: 3 };
 const CONFIGURATION = { voters: [{ id: 1, directoryId: 'one', endpoint: 'one:1' }], learners: [] };
-const RECORDS = Array.from({ length: 20 }, (_, at) => `record ${at}`);
+const RECORDS = Array.from({ length: 20 }, (_, index) => `record ${index}`);
 const SILENCE_MS = 1000;
 const WINDOW = 4;
 const INSTALL: InstallSnapshot = {
@@ -24,8 +24,8 @@ const INSTALL: InstallSnapshot = {
   configuration: CONFIGURATION,
 };
 
-const turns = async (): Promise<void> => {
-  for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
+const flushEvents = async (): Promise<void> => {
+  for (let round = 0; round < 20; round++) await new Promise((resolve) => setImmediate(resolve));
 };
 
 async function open(disks: MemoryStoreFactory, nodeId: number): Promise<RaftStorage> {
@@ -78,16 +78,16 @@ class Transfer {
     });
     parts.transfer = new Transfer(receiverStorage, sender, receiver);
     transfer().sender.begin(INSTALL);
-    await turns();
+    await flushEvents();
     return transfer();
   }
 
   /** Delivers the in-flight chunks that `passes` accepts, and then all responses. */
   async exchange(passes: (chunk: SnapshotChunk) => boolean = () => true): Promise<void> {
     for (const chunk of this.chunks.splice(0)) if (passes(chunk)) this.receiver.onChunk(chunk);
-    await turns();
+    await flushEvents();
     for (const response of this.responses.splice(0)) this.sender.onResponse(response);
-    await turns();
+    await flushEvents();
   }
 
   async finish(): Promise<void> {
@@ -109,9 +109,9 @@ describe('a snapshot transfer', () => {
     const transfer = await Transfer.begin();
     expect(sequences(transfer.chunks)).toEqual([0, 1, 2, 3]);
     transfer.receiver.onChunk(present(transfer.chunks.shift(), 'chunk'));
-    await turns();
+    await flushEvents();
     transfer.sender.onResponse(present(transfer.responses.shift(), 'response'));
-    await turns();
+    await flushEvents();
     expect(sequences(transfer.chunks)).toEqual([1, 2, 3, 4]);
     await transfer.finish();
   });
@@ -154,7 +154,7 @@ describe('a snapshot transfer', () => {
     expect(transfer.ended).toBe(1);
     transfer.chunks.length = 0;
     transfer.sender.begin(INSTALL);
-    await turns();
+    await flushEvents();
     expect(sequences(transfer.chunks)).toEqual([0, 1, 2, 3]);
     await transfer.exchange();
     const next = Math.min(...sequences(transfer.chunks));
@@ -174,13 +174,13 @@ describe('a snapshot transfer', () => {
       records: [Buffer.from('newer')],
     };
     transfer.receiver.onChunk(newer);
-    await turns();
+    await flushEvents();
     expect(transfer.installed.map(({ snapshot }) => snapshot.index)).toEqual([60]);
     transfer.responses.length = 0;
     transfer.receiver.onChunk({ ...newer, snapshot: { index: 70, term: 3 }, last: false });
-    await turns();
+    await flushEvents();
     transfer.receiver.onChunk(present(old[0], 'chunk'));
-    await turns();
+    await flushEvents();
     expect(transfer.responses.map(({ snapshot, nextSequence }) => [snapshot.index, nextSequence])).toEqual([
       [70, 1],
       [50, 0],

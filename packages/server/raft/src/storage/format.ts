@@ -51,13 +51,19 @@ export function directoryIdOf(clusterId: string, nodeId: number): string {
 export async function formatStore(store: KeyValueStore, options: FormatOptions): Promise<Identity> {
   const { clusterId, nodeId, random } = options;
   const voters = checkedVoters(options);
-  const own = voters.find(({ id }) => id === nodeId)?.directoryId;
-  if (own !== undefined && options.directoryId !== undefined && own !== options.directoryId) {
-    throw invalid(`The initial voters list directory id ${own} for node ${nodeId}, not ${options.directoryId}`);
+  const ownDirectoryId = voters.find(({ id }) => id === nodeId)?.directoryId;
+  if (ownDirectoryId !== undefined && options.directoryId !== undefined && ownDirectoryId !== options.directoryId) {
+    throw invalid(
+      `The initial voters list directory id ${ownDirectoryId} for node ${nodeId}, not ${options.directoryId}`,
+    );
   }
   const { entries } = await store.readChunk({ limit: 1, keysOnly: true, chunkBytes: 1 });
   if (entries.length > 0) throw damaged('the store is not empty, but the node identity is missing');
-  const identity = { clusterId, nodeId, directoryId: options.directoryId ?? own ?? randomDirectoryId(random) };
+  const identity = {
+    clusterId,
+    nodeId,
+    directoryId: options.directoryId ?? ownDirectoryId ?? randomDirectoryId(random),
+  };
   const first = { id: 0, mark: { index: 0, term: 0 }, chunks: 0, configuration: { voters, learners: [] } };
   await store.write(
     [

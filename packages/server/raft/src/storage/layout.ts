@@ -114,11 +114,11 @@ export function decodeSnapshotPointer(value: Buffer): SnapshotPointer | Damage {
 export function encodeChunk(records: readonly Uint8Array[]): Buffer {
   const bytes = records.reduce((sum, record) => sum + 4 + record.length, CRC_BYTES);
   const value = Buffer.allocUnsafe(bytes);
-  let at = CRC_BYTES;
+  let position = CRC_BYTES;
   for (const record of records) {
-    at = value.writeUInt32BE(record.length, at);
-    value.set(record, at);
-    at += record.length;
+    position = value.writeUInt32BE(record.length, position);
+    value.set(record, position);
+    position += record.length;
   }
   return seal(value);
 }
@@ -127,12 +127,12 @@ export function encodeChunk(records: readonly Uint8Array[]): Buffer {
 export function decodeChunk(value: Buffer): Buffer[] | Damage {
   if (!isSealed(value)) return 'corrupt';
   const records: Buffer[] = [];
-  for (let at = CRC_BYTES; at < value.length; ) {
-    const start = at + 4;
+  for (let position = CRC_BYTES; position < value.length; ) {
+    const start = position + 4;
     if (start > value.length) return 'corrupt';
-    at = start + value.readUInt32BE(at);
-    if (at > value.length) return 'corrupt';
-    records.push(value.subarray(start, at));
+    position = start + value.readUInt32BE(position);
+    if (position > value.length) return 'corrupt';
+    records.push(value.subarray(start, position));
   }
   return records;
 }

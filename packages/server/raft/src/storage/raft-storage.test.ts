@@ -114,7 +114,7 @@ describe('RaftStorage', () => {
       ).toBe(4);
       const joins = await format({ nodeId: 9 });
       const empty = await format({ initialVoters: [], nodeId: 9 });
-      expect(new Set([joins, empty].map((one) => one.identity.directoryId)).size).toBe(2);
+      expect(new Set([joins, empty].map((item) => item.identity.directoryId)).size).toBe(2);
       const { recovered } = await RaftStorage.open(empty.fresh, { clusterId: 'castle', nodeId: 9 }, logger);
       expect(recovered.configuration).toEqual({ voters: [], learners: [] });
     });
@@ -172,12 +172,12 @@ describe('RaftStorage', () => {
     const { storage } = await open();
     const entries = [1, 2, 3].map((index) => entry(index, 1));
     await storage.persist(group({ entries, hardState: { term: 1, votedFor: 3 } }), undefined);
-    const made = await stage(storage, { index: 2, term: 1 }, ['image']);
+    const created = await stage(storage, { index: 2, term: 1 }, ['image']);
     jest.spyOn(store, 'write').mockImplementationOnce(async (operations) => {
       await store.write(operations, { sync: false });
       throw new Error('the sync failed');
     });
-    await expect(storage.adopt(made)).rejects.toThrow('the sync failed');
+    await expect(storage.adopt(created)).rejects.toThrow('the sync failed');
     await store.close();
     store = await disks.open('disk');
     const clear = store.clear.bind(store);
@@ -313,9 +313,9 @@ describe('RaftStorage', () => {
 
     it('a snapshot stays readable for existing readers after the next one is adopted', async () => {
       await storage.adopt(await stage(storage, mark, ['alpha', 'beta', 'gamma']));
-      const reading = storage.readSnapshot();
+      const pendingRead = storage.readSnapshot();
       await storage.adopt(await stage(storage, { index: 4, term: 1 }, ['delta']));
-      expect(await collect(reading.records)).toEqual(['alpha', 'beta', 'gamma']);
+      expect(await collect(pendingRead.records)).toEqual(['alpha', 'beta', 'gamma']);
       await storage.adopt(await stage(storage, { index: 5, term: 1 }, ['epsilon']));
       const chunks = await store.readChunk({ ...ALL, gte: Buffer.from('c'), lt: Buffer.from('d') });
       expect(chunks.entries).toHaveLength(2);
@@ -376,16 +376,16 @@ describe('RaftStorage', () => {
       command: fc.uint8Array({ maxLength: 300 }).map((bytes) => Buffer.from(bytes)),
     });
     for (const kind of ['addLearner', 'promote', 'remove', 'update'] as const) {
-      const one = { index: 4, term: 2, kind, command: Buffer.from(encodeConfiguration(FIRST)) };
-      expect(layout.decodeEntry(layout.encodeEntry(one))).toEqual(one);
+      const configurationEntry = { index: 4, term: 2, kind, command: Buffer.from(encodeConfiguration(FIRST)) };
+      expect(layout.decodeEntry(layout.encodeEntry(configurationEntry))).toEqual(configurationEntry);
     }
     fc.assert(fc.property(anyEntry, (one) => expect(layout.decodeEntry(layout.encodeEntry(one))).toEqual(one)));
   });
 
   it('detects a change to any single byte of an entry', () => {
     const value = layout.encodeEntry(entry(5, 3, 'some command'));
-    for (let at = 0; at < value.length; at++) {
-      expect(layout.decodeEntry(flip(at)(Buffer.from(value)))).toBe('corrupt');
+    for (let index = 0; index < value.length; index++) {
+      expect(layout.decodeEntry(flip(index)(Buffer.from(value)))).toBe('corrupt');
     }
   });
 });

@@ -68,23 +68,23 @@ async function checkIdentity(
   store: KeyValueStore,
   expected: Pick<Identity, 'clusterId' | 'nodeId'>,
 ): Promise<Identity> {
-  const found = await readIdentity(store);
-  if (found === undefined) throw damaged('the node identity is missing');
-  if (found.clusterId !== expected.clusterId) {
+  const identity = await readIdentity(store);
+  if (identity === undefined) throw damaged('the node identity is missing');
+  if (identity.clusterId !== expected.clusterId) {
     throw new BarnabasError(
       'INCONSISTENT_CLUSTER_ID',
-      `The metadata log belongs to cluster ${found.clusterId}, not ${expected.clusterId}. Start the node with its own data directory.`,
-      { ...found },
+      `The metadata log belongs to cluster ${identity.clusterId}, not ${expected.clusterId}. Start the node with its own data directory.`,
+      { ...identity },
     );
   }
-  if (found.nodeId !== expected.nodeId) {
+  if (identity.nodeId !== expected.nodeId) {
     throw new BarnabasError(
       'INVALID_CONFIG',
-      `The metadata log belongs to node ${found.nodeId}, not ${expected.nodeId}. Correct node.id or the data directory.`,
-      { ...found },
+      `The metadata log belongs to node ${identity.nodeId}, not ${expected.nodeId}. Correct node.id or the data directory.`,
+      { ...identity },
     );
   }
-  return found;
+  return identity;
 }
 
 async function removeOtherChunks(store: KeyValueStore, pointer: SnapshotPointer): Promise<number> {

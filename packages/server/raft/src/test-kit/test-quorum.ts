@@ -65,7 +65,7 @@ export class TestQuorum {
   }
 
   get ids(): number[] {
-    return Array.from({ length: this.size }, (_, at) => at + 1);
+    return Array.from({ length: this.size }, (_, index) => index + 1);
   }
 
   /** Starts an initial voter, or restarts a node. */

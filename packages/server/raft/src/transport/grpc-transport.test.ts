@@ -35,7 +35,7 @@ class GrpcQuorum {
     for (let id = 1; id <= size; id++) {
       holders.push(await serve({ listen: { host: HOST, port: 0 }, services: [], logger: silentLogger }));
     }
-    const quorum = new GrpcQuorum(holders.map(({ port }, at) => ({ id: at + 1, endpoint: `${HOST}:${port}` })));
+    const quorum = new GrpcQuorum(holders.map(({ port }, index) => ({ id: index + 1, endpoint: `${HOST}:${port}` })));
     for (const holder of holders) await holder.stop(0);
     for (const { id } of quorum.voters) await quorum.start(id);
     return quorum;
@@ -90,7 +90,7 @@ class GrpcQuorum {
   }
 
   async stop(): Promise<void> {
-    for (const one of [...this.running.values()]) await one.stop();
+    for (const instance of [...this.running.values()]) await instance.stop();
   }
 }
 

@@ -79,9 +79,9 @@ class GrpcTransport implements RaftTransport {
       this.#dials.delete(endpoint);
     }
     for (const [endpoint, target] of wanted) {
-      const known = this.#dials.get(endpoint);
-      if (known !== undefined) {
-        known.target = target;
+      const existing = this.#dials.get(endpoint);
+      if (existing !== undefined) {
+        existing.target = target;
         continue;
       }
       const dial: Dial = { target, link: undefined, redial: undefined, lastWarning: undefined };
@@ -171,8 +171,8 @@ class GrpcTransport implements RaftTransport {
   #linkTo(peer: ReplicaId): Link | undefined {
     if (this.#self === undefined) return undefined;
     const { nodeId: id, directoryId } = this.#self;
-    const known = this.#links.get(keyOf(peer));
-    if (known !== undefined) return known;
+    const existingLink = this.#links.get(keyOf(peer));
+    if (existingLink !== undefined) return existingLink;
     const link = new Link({ id, directoryId }, peer, this.options.clock, (message) => this.#receive?.(message));
     this.#links.set(keyOf(peer), link);
     return link;

@@ -54,9 +54,9 @@ export class Link {
 
   /** Removes a closed stream. */
   detach(stream: LinkStream): void {
-    const at = this.#streams.indexOf(stream);
-    if (at === -1) return;
-    this.#streams.splice(at, 1);
+    const index = this.#streams.indexOf(stream);
+    if (index === -1) return;
+    this.#streams.splice(index, 1);
     this.#awaitingResponseSince = undefined;
   }
 

@@ -35,7 +35,7 @@ const entries = fc
   })
   .map(({ prevIndex, contents }) => ({
     prevIndex,
-    entries: contents.map((entry, at) => ({ index: prevIndex + 1 + at, ...entry })),
+    entries: contents.map((entry, index) => ({ index: prevIndex + 1 + index, ...entry })),
   }));
 
 const body: fc.Arbitrary<object> = fc.oneof(

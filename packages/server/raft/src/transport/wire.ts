@@ -93,10 +93,10 @@ export function fromProto(received: internal.RaftMessage, from: ReplicaId, to: R
       const { prevIndex, prevTerm, commitIndex } = body.append;
       const entries: Entry[] = [];
       for (const entry of body.append.entries) {
-        const known = entryFromProto(entry, prevIndex + 1 + entries.length);
+        const decodedEntry = entryFromProto(entry, prevIndex + 1 + entries.length);
         // The entry is from a newer version, so the entries after it cannot be accepted either.
-        if (known === undefined) return undefined;
-        entries.push(known);
+        if (decodedEntry === undefined) return undefined;
+        entries.push(decodedEntry);
       }
       return { type: 'append', ...envelope, prevIndex, prevTerm, commitIndex, entries };
     }
@@ -155,10 +155,10 @@ function entryToProto({ term, kind, command }: Entry): internal.RaftEntry {
 }
 
 function entryFromProto({ term, kind, command }: internal.RaftEntry, index: number): Entry | undefined {
-  const known = KINDS_BY_NUMBER.get(kind);
-  if (known === undefined || (isMembershipChange(known) && decodeConfiguration(command) === undefined))
+  const match = KINDS_BY_NUMBER.get(kind);
+  if (match === undefined || (isMembershipChange(match) && decodeConfiguration(command) === undefined))
     return undefined;
-  return { index, term, kind: known, command: copyOf(command) };
+  return { index, term, kind: match, command: copyOf(command) };
 }
 
 function markOf(mark: internal.RaftSnapshotMark | undefined): SnapshotMark {

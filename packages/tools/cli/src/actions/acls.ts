@@ -68,9 +68,9 @@ export const add: Action<RuleFlags> = async (context, _, flags) => {
 };
 
 export const remove: Action<RemoveFlags> = async (context, _, flags) => {
-  const given = flags.all ? undefined : rulesFromFlags(flags);
+  const specifiedRules = flags.all ? undefined : rulesFromFlags(flags);
   const rules = await context.withClient(async (client) => {
-    const found = given ?? (await rulesInForce(client)).filter((rule) => isNamedBy(rule, flags)).map(toRule);
+    const found = specifiedRules ?? (await rulesInForce(client)).filter((rule) => isNamedBy(rule, flags)).map(toRule);
     const ops = found.map((rule) => ({ key: ruleKey(rule), op: 'delete' as const }));
     if (ops.length > 0) await client.admin().incrementalAlterConfigs([{ resource: { type: 'acl', name: '' }, ops }]);
     return found;

@@ -78,9 +78,9 @@ test('apply creates the declared objects, is idempotent, and reverts manual chan
   expect((await barnabas(['topics', 'list', '--json'])).out).not.toContain('orders');
 
   expect((await barnabas(['apply', '-f', files], { environment })).out).toMatch(/\n3 created\n$/);
-  const again = await barnabas(['apply', '-f', files], { environment });
-  expect(again).toMatchObject({ code: 0, err: '' });
-  expect(again.out).toMatch(/\nnothing changed: 3 unchanged\n$/);
+  const secondResult = await barnabas(['apply', '-f', files], { environment });
+  expect(secondResult).toMatchObject({ code: 0, err: '' });
+  expect(secondResult.out).toMatch(/\nnothing changed: 3 unchanged\n$/);
   expect(await barnabas(['diff', '-f', files], { environment })).toMatchObject({ code: 0, out: '' });
 
   await barnabas(['configs', 'alter', '--topic', 'orders', '--set', 'flush.ms=7', '--set', 'retention.ms=1']);

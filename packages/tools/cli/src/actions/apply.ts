@@ -89,7 +89,7 @@ function show({ output, note }: CommandContext, outcome: Outcome, dryRun: boolea
   const label = where === undefined ? title : `${where}: ${title}`;
   // Errors from Connect workers can span several lines.
   for (const error of errors) note(`${label}: ${error.trim().replaceAll(/\s*\n\s*/g, '; ')}`);
-  for (const one of notes) note(`${label}: ${one}`);
+  for (const text of notes) note(`${label}: ${text}`);
   const details = result === 'deleted' ? '' : changes.join('; ');
   if (dryRun && isChange(outcome))
     output.line(`${CHANGE_SYMBOLS[result]} ${title}${details === '' ? '' : `: ${details}`}`);
@@ -100,7 +100,7 @@ function show({ output, note }: CommandContext, outcome: Outcome, dryRun: boolea
 
 function summaryOf(outcomes: readonly Outcome[], problems: ReadDocuments['problems'], dryRun: boolean): string {
   const counts = (['created', 'changed', 'deleted', 'unchanged', 'failed'] as const).flatMap((result) => {
-    const count = outcomes.filter((one) => one.result === result).length;
+    const count = outcomes.filter((outcome) => outcome.result === result).length;
     return count === 0 ? [] : [`${count} ${result}`];
   });
   if (problems.length > 0) counts.push(`${problems.length} invalid`);

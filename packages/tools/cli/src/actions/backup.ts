@@ -174,15 +174,15 @@ async function dropDeleted(backup: Admin, topics: readonly TopicDescription[]): 
       'Cannot update this backup because it has been restored. Create a new backup in another directory.',
     );
   }
-  const gone = mirrors.filter(({ sourceTopicId }) => !ids.has(sourceTopicId)).map(({ topic }) => topic);
-  if (gone.length > 0) await backup.deleteTopics(gone);
+  const deletedTopics = mirrors.filter(({ sourceTopicId }) => !ids.has(sourceTopicId)).map(({ topic }) => topic);
+  if (deletedTopics.length > 0) await backup.deleteTopics(deletedTopics);
 }
 
 async function endsOf(admin: Admin, { name, partitions }: TopicDescription): Promise<readonly number[]> {
-  const found = await admin.listOffsets(
+  const offsets = await admin.listOffsets(
     partitions.map(({ partition }) => ({ topic: name, partition, spec: 'latest' as const })),
   );
-  return found.map(({ offset }) => offset);
+  return offsets.map(({ offset }) => offset);
 }
 
 /** An earlier backup may have been taken without encryption keys, or with different ones. */

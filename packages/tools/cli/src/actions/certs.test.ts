@@ -13,7 +13,7 @@ afterEach(() => rmSync(root, { recursive: true, force: true }));
 const read = (name: string) => new X509Certificate(readFileSync(path.join(root, name)));
 
 test('creates a CA and signed certificates; a second run keeps the CA and renews the certificates', async () => {
-  const made = await run([
+  const created = await run([
     'certs',
     'dev',
     '-d',
@@ -26,8 +26,8 @@ test('creates a CA and signed certificates; a second run keeps the CA and renews
     'alice',
     '--json',
   ]);
-  expect(made).toMatchObject({ code: 0, err: '' });
-  expect(JSON.parse(made.out)).toEqual({
+  expect(created).toMatchObject({ code: 0, err: '' });
+  expect(JSON.parse(created.out)).toEqual({
     ca: path.join(root, 'ca.pem'),
     node: path.join(root, 'node.pem'),
     clients: [path.join(root, 'alice.pem')],

@@ -343,8 +343,8 @@ async function copyLog(from: string, to: string, text?: string): Promise<void> {
   const target = await levelStoreFactory.open(to);
   for await (const entries of source.read({ chunkBytes: 1 << 20 })) {
     const operations = entries.map(({ key, value }) => {
-      const at = text === undefined ? -1 : value.indexOf(text);
-      if (at !== -1) value[at] = (value[at] ?? 0) ^ 1;
+      const position = text === undefined ? -1 : value.indexOf(text);
+      if (position !== -1) value[position] = (value[position] ?? 0) ^ 1;
       return { type: 'put', key, value } as const;
     });
     await target.write(operations, { sync: true });

@@ -95,13 +95,13 @@ async function describeEach(
     );
     return (await Promise.all(responses)).flat();
   });
-  const found = described
+  const matches = described
     .map(({ resource, entries }) => ({ resource, entries: selectEntries(entries, shown) }))
     .filter(({ entries }) => entries.length > 0);
-  if (context.json) context.output.json(found);
-  else if (found.length === 0) context.note(`${type} have no overrides; use --all to show the defaults`);
+  if (context.json) context.output.json(matches);
+  else if (matches.length === 0) context.note(`${type} have no overrides; use --all to show the defaults`);
   else {
-    const rows = found.flatMap(({ resource: { name }, entries }) =>
+    const rows = matches.flatMap(({ resource: { name }, entries }) =>
       entryRows(context, entries).map((row) => [name === '' ? '<default>' : name, ...row]),
     );
     context.output.table([type === 'topics' ? 'topic' : 'broker', 'key', 'value', 'source', ''], rows);
@@ -156,15 +156,15 @@ async function describeQuotas(
 ): Promise<undefined> {
   const found = await context.withClient((client) => client.admin().describeClientQuotas(filter, { strict: true }));
   const quotas = found.map(({ entity, quotas: all }) => {
-    const shown = Object.entries(all).filter(([key]) => keys.length === 0 || keys.includes(key));
-    return { entity, quotas: Object.fromEntries(shown) };
+    const displayed = Object.entries(all).filter(([key]) => keys.length === 0 || keys.includes(key));
+    return { entity, quotas: Object.fromEntries(displayed) };
   });
   if (context.json) context.output.json(quotas);
   else if (quotas.length === 0) context.note('no quotas found');
   else
     context.output.table(
       ['user', 'client id', 'address', 'quota', 'value', ''],
-      quotas.flatMap((one) => quotaRows(context, one)),
+      quotas.flatMap((quota) => quotaRows(context, quota)),
     );
   return undefined;
 }

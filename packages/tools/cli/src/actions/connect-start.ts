@@ -24,13 +24,13 @@ export const startWorker: Action<StartFlags> = async (context, files, flags) => 
   const { config, set, standalone = false, plugin, http, stopWithStdin = false } = flags;
   const { terminal, output, bootstrap, security } = context;
   const connectors = files.map((file) => readConnector(file));
-  const given = { ...(config === undefined ? {} : readKeys(config)), ...set };
-  for (const note of unknownWorkerKeys(Object.keys(given))) context.note(note);
+  const mergedConfig = { ...(config === undefined ? {} : readKeys(config)), ...set };
+  for (const note of unknownWorkerKeys(Object.keys(mergedConfig))) context.note(note);
   const metrics = new PrometheusMetrics({ processMetrics: true });
   let isReady = false;
   const probes = await startProbes(http, metrics, () => (isReady ? undefined : 'the worker is starting'));
   const worker = await ConnectWorker.start({
-    config: { 'bootstrap.servers': bootstrap.join(','), ...security, ...given },
+    config: { 'bootstrap.servers': bootstrap.join(','), ...security, ...mergedConfig },
     isDistributed: !standalone,
     modules: [...bundledConnectors(), ...(plugin ?? [])],
     logger: commandLogger(terminal, terminal.stderrIsTerminal ? 'warn' : 'info'),

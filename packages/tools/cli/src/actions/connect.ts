@@ -40,11 +40,11 @@ export const list: Action<Flags> = async (context, _args, { url }) => {
     'GET',
     '/connectors?expand=status',
   );
-  const found = Object.values(all).map(({ status }) => status);
-  if (context.json) context.output.json(found);
-  else if (found.length === 0) context.note('no connectors found');
+  const statuses = Object.values(all).map(({ status }) => status);
+  if (context.json) context.output.json(statuses);
+  else if (statuses.length === 0) context.note('no connectors found');
   else {
-    const rows = found.map(({ name, type, connector, tasks }) => {
+    const rows = statuses.map(({ name, type, connector, tasks }) => {
       const running = tasks.filter(({ state }) => state === 'RUNNING').length;
       const waiting = tasks.filter(({ state, trace }) => state === 'RUNNING' && trace !== undefined).length;
       return [name, type, connector.state, `${running} of ${tasks.length}${waiting > 0 ? `, ${waiting} waiting` : ''}`];
@@ -111,10 +111,13 @@ export const status: Action<Flags> = async (context, [name = ''], { url }) => {
     return undefined;
   }
   const row = (what: string, { state, worker_id, trace, restart_at = '' }: State) => {
-    const shown = state === 'RUNNING' && trace !== undefined ? `${state}, waiting` : state;
-    return [what, shown, worker_id, restart_at];
+    const displayed = state === 'RUNNING' && trace !== undefined ? `${state}, waiting` : state;
+    return [what, displayed, worker_id, restart_at];
   };
-  const rows = [row(`${found.type} ${name}`, found.connector), ...found.tasks.map((one) => row(`task ${one.id}`, one))];
+  const rows = [
+    row(`${found.type} ${name}`, found.connector),
+    ...found.tasks.map((task) => row(`task ${task.id}`, task)),
+  ];
   context.output.table(['', 'state', 'worker', 'restarts at'], rows);
   for (const { id, trace } of found.tasks) if (trace !== undefined) context.output.line(`\ntask ${id}: ${trace}`);
   const { trace } = found.connector;
@@ -171,7 +174,7 @@ export const plugins: Action<Flags> = async (context, [className], { url }) => {
     else
       context.output.table(
         ['class', 'type', 'version'],
-        found.map((one) => [one.class, one.type, one.version]),
+        found.map((item) => [item.class, item.type, item.version]),
       );
     return undefined;
   }
@@ -195,11 +198,11 @@ export const plugins: Action<Flags> = async (context, [className], { url }) => {
 
 export const validate: Action<Flags> = async (context, [file = ''], { url }) => {
   const { name, config } = readConnector(file);
-  const found = await validated(url, name, config);
-  const errors = found.configs.flatMap(({ value }) => value.errors);
+  const validation = await validated(url, name, config);
+  const errors = validation.configs.flatMap(({ value }) => value.errors);
   if (context.json) context.output.json({ errors });
   else context.output.line(errors.length === 0 ? `${file} is valid` : errors.join('\n'));
-  noteUnknown(context, config, found);
+  noteUnknown(context, config, validation);
   return errors.length === 0 ? undefined : EXIT_FAILED;
 };
 

@@ -19,12 +19,12 @@ const consume = (argv: readonly string[], options: RunOptions = {}) =>
   run(['consume', ...argv], { connect: client, ...options });
 
 async function fill(topic: string, values: readonly (string | Buffer)[], partition = 0): Promise<void> {
-  const own = client();
-  const producer = own.producer({ lingerMs: 0 });
+  const ownClient = client();
+  const producer = ownClient.producer({ lingerMs: 0 });
   await Promise.all(
     values.map((value) => producer.send({ topic, partition, key: 'k', value, timestamp: 7, headers: { h: 'x' } })),
   );
-  await own.close();
+  await ownClient.close();
 }
 
 test('consume prints each value unchanged, followed by a newline', async () => {
@@ -301,11 +301,11 @@ describe('--group', () => {
 });
 
 test('--key prints only the records with that key', async () => {
-  const own = client();
-  const producer = own.producer({ lingerMs: 0 });
+  const ownClient = client();
+  const producer = ownClient.producer({ lingerMs: 0 });
   for (const [key, value] of ['a1', 'b1', 'a2', 'a3'].map((text) => [...text]))
     await producer.send({ topic: 't', key: key ?? '', value: value ?? '' });
-  await own.close();
+  await ownClient.close();
   expect(await consume(['t', '--key', 'a'])).toMatchObject({ code: 0, out: '1\n2\n3\n' });
   expect(await consume(['t', '--key', 'a', '--offset', '1', '--max-messages', '1'])).toMatchObject({ out: '2\n' });
   expect(await consume(['t', '--key', 'none'])).toMatchObject({ code: 0, out: '' });

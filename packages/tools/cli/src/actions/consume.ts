@@ -80,12 +80,12 @@ export const consume: Action<ConsumeFlags> = async (context, args, flags) => {
         const [only = ''] = args;
         // A pattern subscription also covers topics that are created later.
         const subscribed = args.length === 1 && isPattern(only) ? { pattern: patternText(only) } : [...new Set(topics)];
-        const reading = { subscribed, partitions, flags, ending, flush };
+        const readOptions = { subscribed, partitions, flags, ending, flush };
         return await (flags.group === undefined ? print : printAsMember)(
           context,
           consumer,
           await writerOf(client),
-          reading,
+          readOptions,
         );
       } finally {
         ending.cancel();
@@ -210,7 +210,9 @@ async function printAsMember(
     if (wasWritten && !printer.isDone) continue;
     // The group resumes at the first record that was not printed.
     const { partition } = batch;
-    const isOwned = consumer.assignment().some((one) => one.topic === batch.topic && one.partition === partition);
+    const isOwned = consumer
+      .assignment()
+      .some((candidate) => candidate.topic === batch.topic && candidate.partition === partition);
     if (isOwned) consumer.seek({ topic: batch.topic, partition }, wasWritten ? printedTo : startOf(batch));
     return EXIT_OK;
   }
@@ -271,9 +273,9 @@ class Printer {
 
   async printRecords(records: readonly PlacedRecord[]): Promise<void> {
     for (const { topic, record } of records) await this.#decoded?.prepare(topic, [record]);
-    for (const one of records) {
+    for (const record of records) {
       if (this.isDone) break;
-      this.#write(one.record, this.output, one);
+      this.#write(record.record, this.output, record);
       this.#printed += 1;
     }
     this.#push();

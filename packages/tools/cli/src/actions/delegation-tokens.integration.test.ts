@@ -42,7 +42,7 @@ function as(username: string, password: string, mechanism = 'PLAIN'): BarnabasCl
   return client;
 }
 const tokens = (client: BarnabasClient) => client.admin().delegationTokens();
-const refused = (errorName: string) => expect.objectContaining({ errorName });
+const errorNamed = (errorName: string) => expect.objectContaining({ errorName });
 
 test.each(['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'])(
   'a delegation token authenticates as its owner with %s',
@@ -51,13 +51,13 @@ test.each(['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'])(
     const process = as(tokenId, hmac, mechanism);
     // Only a super user may do this.
     await process.admin().createTopics([{ name: `made-by-${mechanism}` }]);
-    await expect(tokens(process).create()).rejects.toEqual(refused('DELEGATION_TOKEN_REQUEST_NOT_ALLOWED'));
+    await expect(tokens(process).create()).rejects.toEqual(errorNamed('DELEGATION_TOKEN_REQUEST_NOT_ALLOWED'));
     await expect(as(tokenId, 'wrong', mechanism).admin().listTopics()).rejects.toEqual(
-      refused('SASL_AUTHENTICATION_FAILED'),
+      errorNamed('SASL_AUTHENTICATION_FAILED'),
     );
     await tokens(as('ann', 'a')).expire(tokenId);
     await expect(as(tokenId, hmac, mechanism).admin().listTopics()).rejects.toEqual(
-      refused('SASL_AUTHENTICATION_FAILED'),
+      errorNamed('SASL_AUTHENTICATION_FAILED'),
     );
   },
 );
@@ -73,11 +73,11 @@ test('only the owner and the renewers of a token can see, renew and expire it', 
   expect(await bob.describe()).toMatchObject([{ tokenId, owner: 'User:bob', expiryTimestampMs: maxTimestampMs }]);
   expect(await ann.describe()).toEqual([]);
   expect(await ann.describe({ all: true })).toMatchObject([{ tokenId }]);
-  await expect(eve.describe({ all: true })).rejects.toEqual(refused('CLUSTER_AUTHORIZATION_FAILED'));
-  await expect(ann.expire(tokenId)).rejects.toEqual(refused('DELEGATION_TOKEN_OWNER_MISMATCH'));
-  await expect(bob.create({ owner: 'User:eve' })).rejects.toEqual(refused('CLUSTER_AUTHORIZATION_FAILED'));
+  await expect(eve.describe({ all: true })).rejects.toEqual(errorNamed('CLUSTER_AUTHORIZATION_FAILED'));
+  await expect(ann.expire(tokenId)).rejects.toEqual(errorNamed('DELEGATION_TOKEN_OWNER_MISMATCH'));
+  await expect(bob.create({ owner: 'User:eve' })).rejects.toEqual(errorNamed('CLUSTER_AUTHORIZATION_FAILED'));
   await ann.expire(tokenId, { anyOwner: true });
-  await expect(eve.renew(tokenId)).rejects.toEqual(refused('DELEGATION_TOKEN_NOT_FOUND'));
+  await expect(eve.renew(tokenId)).rejects.toEqual(errorNamed('DELEGATION_TOKEN_NOT_FOUND'));
 });
 
 test('delegation-tokens prints credentials that work in a client profile, and lists the token', async () => {
@@ -85,17 +85,17 @@ test('delegation-tokens prints credentials that work in a client profile, and li
   const { writeFileSync } = await import('node:fs');
   const head = `bootstrap.servers=${node.bootstrap}\nsecurity.protocol=SASL_PLAINTEXT\n`;
   writeFileSync(environment.BARNABAS_PROFILE, `${head}sasl.username=ann\nsasl.password=a\n`);
-  const made = await run(['delegation-tokens', 'create', '--max-lifetime', '12h'], { environment });
-  expect(made).toMatchObject({
+  const created = await run(['delegation-tokens', 'create', '--max-lifetime', '12h'], { environment });
+  expect(created).toMatchObject({
     code: 0,
     out: expect.stringMatching(/^sasl\.username=token-\S+\nsasl\.password=\S+\n$/),
   });
   const profile = path.join(directory, 'token.properties');
-  writeFileSync(profile, head + made.out);
+  writeFileSync(profile, head + created.out);
   expect((await run(['topics', 'create', 'by-token', '--profile', profile], {})).code).toBe(0);
   const list = await run(['delegation-tokens', 'list'], { environment });
   const id = /^(token-\S+) +User:ann /m.exec(list.out)?.[1] ?? '';
-  expect(made.out).toContain(id);
+  expect(created.out).toContain(id);
   expect((await run(['users', 'list'], { environment })).out).not.toContain(id);
   expect(await run(['delegation-tokens', 'expire', id], { environment })).toMatchObject({
     code: 0,

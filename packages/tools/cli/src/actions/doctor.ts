@@ -99,7 +99,9 @@ async function factsOf(context: CommandContext): Promise<ClusterFacts | Error> {
 
 function report({ json, output }: CommandContext, checkResults: readonly CheckResult[]): void {
   if (json) {
-    const findings = checkResults.flatMap((one) => one.findings.map((finding) => ({ area: one.name, ...finding })));
+    const findings = checkResults.flatMap((checkResult) =>
+      checkResult.findings.map((finding) => ({ area: checkResult.name, ...finding })),
+    );
     const verdict = findings.length === 0 ? 'healthy' : findings.some(isCritical) ? 'unhealthy' : 'degraded';
     output.json({ verdict, examined: checkResults.map(({ name }) => name), findings });
     return;

@@ -52,14 +52,14 @@ const otherKeyOf = (name: string) =>
 
 function print(context: CommandContext, form: Format, found: readonly Found[]): void {
   const { output } = context;
-  const matches = found.flatMap((one) => one.matches);
+  const matches = found.flatMap((item) => item.matches);
   if (form === 'json') output.json(asJson(matches));
   else if (matches.length === 0) return;
   else if (form === 'markdown') output.line(asMarkdown(matches));
   else {
     const columns = columnsOf(context);
-    const texts = found.map((one) =>
-      one.isExact || isSingle(one.matches) ? asText(one, columns) : asList(one.matches, columns),
+    const texts = found.map((item) =>
+      item.isExact || isSingle(item.matches) ? asText(item, columns) : asList(item.matches, columns),
     );
     output.line(texts.join('\n\n'));
   }
@@ -76,12 +76,12 @@ function columnsOf({ terminal }: CommandContext): number {
 
 function notFoundHint(sections: readonly Section[], name: string): string {
   const names = sections.flatMap((section) =>
-    [section, ...section.entries].flatMap((one) => [one.name, ...(one.aliases ?? [])]),
+    [section, ...section.entries].flatMap((item) => [item.name, ...(item.aliases ?? [])]),
   );
   const near = nearNames(name, names, SUGGESTIONS);
-  const why =
+  const reason =
     otherKeyOf(name) ??
     (near.length > 0 ? `did you mean ${near.join(', ')}?` : unsupportedReasonOf(name)) ??
     'run "barnabas explain" to list the available sections';
-  return `No entry found for ${JSON.stringify(name)}: ${why}`;
+  return `No entry found for ${JSON.stringify(name)}: ${reason}`;
 }

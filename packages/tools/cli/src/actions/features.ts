@@ -26,7 +26,7 @@ export const upgradeFeatures: Action<UpdateFlags> = async (context, _args, flags
   await context.withClient(async (client) => {
     const admin = client.admin();
     const updates =
-      flags.feature === undefined ? highest(await admin.describeFeatures()) : wanted(flags.feature, false);
+      flags.feature === undefined ? highest(await admin.describeFeatures()) : featureUpdates(flags.feature, false);
     if (updates.length === 0) context.note('all features are already at their highest level');
     else await update(context, admin, updates, flags);
   });
@@ -36,7 +36,7 @@ export const upgradeFeatures: Action<UpdateFlags> = async (context, _args, flags
 export const downgradeFeatures: Action<UpdateFlags> = async (context, _args, flags) => {
   const { feature = {} } = flags;
   if (Object.keys(feature).length === 0) throw new UsageError('No feature specified. Use --feature name=level.');
-  await context.withClient((client) => update(context, client.admin(), wanted(feature, true), flags));
+  await context.withClient((client) => update(context, client.admin(), featureUpdates(feature, true), flags));
   return undefined;
 };
 
@@ -59,7 +59,7 @@ function highest(features: readonly Feature[]): readonly FeatureUpdate[] {
     .map(({ name, maxSupported }) => ({ name, level: maxSupported }));
 }
 
-function wanted(given: Readonly<Record<string, string>>, allowDowngrade: boolean): readonly FeatureUpdate[] {
+function featureUpdates(given: Readonly<Record<string, string>>, allowDowngrade: boolean): readonly FeatureUpdate[] {
   return Object.entries(given).map(([name, text]) => {
     if (!/^\d{1,9}$/.test(text))
       throw new UsageError(`Invalid --feature ${name}=${text}: the level must be an integer (0 disables the feature)`);

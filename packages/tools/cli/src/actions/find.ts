@@ -34,16 +34,16 @@ export const find: Action<FindFlags> = async (context, [topic = '', text = ''], 
         decoded = new decoder(client, plain, context.note);
       }
       const progress = () => `${found} found`;
-      const reading = { isolationLevel: flags.isolationLevel, since: flags.since, progress };
-      return readWhole(context, client, partitions, reading, async (batch) => {
+      const readOptions = { isolationLevel: flags.isolationLevel, since: flags.since, progress };
+      return readWhole(context, client, partitions, readOptions, async (batch) => {
         await decoded?.prepare(batch.topic, batch);
         const before = found;
         for (const record of batch) {
-          const shown = decoded?.decode(record, batch) ?? record;
-          if (!contains(shown)) continue;
+          const displayed = decoded?.decode(record, batch) ?? record;
+          if (!contains(displayed)) continue;
           // Clear the progress bar, which occupies the line that the record will use.
           if (found === before && terminal.stderrIsTerminal) terminal.stderr.write('\r\u001B[K');
-          plain(shown, output, batch);
+          plain(displayed, output, batch);
           found += 1;
           if (found >= maxMessages) break;
         }

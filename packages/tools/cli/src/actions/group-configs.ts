@@ -27,7 +27,7 @@ export async function describeGroup(
   const [group, described] = await context.withClient(async (client) => {
     const admin = client.admin();
     return Promise.all([
-      found(admin.shareGroups().describe([groupId])),
+      firstIfExists(admin.shareGroups().describe([groupId])),
       admin.describeConfigs([{ type: 'group', name: groupId }]),
     ]);
   });
@@ -80,7 +80,7 @@ export async function alterGroup(
   });
   await context.withClient(async (client) => {
     const groups = client.admin().shareGroups();
-    const before = await found(groups.describe([groupId]));
+    const before = await firstIfExists(groups.describe([groupId]));
     const config: Record<string, unknown> = { ...before?.config };
     for (const { field, value } of changes) {
       if (value === undefined) delete config[field];
@@ -91,7 +91,7 @@ export async function alterGroup(
 }
 
 /** Returns undefined if the share group does not exist. */
-async function found<T>(described: Promise<readonly T[]>): Promise<T | undefined> {
+async function firstIfExists<T>(described: Promise<readonly T[]>): Promise<T | undefined> {
   try {
     return (await described)[0];
   } catch (error) {
@@ -103,7 +103,7 @@ async function found<T>(described: Promise<readonly T[]>): Promise<T | undefined
 const isForConsumers = (key: string): boolean => /^(consumer|streams)\./.test(key);
 
 function keyOf(name: string): Key {
-  const key = KEYS.find((one) => one === name);
+  const key = KEYS.find((candidate) => candidate === name);
   if (key === undefined)
     throw new UsageError(
       `Unknown group configuration key ${name}. Valid keys: ${[...groupConfig.names, ...KEYS].join(', ')}.`,

@@ -45,7 +45,7 @@ export const explainGroups: Action<ExplainFlags> = async (context, args, flags) 
 /** The group's consume rate and its topics' produce rate between two samples. */
 function paceOf(before: GroupLag, after: GroupLag, seconds: number): GroupPace {
   const nameOf = ({ topic, partition }: PartitionLag) => `${topic}-${partition}`;
-  const was = new Map(before.partitions.map((one) => [nameOf(one), one]));
+  const was = new Map(before.partitions.map((partition) => [nameOf(partition), partition]));
   const grown = (key: 'committedOffset' | 'logEndOffset'): number =>
     after.partitions.reduce((sum, one) => {
       const [from, to] = [was.get(nameOf(one))?.[key], one[key]];

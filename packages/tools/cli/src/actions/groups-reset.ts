@@ -72,19 +72,23 @@ export const resetOffsets: Action<ResetFlags> = async (context, args, flags) => 
       throw new CliError(`${flags.fromFile}: ${problem}`);
     }
     // A group that the file does not mention is left unchanged, and may have members.
-    const ids = named.filter((groupId) => file?.some((one) => (one.groupId ?? groupId) === groupId) ?? true);
+    const ids = named.filter(
+      (groupId) => file?.some((candidate) => (candidate.groupId ?? groupId) === groupId) ?? true,
+    );
     if (ids.length === 0) context.note('no groups found; nothing to reset');
     const plans: GroupPlan[] = [];
     const missing: string[] = [];
     for (const groupId of ids) {
       if (!(await assertGroupEmpty(admin, groupId))) missing.push(groupId);
       const committed = await committedOf(admin, groupId);
-      const own = file?.filter((one) => (one.groupId ?? groupId) === groupId);
+      const own = file?.filter((item) => (item.groupId ?? groupId) === groupId);
       const targets =
         own?.map(
           ({ topic, partition, offset }): ResetTarget => ({ topic, partition, reset: { to: 'offset', offset } }),
         ) ??
-        (await scope(admin, groupId, committed, flags)).map((one): ResetTarget => ({ ...one, reset: scenario.reset }));
+        (await scope(admin, groupId, committed, flags)).map(
+          (item): ResetTarget => ({ ...item, reset: scenario.reset }),
+        );
       plans.push({ groupId, offsets: await plan(admin, targets, committed, scenario.timestamp) });
     }
     const warnings = plans.flatMap(({ offsets }) => offsets.map(({ warning }) => warning));
@@ -144,7 +148,7 @@ export interface Scenario {
 export function scenarioOf(flags: TargetFlags, byDefault?: Reset): Scenario {
   const at = (reset: Reset, timestamp?: number): Scenario => ({ reset, timestamp });
   const { toOffset, toDatetime, byDuration, shiftBy } = flags;
-  const given = [
+  const specs = [
     flags.toEarliest === true ? at({ to: 'earliest' }) : undefined,
     flags.toLatest === true ? at({ to: 'latest' }) : undefined,
     flags.toCurrent === true ? at({ to: 'current' }) : undefined,
@@ -153,10 +157,10 @@ export function scenarioOf(flags: TargetFlags, byDefault?: Reset): Scenario {
     byDuration === undefined ? undefined : at({ to: 'time' }, Math.max(0, Date.now() - byDuration)),
     shiftBy === undefined ? undefined : at({ to: 'shift', by: shiftBy }),
     flags.fromFile === undefined ? undefined : at({ to: 'current' }),
-  ].filter((one) => one !== undefined);
-  if (given.length === 0 && byDefault !== undefined) return at(byDefault);
-  const [only] = given;
-  if (only === undefined || given.length > 1) {
+  ].filter((item) => item !== undefined);
+  if (specs.length === 0 && byDefault !== undefined) return at(byDefault);
+  const [only] = specs;
+  if (only === undefined || specs.length > 1) {
     const resetOptions =
       '--to-earliest, --to-latest, --to-offset, --to-datetime, --by-duration, --shift-by, --to-current, --from-file';
     throw new UsageError(`No reset target specified. Use one of ${resetOptions}.`);
@@ -224,8 +228,8 @@ export async function plan(
   /** Query only the leaders whose offsets are needed. A reset from a file needs none. */
   const listOffsets = async (spec: OffsetQuery['spec'], isSelected: (target: ResetTarget) => boolean) => {
     const requested = targets.filter(isSelected);
-    const found = await admin.listOffsets(requested.map(({ topic, partition }) => ({ topic, partition, spec })));
-    return new Map(requested.map((target, index) => [target, found[index]?.offset ?? -1]));
+    const offsets = await admin.listOffsets(requested.map(({ topic, partition }) => ({ topic, partition, spec })));
+    return new Map(requested.map((target, index) => [target, offsets[index]?.offset ?? -1]));
   };
   const [starts, ends, found] = await Promise.all([
     listOffsets('earliest', ({ reset }) => needsStart(reset)),
@@ -256,7 +260,7 @@ function show(
   { plans, failures, isSingleGroup }: Outcome & { readonly isSingleGroup: boolean },
   flags: ResetFlags,
 ): void {
-  const all = plans.flatMap(({ groupId, offsets }) => offsets.map((one) => ({ groupId, ...one })));
+  const all = plans.flatMap(({ groupId, offsets }) => offsets.map((offset) => ({ groupId, ...offset })));
   if (context.json) {
     const offsets = all.map(({ groupId, topic, partition, committed = null, offset }) => ({
       groupId,

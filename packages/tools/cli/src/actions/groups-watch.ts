@@ -74,13 +74,13 @@ async function refresh(
 /** Resolves to undefined once the signal is aborted. Leaks no listeners, since a watch may run for weeks. */
 async function unlessAborted<T>(work: Promise<T>, stop: AbortSignal): Promise<T | undefined> {
   let end = (): void => {};
-  const ended = new Promise<undefined>((resolve) => {
+  const endSignal = new Promise<undefined>((resolve) => {
     end = () => resolve(undefined);
   });
   stop.addEventListener('abort', end);
   if (stop.aborted) end();
   try {
-    return await Promise.race([work, ended]);
+    return await Promise.race([work, endSignal]);
   } finally {
     stop.removeEventListener('abort', end);
   }

@@ -378,7 +378,7 @@ describe('watch', () => {
     expect(code).toBe(130);
     const lines = out.trim().split('\n');
     expect(lines).toHaveLength(2);
-    for (const one of lines) expect(one).toMatch(line);
+    for (const currentLine of lines) expect(currentLine).toMatch(line);
   });
 
   test('does not leak resources across refreshes', async () => {
@@ -457,9 +457,9 @@ describe('watch', () => {
       refreshes += 1;
       return refreshes === 2 ? { kind: 'error', error: 'CLUSTER_AUTHORIZATION_FAILED' } : undefined;
     });
-    const ended = await groups('watch', 'g', '--looks', '3', '--interval-ms', '1');
-    expect([ended.code, ended.out.split('\n').length]).toEqual([1, 2]);
-    expect(ended.err).toContain('[CLUSTER_AUTHORIZATION_FAILED]');
+    const result = await groups('watch', 'g', '--looks', '3', '--interval-ms', '1');
+    expect([result.code, result.out.split('\n').length]).toEqual([1, 2]);
+    expect(result.err).toContain('[CLUSTER_AUTHORIZATION_FAILED]');
     expect((await groups('watch', 'none', '--looks', '3')).err).toContain('[GROUP_ID_NOT_FOUND]');
     cli.cluster.intercept(
       times(1, onMethod('DescribeGroups', { kind: 'error', error: 'COORDINATOR_LOAD_IN_PROGRESS' })),

@@ -20,7 +20,7 @@ const FILES: readonly (readonly [string, string, RegExp])[] = [
   ['brackets', '['.repeat(5_000), /nested deeper than the limit of 100 levels/],
   ['brackets after a key', `a: ${'['.repeat(5_000)}`, /nested deeper than the limit of 100 levels/],
   ['block sequences', `${'- '.repeat(5_000)}x`, /nested deeper than the limit of 100 levels/],
-  ['keys', Array.from({ length: 10_002 }, (_, at) => `k${at}: 1\n`).join(''), /limit of 10000 keys/],
+  ['keys', Array.from({ length: 10_002 }, (_, index) => `k${index}: 1\n`).join(''), /limit of 10000 keys/],
   ['bytes', '#'.repeat(16 * 1024 * 1024 + 1), /larger than the limit of 16 MiB/],
 ];
 

@@ -54,7 +54,7 @@ async function outcomeOf(election: Promise<readonly ElectedLeader[]>) {
   } catch (error) {
     if (!(error instanceof PartialFailureError)) throw error;
     const results = error.results as readonly (ElectedLeader | Error)[];
-    return { results: results.filter((one): one is ElectedLeader => !(one instanceof Error)), failure: error };
+    return { results: results.filter((result): result is ElectedLeader => !(result instanceof Error)), failure: error };
   }
 }
 
@@ -76,7 +76,7 @@ async function selectionIn(context: CommandContext, file: string): Promise<reado
   const named = parseJson(text, schema, invalidFile).partitions;
   return [...new Set(named.map(({ topic }) => topic))].map((topic) => ({
     topic,
-    partitions: [...new Set(named.filter((one) => one.topic === topic).map(({ partition }) => partition))],
+    partitions: [...new Set(named.filter((item) => item.topic === topic).map(({ partition }) => partition))],
   }));
 }
 

@@ -37,8 +37,8 @@ const barnabas = (...argv: string[]) => run([...argv, '--bootstrap', node.bootst
 async function places(): Promise<Record<number, string>> {
   const { out } = await barnabas('log-dirs', 'describe', 'clicks', '--json');
   const [broker] = JSON.parse(out) as [{ logDirs: { path: string; replicas: { partition: number }[] }[] }];
-  const found = broker.logDirs.flatMap((each) =>
-    each.replicas.map(({ partition }) => [partition, each.path] as [number, string]),
+  const found = broker.logDirs.flatMap((item) =>
+    item.replicas.map(({ partition }) => [partition, item.path] as [number, string]),
   );
   return Object.fromEntries(found);
 }

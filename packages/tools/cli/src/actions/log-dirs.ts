@@ -96,7 +96,7 @@ function createPoller(
     const [broker] = await admin.describeLogDirs({ brokers: [brokerId], topics: [topic] });
     if (broker?.error !== undefined) throw broker.error;
     const copies = (broker?.logDirs ?? []).flatMap(({ path, replicas }) =>
-      replicas.filter((one) => one.partition === partition).map((one) => ({ ...one, path })),
+      replicas.filter((replica) => replica.partition === partition).map((replica) => ({ ...replica, path })),
     );
     const total = copies.find(({ isFuture, path }) => !isFuture && path !== logDir)?.sizeBytes ?? 0;
     const done = copies.find(({ path }) => path === logDir)?.sizeBytes ?? 0;

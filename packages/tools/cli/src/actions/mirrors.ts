@@ -91,10 +91,10 @@ export const list: Action<object> = async (context) => {
       name,
       configs['bootstrap.servers'] ?? '',
       String(own.length),
-      formatMax(progress.map((one) => one?.lag)),
-      seconds(progress.map((one) => one?.lagMs)),
+      formatMax(progress.map((item) => item?.lag)),
+      seconds(progress.map((item) => item?.lagMs)),
       seconds([commitsAgeMs]),
-      problems[0] ?? progress.find((one) => one?.error !== undefined)?.error?.message ?? '',
+      problems[0] ?? progress.find((candidate) => candidate?.error !== undefined)?.error?.message ?? '',
     ];
   });
   context.output.table(['link', 'source', 'mirrors', 'lag', 'seconds', 'commits', 'problem'], rows, ['source']);
@@ -223,7 +223,7 @@ async function described(admin: Admin, links: readonly string[]) {
   const requested = mirrors.topics.filter(({ state }) => state !== 'promoted').map(({ topic }) => ({ topic }));
   // An empty list would describe all topics.
   const replicas = requested.length === 0 ? [] : await admin.describeReplicas({ topics: requested });
-  const progress = new Map(replicas.map((one) => [`${one.partition}/${one.topic}`, one.mirror]));
+  const progress = new Map(replicas.map((replica) => [`${replica.partition}/${replica.topic}`, replica.mirror]));
   const topics = mirrors.topics.map(
     (topic): DescribedTopic => ({
       ...topic,

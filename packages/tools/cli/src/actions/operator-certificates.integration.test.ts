@@ -20,11 +20,11 @@ const SECRETS = '/api/v1/namespaces/a/secrets';
 const interruption = new AbortController();
 const root = mkdtempSync(path.join(tmpdir(), 'barnabas-certificates-'));
 const authority = makeAuthority({ commonName: 'Nodes', days: 1 });
-const own = makeCertificate({ commonName: 'node', hosts: ['127.0.0.1'], days: 1 }, authority);
+const ownCertificate = makeCertificate({ commonName: 'node', hosts: ['127.0.0.1'], days: 1 }, authority);
 let kubernetes: FakeKubernetes;
 let node: RunningNode;
 let kafkaPort = 0;
-let ended: ReturnType<typeof run>;
+let completion: ReturnType<typeof run>;
 
 function file(name: string, content: string | Buffer): string {
   const place = path.join(root, name);
@@ -40,18 +40,21 @@ const becomes = (resource: string, reason: string) => until(() => conditionOf(re
 beforeAll(async () => {
   const [gateway = 0, broker = 0, kafka = 0] = await reservePorts(3);
   kafkaPort = kafka;
-  kubernetes = new FakeKubernetes(own);
+  kubernetes = new FakeKubernetes(ownCertificate);
   const ca = file('ca.crt', authority.certificate);
   // The node's own certificate is included, as in the chart's pods. It does not authenticate a user.
   const admin = [
     ...[`bootstrap.servers=127.0.0.1:${gateway}`, 'security.protocol=SASL_SSL', `ssl.truststore.location=${ca}`],
-    ...[`ssl.keystore.location=${file('node.pem', own.key + own.certificate)}`, 'sasl.username=admin'],
+    ...[
+      `ssl.keystore.location=${file('node.pem', ownCertificate.key + ownCertificate.certificate)}`,
+      'sasl.username=admin',
+    ],
     'sasl.password=a',
   ];
   const server = ['--kubernetes-url', await kubernetes.start(), '--kubernetes-token-file', file('token', 'token')];
   const options = [...server, '--kubernetes-ca-file', ca, '--clients-ca', 'clients', '--interval-ms', '1000'];
   const profile = file('admin.properties', admin.join('\n'));
-  ended = run(['operator', '--namespace', 'a', '--profile', profile, ...options], {
+  completion = run(['operator', '--namespace', 'a', '--profile', profile, ...options], {
     interrupted: interruption.signal,
   });
   await until(() => valueOf('clients', 'ca.crt').length > 0);
@@ -62,8 +65,8 @@ beforeAll(async () => {
       'gateway.listeners': `CLIENT://127.0.0.1:${gateway}`,
       'kafka.listener': `CLIENT://127.0.0.1:${kafka}`,
       'listener.security.protocol.map': 'CLIENT:SASL_SSL',
-      'ssl.keystore.key': own.key,
-      'ssl.keystore.certificate.chain': own.certificate,
+      'ssl.keystore.key': ownCertificate.key,
+      'ssl.keystore.certificate.chain': ownCertificate.certificate,
       'listener.name.client.ssl.client.auth': 'requested',
       'listener.name.client.ssl.truststore.location': file('clients.crt', valueOf('clients', 'ca.crt')),
       'listener.name.client.barnabas.ssl.login.enable': true,
@@ -79,7 +82,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   interruption.abort();
-  await ended;
+  await completion;
   await kubernetes.close();
   await node.stop(5_000);
   rmSync(root, { recursive: true, force: true });

@@ -22,7 +22,7 @@ let root: string;
 let node: RunningNode;
 let kubernetes: FakeKubernetes;
 let workers: Server;
-let ended: ReturnType<typeof run>;
+let completion: ReturnType<typeof run>;
 
 /** Responds like a Connect worker, for the connector `files` only. */
 function reply(method: string, url: string, body: string): unknown {
@@ -57,14 +57,14 @@ beforeAll(async () => {
   const server = ['--kubernetes-url', await kubernetes.start(), '--kubernetes-token-file', token ?? ''];
   const connect = `http://127.0.0.1:${(workers.address() as AddressInfo).port}`;
   const places = ['--bootstrap', node.bootstrap ?? '', '--connect-url', connect, '--kubernetes-ca-file', ca ?? ''];
-  ended = run(['operator', '--namespace', 'a', '--interval-ms', '1000', ...server, ...places], {
+  completion = run(['operator', '--namespace', 'a', '--interval-ms', '1000', ...server, ...places], {
     interrupted: interruption.signal,
   });
 }, 60_000);
 
 afterAll(async () => {
   interruption.abort();
-  await ended;
+  await completion;
   workers.close();
   workers.closeAllConnections();
   await kubernetes.close();

@@ -212,8 +212,8 @@ test('a conditional append writes all lines atomically, or none', async () => {
   const create = ['t', '--key-separator', ':', '--expect-last-offset', '-1'];
   const lines = [Buffer.from('a:1\na:2\n')];
   expect(await produce(create, lines)).toMatchObject({ code: 0 });
-  const refused = await produce(create, lines);
-  expect([refused.code, refused.err]).toEqual([1, expect.stringContaining('APPEND_CONFLICT')]);
+  const rejected = await produce(create, lines);
+  expect([rejected.code, rejected.err]).toEqual([1, expect.stringContaining('APPEND_CONFLICT')]);
   expect(await produce(['t', '--partition', '0', '--expect-end-offset', '2'], [Buffer.from('3')])).toMatchObject({
     code: 0,
   });

@@ -30,9 +30,9 @@ export const list: Action<object> = async ({ terminal, json, output, note }) => 
 
 export const show: Action<object> = async ({ terminal, json, output }, [name = '']) => {
   const { file, settings } = readProfile(name, terminal.environment);
-  const shown = withoutSecrets(settings);
-  if (json) output.json({ name, file, settings: shown });
-  else output.line([`# ${file}`, ...Object.entries(shown).map(([key, value]) => `${key}=${value}`)].join('\n'));
+  const displayed = withoutSecrets(settings);
+  if (json) output.json({ name, file, settings: displayed });
+  else output.line([`# ${file}`, ...Object.entries(displayed).map(([key, value]) => `${key}=${value}`)].join('\n'));
   return Promise.resolve(undefined);
 };
 

@@ -35,9 +35,9 @@ export const shell: Action<ShellFlags> = async (context, words, flags) => {
 };
 
 async function readMetadata({ directory, encryptionKeys }: ShellFlags): Promise<StoredMetadata> {
-  const given = path.resolve(directory);
-  const inside = path.join(given, 'controller');
-  const log = existsSync(inside) ? inside : given;
+  const absolutePath = path.resolve(directory);
+  const inside = path.join(absolutePath, 'controller');
+  const log = existsSync(inside) ? inside : absolutePath;
   const owner = ownerOf(path.dirname(log)) ?? ownerOf(log);
   if (owner !== undefined) {
     throw new CliError(
@@ -50,7 +50,7 @@ async function readMetadata({ directory, encryptionKeys }: ShellFlags): Promise<
   });
   if (stored !== undefined) return stored;
   throw new CliError(
-    `${given} does not contain a metadata log. Specify a controller's data directory or its metadata.log.dir.`,
+    `${absolutePath} does not contain a metadata log. Specify a controller's data directory or its metadata.log.dir.`,
   );
 }
 

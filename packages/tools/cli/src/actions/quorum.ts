@@ -59,7 +59,10 @@ function replicationTable({ voters, observers, leaderId }: QuorumDescription): T
     replica.lag < 0 ? '?' : String(replica.lag),
     replica.lastContactMs < 0 ? 'never' : `${replica.lastContactMs} ms ago`,
   ];
-  const rows = [...voters.map((voter) => row(voter, 'voter')), ...observers.map((one) => row(one, 'observer'))];
+  const rows = [
+    ...voters.map((voter) => row(voter, 'voter')),
+    ...observers.map((observer) => row(observer, 'observer')),
+  ];
   return [['controller', 'directory id', 'address', 'role', 'log end', 'lag', 'last contact'], rows];
 }
 

@@ -139,8 +139,8 @@ describe('throttles', () => {
     await reassign('execute', '--plan', fileOf(plan(['b', 0, [3, 2]])), '--throttle', '5');
     const file = fileOf(plan(['a', 0, [3, 2]]));
     const executeArgs = ['execute', '--plan', file, '--throttle', '7'];
-    const refused = await reassign(...executeArgs);
-    expect([refused.code, refused.err]).toEqual([1, expect.stringContaining('or add --additional')]);
+    const rejected = await reassign(...executeArgs);
+    expect([rejected.code, rejected.err]).toEqual([1, expect.stringContaining('or add --additional')]);
     expect([replicasOf('a', 0), await configsOf('topic', 'a')]).toEqual([[1, 2], []]);
     expect((await reassign(...executeArgs, '--additional')).code).toBe(0);
     cli.cluster.replicas.completeReassignments(cli.partition('a', 0));

@@ -48,7 +48,7 @@ export const generate: Action<GenerateFlags> = async (context, _args, flags) => 
     );
   }
   const plan = planReassignment(before, { brokers: allowed, replicationFactor: flags.replicationFactor });
-  const changed = plan.filter((one, index) => !isEqual(one.replicas, before[index]?.replicas ?? []));
+  const changed = plan.filter((item, index) => !isEqual(item.replicas, before[index]?.replicas ?? []));
   if (flags.backup !== undefined) await writeBackup(flags.backup, `${formatPlan(before)}\n`);
   if (changed.length === 0) {
     context.note('the replicas are already well placed; nothing to reassign');
@@ -115,7 +115,7 @@ export const cancel: Action<CancelFlags> = async (context, _args, flags) => {
     const admin = client.admin();
     const ongoing = await admin.listPartitionReassignments();
     const wanted = plan === undefined ? undefined : new Set(plan.map(nameOf));
-    const cancelled = ongoing.filter((one) => wanted?.has(nameOf(one)) ?? true);
+    const cancelled = ongoing.filter((item) => wanted?.has(nameOf(item)) ?? true);
     if (cancelled.length > 0) {
       await admin.alterPartitionReassignments(
         cancelled.map(({ topic, partition }) => ({ topic, partition, replicas: null })),
@@ -150,7 +150,7 @@ export const list: Action<object> = async (context) => {
 // ---- plan progress
 
 async function report(context: CommandContext, admin: Admin, state: PlanState, flags: WaitFlags): Promise<number> {
-  const withStatus = (wanted: MoveStatus) => state.moveStatuses.filter((one) => one.state === wanted);
+  const withStatus = (wanted: MoveStatus) => state.moveStatuses.filter((item) => item.state === wanted);
   const isDone = withStatus('under way').length === 0;
   if (isDone && flags.preserveThrottles !== true) await unthrottle(admin, state.plan);
   if (context.json) {
@@ -160,8 +160,8 @@ async function report(context: CommandContext, admin: Admin, state: PlanState, f
     context.output.json({ complete: withStatus('complete').length === partitions.length, partitions });
   } else {
     const rows = state.moveStatuses
-      .filter((one) => one.state !== 'complete')
-      .map((one) => [one.topic, String(one.partition), one.replicas.join(','), one.current.join(','), one.state]);
+      .filter((item) => item.state !== 'complete')
+      .map((item) => [item.topic, String(item.partition), item.replicas.join(','), item.current.join(','), item.state]);
     if (rows.length > 0) context.output.table(['topic', 'partition', 'wanted', 'replicas', 'state'], rows);
     context.output.line(`${withStatus('complete').length} of ${count(state.plan.length, 'partition')} match the plan`);
   }
@@ -182,7 +182,7 @@ async function finish(
 ): Promise<number> {
   const poll = async (): Promise<PollResult<PlanState>> => {
     const state = await moveStatuses(admin, plan);
-    const busy = state.moveStatuses.filter((one) => one.state === 'under way').length;
+    const busy = state.moveStatuses.filter((item) => item.state === 'under way').length;
     const progress = { done: plan.length - busy, total: plan.length, text: `${count(busy, 'partition')} moving` };
     return busy === 0 ? { ...progress, result: state } : progress;
   };

@@ -6,13 +6,13 @@ import { FakeClusterCli } from '../test-kit/fake-cluster-cli.js';
 let cli: FakeClusterCli;
 beforeEach(() => {
   cli = new FakeClusterCli({ brokers: 3, topics: { a: 6 } });
-  for (let at = 0; at < 6; at++) cli.place('a', at, [1, 2]);
+  for (let index = 0; index < 6; index++) cli.place('a', index, [1, 2]);
 });
 afterEach(() => cli.close());
 
 const rebalance = (...argv: string[]) => cli.run(['rebalance', '--measure-ms', '0', ...argv]);
 const replicasOf = (partition: number) => cli.cluster.replicas.of(cli.partition('a', partition)).replicas;
-const all = () => Array.from({ length: 6 }, (_, at) => replicasOf(at));
+const all = () => Array.from({ length: 6 }, (_, index) => replicasOf(index));
 
 test('moves replicas and leaders in batches until the brokers are balanced', async () => {
   cli.cluster.intercept(({ method }) => {

@@ -122,13 +122,13 @@ async function executeMoves(
   { throttle, atOnce, intervalMs }: RebalanceFlags,
 ): Promise<number> {
   let done = 0;
-  for (let at = 0; at < changes.length; at += atOnce) {
-    const portion = changes.slice(at, at + atOnce);
+  for (let position = 0; position < changes.length; position += atOnce) {
+    const portion = changes.slice(position, position + atOnce);
     await begin(admin, portion, { throttle, allowHealing: true });
     const poll = async (): Promise<PollResult<number>> => {
       const states = (await moveStatuses(admin, portion)).moveStatuses.map(({ state }) => state);
       const moving = states.filter((state) => state === 'under way').length;
-      const progress = { done: at + portion.length - moving, total: changes.length, text: `${moving} moving` };
+      const progress = { done: position + portion.length - moving, total: changes.length, text: `${moving} moving` };
       return moving > 0 ? progress : { ...progress, result: states.filter((state) => state === 'complete').length };
     };
     const interruptedMessage = `The reassignment of ${count(portion.length, 'partition')} continues`;

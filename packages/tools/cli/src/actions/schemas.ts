@@ -20,11 +20,11 @@ export const list: Action<{ readonly deleted?: boolean }> = async (context, [pre
   if (context.json) context.output.json(versions);
   else if (versions.length === 0) context.note('no schemas found; add one with "barnabas schemas register"');
   else {
-    const rows = versions.map((one) => [
-      one.subject,
-      String(one.version),
-      String(one.id),
-      ...(deleted ? [one.deleted ? 'yes' : ''] : []),
+    const rows = versions.map((version) => [
+      version.subject,
+      String(version.version),
+      String(version.id),
+      ...(deleted ? [version.deleted ? 'yes' : ''] : []),
     ]);
     context.output.table(['subject', 'version', 'id', ...(deleted ? ['deleted'] : [])], rows);
   }
@@ -52,12 +52,12 @@ export const check: Action<SchemaFlags> = async (context, [subject = '', file = 
 export const get: Action<object> = async (context, [name = '', given]) => {
   const version = given === undefined ? undefined : Number(given);
   const isId = /^\d{1,9}$/.test(name) && version === undefined;
-  const found = await withSchemaAdmin(
+  const result = await withSchemaAdmin(
     context,
     (schemas): Promise<RegisteredSchema> => (isId ? schemas.byId(Number(name)) : schemas.version(name, version)),
   );
-  if (context.json) context.output.json(found);
-  else context.output.line(found.type === 'PROTOBUF' ? found.text.trimEnd() : indented(found.text));
+  if (context.json) context.output.json(result);
+  else context.output.line(result.type === 'PROTOBUF' ? result.text.trimEnd() : indented(result.text));
   return undefined;
 };
 

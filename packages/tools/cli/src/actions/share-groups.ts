@@ -17,12 +17,12 @@ interface ListFlags {
 
 export const listShareGroups: Action<ListFlags> = async (context, _args, { state }) => {
   const all = await context.withClient((client) => client.admin().shareGroups().list());
-  const found = all.filter(({ consumers }) => state?.includes(stateOf(consumers)) ?? true);
-  if (context.json) context.output.json(found);
-  else if (found.length === 0)
+  const matches = all.filter(({ consumers }) => state?.includes(stateOf(consumers)) ?? true);
+  if (context.json) context.output.json(matches);
+  else if (matches.length === 0)
     context.note(state === undefined ? 'no share groups found' : `no share group is ${state.join(' or ')}`);
   else {
-    const rows = found.map(({ groupId, consumers }) => [groupId, String(consumers)]);
+    const rows = matches.map(({ groupId, consumers }) => [groupId, String(consumers)]);
     context.output.table(['group', 'consumers'], rows);
   }
   return undefined;
@@ -37,13 +37,13 @@ interface DescribeFlags extends GroupsFlags {
 
 export const describeShareGroups: Action<DescribeFlags> = async (context, args, flags) => {
   const { members = false, state = false } = flags;
-  const found = await context.withClient(async (client) => {
+  const result = await context.withClient(async (client) => {
     const admin = client.admin().shareGroups();
     return admin.describe(await namedShareGroups(admin, args, flags));
   });
-  if (context.json) context.output.json(found);
-  else if (found.length === 0) context.note('no share groups found');
-  else context.output.table(...(state ? stateTable(found) : members ? memberTable(found) : partitionTable(found)));
+  if (context.json) context.output.json(result);
+  else if (result.length === 0) context.note('no share groups found');
+  else context.output.table(...(state ? stateTable(result) : members ? memberTable(result) : partitionTable(result)));
   return undefined;
 };
 
@@ -65,11 +65,18 @@ function stateTable(groups: readonly ShareGroupDescription[]): TableParts {
 }
 
 function partitionTable(groups: readonly ShareGroupDescription[]): TableParts {
-  const known = (number: number): string => (number < 0 ? '-' : String(number));
+  const formatNumber = (number: number): string => (number < 0 ? '-' : String(number));
   const rows = groups.flatMap(({ groupId, partitions }) =>
-    partitions.map((one) => [
-      ...[groupId, one.topic, String(one.partition), String(one.startOffset), known(one.endOffset), known(one.depth)],
-      ...[String(one.inFlight), String(one.waiting), age(one.oldestTimestamp)],
+    partitions.map((partition) => [
+      ...[
+        groupId,
+        partition.topic,
+        String(partition.partition),
+        String(partition.startOffset),
+        formatNumber(partition.endOffset),
+        formatNumber(partition.depth),
+      ],
+      ...[String(partition.inFlight), String(partition.waiting), age(partition.oldestTimestamp)],
     ]),
   );
   const head = ['group', 'topic', 'partition', 'start-offset', 'end-offset', 'depth', 'in-flight', 'waiting', 'oldest'];
@@ -112,19 +119,19 @@ export const resetShareGroup: Action<ResetFlags> = async (context, [groupId = ''
     if (partitions.length === 0)
       throw new UsageError(`Group ${groupId} has not consumed any topic. Specify topics with --topic.`);
     const questions = partitions.map(({ topic, partition }) => ({ topic, partition, spec }));
-    const found = await admin.listOffsets(questions);
+    const offsets = await admin.listOffsets(questions);
     // If no record is that recent, use the end offset.
-    const ends = found.some(({ offset }) => offset < 0)
-      ? await admin.listOffsets(questions.map((one) => ({ ...one, spec: 'latest' as const })))
-      : found;
+    const ends = offsets.some(({ offset }) => offset < 0)
+      ? await admin.listOffsets(questions.map((item) => ({ ...item, spec: 'latest' as const })))
+      : offsets;
     const starts = partitions.map(({ topic, partition }, index) => {
-      const offset = found[index]?.offset ?? -1;
+      const offset = offsets[index]?.offset ?? -1;
       return { topic, partition, startOffset: offset < 0 ? (ends[index]?.offset ?? 0) : offset };
     });
     if (flags.execute === true) await admin.shareGroups().alterOffsets(groupId, starts);
     if (context.json) context.output.json({ executed: flags.execute === true, offsets: starts });
     else {
-      const current = new Map(before.map((one) => [`${one.topic}-${one.partition}`, String(one.startOffset)]));
+      const current = new Map(before.map((item) => [`${item.topic}-${item.partition}`, String(item.startOffset)]));
       const rows = starts.map(({ topic, partition, startOffset }) => [
         ...[topic, String(partition), current.get(`${topic}-${partition}`) ?? '-', String(startOffset)],
       ]);
@@ -136,13 +143,13 @@ export const resetShareGroup: Action<ResetFlags> = async (context, [groupId = ''
 };
 
 function specOf({ toEarliest = false, toLatest = false, toDatetime }: ResetFlags): OffsetSpec {
-  const given: OffsetSpec[] = [
+  const specs: OffsetSpec[] = [
     ...(toEarliest ? ['earliest' as const] : []),
     ...(toLatest ? ['latest' as const] : []),
     ...(toDatetime === undefined ? [] : [{ timestamp: toDatetime }]),
   ];
-  const [only] = given;
-  if (only !== undefined && given.length === 1) return only;
+  const [only] = specs;
+  if (only !== undefined && specs.length === 1) return only;
   throw new UsageError('No reset target specified. Use one of --to-earliest, --to-latest, --to-datetime.');
 }
 
@@ -172,10 +179,10 @@ export const deleteShareOffsets: Action<DeleteOffsetsFlags> = async (context, [g
     const admin = client.admin();
     const [group] = await admin.shareGroups().describe([groupId]);
     const known = new Set(group?.partitions.map(nameOf));
-    const partitions = (await partitionsOf(admin, topic)).filter((one) => known.has(nameOf(one)));
-    const names = topic.map((one) => one.topic).join(', ');
+    const partitions = (await partitionsOf(admin, topic)).filter((item) => known.has(nameOf(item)));
+    const names = topic.map((item) => item.topic).join(', ');
     if (partitions.length === 0) throw new CliError(`Group ${groupId} has no offsets for ${names}`);
-    const offsets = partitions.map((one) => ({ ...one, startOffset: FORGOTTEN }));
+    const offsets = partitions.map((partition) => ({ ...partition, startOffset: FORGOTTEN }));
     await admin.shareGroups().alterOffsets(groupId, offsets);
     return partitions;
   });

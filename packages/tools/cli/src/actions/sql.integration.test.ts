@@ -53,13 +53,13 @@ beforeAll(async () => {
   const producer = admin.producer();
   const users = ['ann', 'bob', 'ann', 'eve', 'ann', 'bob'];
   await Promise.all(
-    users.map((user, at) =>
+    users.map((user, index) =>
       producer.send({
         topic: 'clicks',
-        partition: at % 3,
+        partition: index % 3,
         key: user,
-        timestamp: 1_000 * at,
-        value: JSON.stringify({ user, ms: at * 10 }),
+        timestamp: 1_000 * index,
+        value: JSON.stringify({ user, ms: index * 10 }),
       }),
     ),
   );

@@ -28,8 +28,8 @@ export const sql: Action<SqlFlags> = async (context, words, flags) => {
     if (words.length === 0 && file === undefined && terminal.stdinIsTerminal === true) {
       return runInteractive(context, client, flags);
     }
-    const given = words.length > 0 ? words.join(' ') : await statementsOf(context, file ?? '-');
-    await run(context, client, given, flags);
+    const sqlText = words.length > 0 ? words.join(' ') : await statementsOf(context, file ?? '-');
+    await run(context, client, sqlText, flags);
     return terminal.interrupted.aborted ? EXIT_INTERRUPTED : EXIT_OK;
   });
 };
@@ -183,13 +183,13 @@ class RowView {
     if (this.context.json) {
       this.context.output.line(stringifyJson(row));
       this.#pushSoon();
-    } else this.#show(this.#columns.map(({ name }) => shown(row[name])));
+    } else this.#show(this.#columns.map(({ name }) => formatValue(row[name])));
   }
 
   /** The row with this key has left the result. */
   gone(key: Readonly<Record<string, unknown>>): void {
     if (this.context.json) this.context.output.line(stringifyJson({ deleted: key }));
-    else this.#show(this.#columns.map(({ name }) => (key[name] === null ? '(gone)' : shown(key[name]))));
+    else this.#show(this.#columns.map(({ name }) => (key[name] === null ? '(gone)' : formatValue(key[name]))));
   }
 
   /** Ends the preceding result and prints a message. */
@@ -247,7 +247,7 @@ class RowView {
   }
 }
 
-const shown = (value: unknown): string => {
+const formatValue = (value: unknown): string => {
   if (value === null || value === undefined) return 'NULL';
   return plain(typeof value === 'string' ? value : stringifyJson(value));
 };

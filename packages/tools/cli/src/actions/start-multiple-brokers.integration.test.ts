@@ -56,10 +56,10 @@ test('a node runs two brokers as one machine, restarts a killed one, and stops b
   const stdout = new PassThrough();
   const port = await twoFreePorts();
   const set = ['--set', `kafka.listener=127.0.0.1:${port}`];
-  const ended = run(argv(...set), { stdout, interrupted: interruption.signal });
+  const completion = run(argv(...set), { stdout, interrupted: interruption.signal });
   const output = once(stdout, 'data').then(([chunk]) => String(chunk));
   const ready = JSON.parse(
-    await Promise.race([output, ended.then(({ err }) => Promise.reject(new Error(err)))]),
+    await Promise.race([output, completion.then(({ err }) => Promise.reject(new Error(err)))]),
   ) as Ready;
   expect(ready.brokers.map(({ id }) => id)).toEqual([1, 1001]);
 
@@ -91,13 +91,13 @@ test('a node runs two brokers as one machine, restarts a killed one, and stops b
   expect(await startOf()).not.toBe(before);
 
   interruption.abort();
-  expect(await ended).toMatchObject({ code: 0, err: '' });
+  expect(await completion).toMatchObject({ code: 0, err: '' });
   for (const { pid } of ready.brokers) expect(isRunning(pid)).toBe(false);
 }, 120_000);
 
 test('rejects a node id that is too high for additional brokers, and leaves the directory unclaimed', async () => {
-  const refused = await run(argv('--node-id', '1001'));
-  expect([refused.code, refused.err]).toEqual([2, expect.stringContaining('node.id must be below 1000')]);
+  const rejected = await run(argv('--node-id', '1001'));
+  expect([rejected.code, rejected.err]).toEqual([2, expect.stringContaining('node.id must be below 1000')]);
   expect(readIdentity(root)).toBeUndefined();
 });
 

@@ -65,9 +65,9 @@ test('start can be interrupted while it waits for unreachable controllers', asyn
   const unusedPort = await reservePort();
   const argv = ['start', '--role', 'gateway', '--data-dir', root, '--log-level', 'silent', '--json'];
   const addresses = ['--port', '0', '--http-port', '0', '--set', `controller.quorum.voters=1@127.0.0.1:${unusedPort}`];
-  const ended = run([...argv, ...addresses], { interrupted: interruption.signal });
+  const completion = run([...argv, ...addresses], { interrupted: interruption.signal });
   interruption.abort();
-  expect(await ended).toMatchObject({ code: 0, out: '' });
+  expect(await completion).toMatchObject({ code: 0, out: '' });
 });
 
 test('--set overrides flags, flags override the environment, and a single role can be started', async () => {

@@ -72,7 +72,7 @@ test('storage format rejects an invalid user before it writes anything', async (
     password: 'x',
     iterations: 8192,
   });
-  const refused: readonly (readonly [string, string])[] = [
+  const rejected: readonly (readonly [string, string])[] = [
     ['PLAIN=[name=ann]', "--add-scram must have the form 'SCRAM-SHA-512=[name=admin]'"],
     ['SCRAM-SHA-512=ann', 'must have the form'],
     ['SCRAM-SHA-512=[password=x]', 'requires a user name'],
@@ -81,7 +81,7 @@ test('storage format rejects an invalid user before it writes anything', async (
     ['SCRAM-SHA-512=[name=ann,iterations=1]', 'from 4096 to 16384'],
     ['SCRAM-SHA-512=[name=ann]', 'No password given for ann'],
   ];
-  for (const [user, problem] of refused) {
+  for (const [user, problem] of rejected) {
     const { code, err } = await format(['--standalone', '--add-scram', user]);
     expect([user, code, err]).toEqual([user, 2, expect.stringContaining(problem) as string]);
   }

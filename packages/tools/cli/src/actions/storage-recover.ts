@@ -59,17 +59,17 @@ async function recover(context: CommandContext, directory: DataDirectory, flags:
   if (controller === undefined) throw new CliError('The configuration does not describe a controller');
   const keysFile = flags.encryptionKeys ?? node['encryption.keys.location'];
   const log = controller['metadata.log.dir'];
-  const found = await find(context, { log, dataDir: directory.path, keysFile, from: flags.from ?? [] });
-  const voters = (found.own?.voters ?? []).map(parseVoter);
+  const result = await find(context, { log, dataDir: directory.path, keysFile, from: flags.from ?? [] });
+  const voters = (result.own?.voters ?? []).map(parseVoter);
   await checkMajorityIsDown(voters, nodeId);
   const nowMs = Date.now();
-  const chosen = flags.use === undefined ? undefined : sourceNamed(found, path.resolve(flags.use));
-  const recovered = recoverMetadata(found.sources, { nowMs, chosen, acceptsLoss: flags.acceptLoss === true });
+  const chosen = flags.use === undefined ? undefined : sourceNamed(result, path.resolve(flags.use));
+  const recovered = recoverMetadata(result.sources, { nowMs, chosen, acceptsLoss: flags.acceptLoss === true });
   const { image } = recovered;
-  const known = directory.identity?.clusterId ?? image.clusterId;
-  if (known !== image.clusterId) {
+  const knownClusterId = directory.identity?.clusterId ?? image.clusterId;
+  if (knownClusterId !== image.clusterId) {
     throw new CliError(
-      `${directory.path} belongs to cluster ${known}, but the metadata belongs to cluster ${image.clusterId}. Choose a new --data-dir.`,
+      `${directory.path} belongs to cluster ${knownClusterId}, but the metadata belongs to cluster ${image.clusterId}. Choose a new --data-dir.`,
     );
   }
   const endpoint = voters.find(({ id }) => id === nodeId)?.endpoint ?? endpointOf(controller);
@@ -78,7 +78,7 @@ async function recover(context: CommandContext, directory: DataDirectory, flags:
     : undefined;
   const withoutCopy = [...image.brokers.values()]
     .map(({ id }) => id)
-    .filter((id) => !found.brokers.has(id))
+    .filter((id) => !result.brokers.has(id))
     .sort((a, b) => a - b);
   const plan = {
     clusterId: image.clusterId,
@@ -88,7 +88,7 @@ async function recover(context: CommandContext, directory: DataDirectory, flags:
     keepAs: backupPath,
     withoutCopy,
   };
-  if (!context.json) show(context, found, recovered, plan, flags);
+  if (!context.json) show(context, result, recovered, plan, flags);
   if (flags.dryRun !== true) {
     if (flags.yes !== true && !needsConfirmation(context, flags))
       throw new CliError('Nothing was changed. Add --yes to recover the quorum.');
@@ -130,11 +130,11 @@ async function find(
     sources.push({ name: log, image: own.image, isControllerLog: true });
   }
   const brokers = new Set<number>();
-  for (const location of new Set([dataDir, ...from.map((one) => path.resolve(one))])) {
+  for (const location of new Set([dataDir, ...from.map((item) => path.resolve(item))])) {
     const { copies, problems } = await readMetadataCopies(location, keysFile);
     if (copies.length === 0 && location !== dataDir) {
-      const why = problems[0] ?? `${location} contains no copy of the metadata`;
-      throw new CliError(`${why}. Specify another broker's data directory, or omit this one.`);
+      const reason = problems[0] ?? `${location} contains no copy of the metadata`;
+      throw new CliError(`${reason}. Specify another broker's data directory, or omit this one.`);
     }
     for (const problem of problems) context.note(problem);
     for (const { file, brokerId, isForgotten, image } of copies) {
@@ -147,7 +147,7 @@ async function find(
 }
 
 function sourceNamed({ sources }: Found, name: string): RecoverySource {
-  const source = sources.find((one) => one.name === name);
+  const source = sources.find((candidate) => candidate.name === name);
   if (source !== undefined) return source;
   throw new CliError(
     `${name} is not one of the sources. Use one of these: ${sources.map((one) => one.name).join(', ')}`,
@@ -172,8 +172,8 @@ interface Voter {
 
 /** Parses `id@host:port:directoryId`. */
 function parseVoter(text: string): Voter {
-  const at = text.indexOf('@');
-  return { id: Number(text.slice(0, at)), endpoint: text.slice(at + 1, text.lastIndexOf(':')) };
+  const index = text.indexOf('@');
+  return { id: Number(text.slice(0, index)), endpoint: text.slice(index + 1, text.lastIndexOf(':')) };
 }
 
 /** A recovery would stop a working quorum, and lose its latest changes. */
@@ -199,10 +199,10 @@ function show(
 ): void {
   output.table(
     ['source', 'offset', 'term', 'topics', 'used'],
-    sources.map((one) => [
-      one.name,
-      ...[one.image.offset, one.image.term, one.image.topics.size].map(String),
-      one === newest ? 'yes' : 'no',
+    sources.map((source) => [
+      source.name,
+      ...[source.image.offset, source.image.term, source.image.topics.size].map(String),
+      source === newest ? 'yes' : 'no',
     ]),
   );
   const contents = [

@@ -99,7 +99,7 @@ async function firstUsersOf(
       '--add-scram applies only to the initial controllers of a cluster. Add users later with "barnabas users set".',
     );
   }
-  const twice = named.find((one, at) => named.findIndex((two) => isSame(one, two)) !== at);
+  const twice = named.find((candidate, index) => named.findIndex((two) => isSame(candidate, two)) !== index);
   if (twice !== undefined) throw new UsageError(`User ${twice.name} has two passwords for ${twice.mechanism}`);
   const requested = [...new Set(named.filter(({ password }) => password === undefined).map(({ name }) => name))];
   const typed = requested.length === 0 ? [] : await passwordsFrom(context, requested);
@@ -176,8 +176,13 @@ export const info: Action<DirectoryFlags> = async (context, _args, flags) => {
   };
   if (context.json) context.output.json(facts);
   else {
-    const shown = { directory: root, cluster: facts.clusterId, node: facts.nodeId, 'directory id': facts.directoryId };
-    for (const [what, value] of Object.entries(shown)) {
+    const displayed = {
+      directory: root,
+      cluster: facts.clusterId,
+      node: facts.nodeId,
+      'directory id': facts.directoryId,
+    };
+    for (const [what, value] of Object.entries(displayed)) {
       context.output.line(`${what.padEnd(14)} ${value ?? 'none'}`);
     }
   }

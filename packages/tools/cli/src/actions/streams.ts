@@ -104,7 +104,7 @@ export const resetApplication: Action<ResetFlags> = async (context, [application
       fileTargets?.map(({ topic, partition }) => ({ topic, partitions: [partition] })) ??
       flags.inputTopics?.map((topic) => ({ topic, partitions: undefined }));
     const inputs = await inputPartitions(admin, applicationId, committed, selected);
-    const targets = fileTargets ?? inputs.map((one): ResetTarget => ({ ...one, reset: scenario.reset }));
+    const targets = fileTargets ?? inputs.map((item): ResetTarget => ({ ...item, reset: scenario.reset }));
     const deleted = topicsToDelete(applicationId, internal, flags.internalTopics);
     const offsets = await plan(admin, targets, committed, scenario.timestamp);
     for (const { warning } of offsets) if (warning !== undefined) context.note(`warning: ${warning}`);

@@ -25,8 +25,8 @@ export const copyTopic: Action<CopyFlags> = async (context, [from = '', to = '']
     const places = partitions.map(({ partition, leader }) => ({ topic: from, partition, hasLeader: leader >= 0 }));
     const progress = () => `${delivery.counts.acknowledged} copied`;
     try {
-      const reading = { isolationLevel: 'read_committed' as const, since, progress };
-      await readWhole(context, client, places, reading, async (batch) => {
+      const readOptions = { isolationLevel: 'read_committed' as const, since, progress };
+      await readWhole(context, client, places, readOptions, async (batch) => {
         for (const { key, value, headers, timestamp } of batch) {
           delivery.send({ topic: to, partition: batch.partition, key, value, headers, timestamp }, value?.length ?? 0);
         }
@@ -68,6 +68,6 @@ async function create(
 
 async function configOverrides(admin: Admin, name: string): Promise<Readonly<Record<string, string>>> {
   const [described] = await admin.describeConfigs([{ type: 'topic', name }]);
-  const own = (described?.entries ?? []).filter(({ source }) => source === 'DYNAMIC_TOPIC_CONFIG');
-  return Object.fromEntries(own.map(({ key, value }) => [key, value]));
+  const overrides = (described?.entries ?? []).filter(({ source }) => source === 'DYNAMIC_TOPIC_CONFIG');
+  return Object.fromEntries(overrides.map(({ key, value }) => [key, value]));
 }

@@ -78,9 +78,9 @@ async function fromArguments(
   }
   const places = partitions.map(({ topic, partition }) => ({ topic, partition }));
   if (before === undefined) return places.map((place) => ({ ...place, beforeOffset: beforeOffset ?? -1 }));
-  const found = await client.admin().listOffsets(places.map((place) => ({ ...place, spec: { timestamp: before } })));
+  const offsets = await client.admin().listOffsets(places.map((place) => ({ ...place, spec: { timestamp: before } })));
   // The offset is -1 if all records are older than the timestamp.
-  return found.map(({ topic, partition, offset }) => ({ topic, partition, beforeOffset: offset }));
+  return offsets.map(({ topic, partition, offset }) => ({ topic, partition, beforeOffset: offset }));
 }
 
 /** Checks the offsets against the logs, so that one out of range is reported before anything is deleted. */

@@ -106,15 +106,15 @@ test('succeeds when no partition matches the filter', async () => {
 });
 
 test('problem filters also cover internal topics', async () => {
-  const own = new FakeClusterCli({ brokers: 2, topics: { t: 1, __consumer_offsets: 1 } });
+  const ownCli = new FakeClusterCli({ brokers: 2, topics: { t: 1, __consumer_offsets: 1 } });
   try {
-    own.place('__consumer_offsets', 0, [1, 2], [1]);
-    expect((await own.run(['topics', 'describe'])).out).toMatch(/^t: 1 partition/);
-    expect((await own.run(['topics', 'describe', '--under-replicated'])).out).toMatch(
+    ownCli.place('__consumer_offsets', 0, [1, 2], [1]);
+    expect((await ownCli.run(['topics', 'describe'])).out).toMatch(/^t: 1 partition/);
+    expect((await ownCli.run(['topics', 'describe', '--under-replicated'])).out).toMatch(
       /^__consumer_offsets: 1 partition/,
     );
   } finally {
-    own.close();
+    ownCli.close();
   }
 });
 

@@ -34,9 +34,12 @@ export const describeTopics: Action<DescribeFlags> = async (context, names, flag
     }
     if (flags.withOverrides !== true) return Promise.all(topics.map((topic) => withReplicas(admin, topic)));
     const configs = await configOverrides(admin, topics);
-    const shown = topics.filter(({ name }) => configs.has(name));
+    const displayed = topics.filter(({ name }) => configs.has(name));
     return Promise.all(
-      shown.map(async (topic) => ({ ...(await withReplicas(admin, topic)), configs: configs.get(topic.name) ?? {} })),
+      displayed.map(async (topic) => ({
+        ...(await withReplicas(admin, topic)),
+        configs: configs.get(topic.name) ?? {},
+      })),
     );
   });
   if (context.json) {
@@ -82,8 +85,8 @@ async function namedTopics(
   const { topicId } = flags;
   if (topicId === undefined) return chosenTopics(admin, names, hasFilter(flags));
   if (names.length > 0) throw new UsageError('Specify either a topic name or --topic-id, not both');
-  const found = (await admin.listTopics({ internal: true })).filter((topic) => topic.topicId === topicId);
-  if (found.length > 0) return found;
+  const matches = (await admin.listTopics({ internal: true })).filter((topic) => topic.topicId === topicId);
+  if (matches.length > 0) return matches;
   throw new CliError(`No topic has the id ${topicId}. It may have been deleted.`, undefined, 'UNKNOWN_TOPIC_ID');
 }
 
@@ -173,8 +176,8 @@ async function withReplicas(admin: Admin, topic: TopicDescription) {
   const led = topic.partitions.filter(({ leader }) => leader >= 0).map(({ partition }) => partition);
   const find = async (spec: 'earliest' | 'latest') => {
     const questions = led.map((partition) => ({ topic: topic.name, partition, spec }));
-    const found = await admin.listOffsets(questions, { timeoutMs: LEADERS_TIMEOUT_MS }).catch(() => []);
-    return new Map(found.map(({ partition, offset }) => [partition, offset]));
+    const offsets = await admin.listOffsets(questions, { timeoutMs: LEADERS_TIMEOUT_MS }).catch(() => []);
+    return new Map(offsets.map(({ partition, offset }) => [partition, offset]));
   };
   const [startOffsets, ends, replicas] = await Promise.all([
     find('earliest'),
@@ -199,7 +202,7 @@ async function replicasOf(admin: Admin, topic: TopicDescription): Promise<Readon
   if (topic.partitions.length === 0) return new Map();
   const topics = [{ topic: topic.name, partitions: topic.partitions.map(({ partition }) => partition) }];
   const replicaStates = await admin.describeReplicas({ topics, timeoutMs: LEADERS_TIMEOUT_MS }).catch(() => []);
-  return new Map(replicaStates.map((one) => [one.partition, one]));
+  return new Map(replicaStates.map((replicaState) => [replicaState.partition, replicaState]));
 }
 
 /** Ignores the leader, which has no lag even if it has not opened its log since it started. */
@@ -219,9 +222,9 @@ function rowOf(partition: Described): readonly string[] {
     partition.replicas.join(',') + (moves === '' ? '' : ` (${moves})`),
     partition.isr.join(','),
     partition.eligibleLeaderReplicas.join(','),
-    shown(partition.lag),
-    shown(partition.beginningOffset),
-    shown(partition.endOffset),
+    formatOffset(partition.lag),
+    formatOffset(partition.beginningOffset),
+    formatOffset(partition.endOffset),
   ];
 }
 
@@ -235,4 +238,4 @@ function lossesOf(topic: string, { partition, lostReplicas = [] }: Described): r
   });
 }
 
-const shown = (offset: number | null): string => (offset === null ? '?' : String(offset));
+const formatOffset = (offset: number | null): string => (offset === null ? '?' : String(offset));

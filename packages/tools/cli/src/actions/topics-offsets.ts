@@ -10,7 +10,7 @@ interface OffsetsFlags {
 }
 
 export const topicOffsets: Action<OffsetsFlags> = async (context, args, { time: spec }) => {
-  const found = await context.withClient(async (client) => {
+  const result = await context.withClient(async (client) => {
     const admin = client.admin();
     const topics =
       args.length > 0
@@ -20,11 +20,11 @@ export const topicOffsets: Action<OffsetsFlags> = async (context, args, { time: 
     const partitions = await partitionsOf(client, topics, undefined);
     return admin.listOffsets(partitions.map(({ topic, partition }) => ({ topic, partition, spec })));
   });
-  if (found.length === 0 && !context.json) context.note('no topics found');
-  if (context.json) context.output.json(found);
+  if (result.length === 0 && !context.json) context.note('no topics found');
+  if (context.json) context.output.json(result);
   // As in Kafka's tool, the field is empty if no record is that recent.
   else
-    for (const { topic, partition, offset } of found)
+    for (const { topic, partition, offset } of result)
       context.output.line(`${topic}:${partition}:${offset < 0 ? '' : offset}`);
   return undefined;
 };

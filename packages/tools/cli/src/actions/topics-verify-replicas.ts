@@ -133,8 +133,8 @@ function resultOf({ lag, differences, error }: ReplicaCheckResult): string {
 
 function print(context: CommandContext, verified: readonly Verified[]): void {
   if (verified.length === 0) return;
-  const rows = verified.flatMap((one) => {
-    const { topic, partition, leader, replicas, error } = one;
+  const rows = verified.flatMap((item) => {
+    const { topic, partition, leader, replicas, error } = item;
     if (error !== undefined) return [[topic, String(partition), String(leader), '-', '-', '-', 'unknown']];
     return replicas.map((replica) => [
       ...[topic, String(partition), String(leader), String(replica.brokerId), String(replica.comparedTo)],
@@ -166,7 +166,7 @@ const MAX_SHOWN = 10;
 function toJson({ replicas, error, ...partition }: Verified): object {
   return {
     ...partition,
-    replicas: replicas.map((one) => ({ ...one, result: resultOf(one), error: one.error?.message })),
+    replicas: replicas.map((replica) => ({ ...replica, result: resultOf(replica), error: replica.error?.message })),
     error: error?.message,
   };
 }

@@ -16,16 +16,16 @@ export const listTransactions: Action<ListFlags> = async (context, _args, flags)
   const { state, minDurationMs = 0, idPattern } = flags;
   const states = (state ?? []).flatMap((names) => names.split(',').map(toState));
   const all = await context.withClient((client) => client.admin().transactions().list({ states, minDurationMs }));
-  const found = all.filter(({ transactionalId }) => idPattern?.test(transactionalId) ?? true);
-  if (context.json) context.output.json(found);
-  else if (found.length === 0)
+  const matches = all.filter(({ transactionalId }) => idPattern?.test(transactionalId) ?? true);
+  if (context.json) context.output.json(matches);
+  else if (matches.length === 0)
     context.note(idPattern === undefined ? 'no transactional ids found' : 'no transactional id matches');
   else {
-    const rows = found.map((one) => [
-      one.transactionalId,
-      String(one.coordinatorId),
-      String(one.producerId),
-      one.state,
+    const rows = matches.map((item) => [
+      item.transactionalId,
+      String(item.coordinatorId),
+      String(item.producerId),
+      item.state,
     ]);
     context.output.table(['transactional id', 'coordinator', 'producer id', 'state'], rows);
   }
@@ -33,15 +33,15 @@ export const listTransactions: Action<ListFlags> = async (context, _args, flags)
 };
 
 export const describeTransaction: Action<object> = async (context, [transactionalId = '']) => {
-  const found = await context.withClient((client) => client.admin().transactions().describe(transactionalId));
+  const description = await context.withClient((client) => client.admin().transactions().describe(transactionalId));
   if (context.json) {
-    context.output.json(found);
+    context.output.json(description);
     return undefined;
   }
-  const { producerId, producerEpoch, coordinatorId, timeoutMs, startedMs, partitions, groups } = found;
+  const { producerId, producerEpoch, coordinatorId, timeoutMs, startedMs, partitions, groups } = description;
   const rows = [
     ['transactional id', transactionalId],
-    ['state', found.isPrepared ? `${found.state}, prepared` : found.state],
+    ['state', description.isPrepared ? `${description.state}, prepared` : description.state],
     ['coordinator', String(coordinatorId)],
     ['producer id', `${producerId}, epoch ${producerEpoch}`],
     ['timeout', `${timeoutMs} ms`],
@@ -54,19 +54,19 @@ export const describeTransaction: Action<object> = async (context, [transactiona
 };
 
 export const describeProducers: Action<object> = async (context, topics) => {
-  const found = await context.withClient(async (client) =>
+  const producers = await context.withClient(async (client) =>
     client
       .admin()
       .transactions()
       .producers(await partitionsOf(client, topics, undefined)),
   );
-  if (context.json) context.output.json(found);
-  else if (found.length === 0) context.note('no idempotent or transactional producer has written there recently');
+  if (context.json) context.output.json(producers);
+  else if (producers.length === 0) context.note('no idempotent or transactional producer has written there recently');
   else {
-    const rows = found.map((one) => [
-      ...[one.topic, String(one.partition), String(one.producerId), String(one.producerEpoch)],
-      ...[String(one.lastSequence), new Date(one.lastTimestampMs).toISOString()],
-      one.transactionStartOffset === undefined ? '-' : String(one.transactionStartOffset),
+    const rows = producers.map((item) => [
+      ...[item.topic, String(item.partition), String(item.producerId), String(item.producerEpoch)],
+      ...[String(item.lastSequence), new Date(item.lastTimestampMs).toISOString()],
+      item.transactionStartOffset === undefined ? '-' : String(item.transactionStartOffset),
     ]);
     const head = ['topic', 'partition', 'producer id', 'epoch', 'last sequence', 'last written', 'open since offset'];
     context.output.table(head, rows, ['producer id', 'epoch']);
@@ -92,9 +92,9 @@ export const abortTransaction: Action<AbortFlags> = async (context, [id], { topi
     if (isHanging) await transactions.abortHanging({ topic, partition }, producerId);
     else await transactions.abort(id ?? '');
   });
-  const what = isHanging ? `producer ${producerId} in ${topic}-${partition}` : id;
-  if (context.json) context.output.json({ aborted: what });
-  else context.output.line(`aborted the transaction of ${what}`);
+  const subject = isHanging ? `producer ${producerId} in ${topic}-${partition}` : id;
+  if (context.json) context.output.json({ aborted: subject });
+  else context.output.line(`aborted the transaction of ${subject}`);
   return undefined;
 };
 
@@ -104,7 +104,7 @@ interface HangingFlags {
 }
 
 export const findHanging: Action<HangingFlags> = async (context, _args, { topic, maxOpenMs }) => {
-  const found = await context.withClient(async (client) => {
+  const result = await context.withClient(async (client) => {
     const admin = client.admin();
     const topics = topic === undefined ? await admin.listTopics() : await admin.describeTopics([topic]);
     const partitions = topics.flatMap(({ name, partitions: all }) =>
@@ -112,12 +112,12 @@ export const findHanging: Action<HangingFlags> = async (context, _args, { topic,
     );
     return admin.transactions().findHanging(partitions, maxOpenMs);
   });
-  if (context.json) context.output.json(found);
-  else if (found.length === 0) context.note('no hanging transactions found');
+  if (context.json) context.output.json(result);
+  else if (result.length === 0) context.note('no hanging transactions found');
   else {
-    const rows = found.map((one) => [
-      ...[one.topic, String(one.partition), String(one.producerId), String(one.producerEpoch)],
-      ...[String(one.transactionStartOffset), new Date(one.lastTimestampMs).toISOString()],
+    const rows = result.map((item) => [
+      ...[item.topic, String(item.partition), String(item.producerId), String(item.producerEpoch)],
+      ...[String(item.transactionStartOffset), new Date(item.lastTimestampMs).toISOString()],
     ]);
     const head = ['topic', 'partition', 'producer id', 'epoch', 'first offset', 'last written'];
     context.output.table(head, rows, ['producer id', 'epoch']);
@@ -126,7 +126,9 @@ export const findHanging: Action<HangingFlags> = async (context, _args, { topic,
 };
 
 function toState(text: string): TransactionState {
-  const state = TRANSACTION_STATES.find((one) => one.toLowerCase() === text.trim().toLowerCase());
+  const state = TRANSACTION_STATES.find(
+    (transactionState) => transactionState.toLowerCase() === text.trim().toLowerCase(),
+  );
   if (state !== undefined) return state;
   throw new UsageError(`Invalid --state ${text}: must be one of ${TRANSACTION_STATES.join(', ')}`);
 }

@@ -70,7 +70,9 @@ async function makePlan(flags: UpFlags, dataDir: string): Promise<ClusterPlan> {
   const ports = basePort === 0 ? { free: await freePorts(HOST, portsNeeded(flags)) } : { basePort };
   const plan = planCluster(flags, dataDir, ports);
   const kafkaPorts = new Set(plan.nodes.flatMap((node) => kafkaPortOf(node, flags) ?? []));
-  const taken = plan.nodes.flatMap(({ port, httpPort }) => [port, httpPort ?? port]).find((one) => kafkaPorts.has(one));
+  const taken = plan.nodes
+    .flatMap(({ port, httpPort }) => [port, httpPort ?? port])
+    .find((candidate) => kafkaPorts.has(candidate));
   if (taken === undefined) return plan;
   throw new UsageError(
     `--kafka-port ${flags.kafkaPort} needs port ${taken}, which a node of the cluster uses. Choose another port.`,

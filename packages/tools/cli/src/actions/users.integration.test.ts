@@ -52,14 +52,14 @@ test('a user authenticates with its current password over every mechanism until 
   expect(await set('pickle')).toMatchObject({ code: 0, out: 'set the SCRAM-SHA-512 password of olga\n' });
   expect(await clusterSeenBy('SCRAM-SHA-512', 'pickle')).toBe(node.clusterId);
   expect(await clusterSeenBy('PLAIN', 'pickle')).toBe(node.clusterId);
-  const refused = { errorName: 'SASL_AUTHENTICATION_FAILED' };
-  await expect(clusterSeenBy('SCRAM-SHA-256', 'pickle')).rejects.toMatchObject(refused);
+  const rejected = { errorName: 'SASL_AUTHENTICATION_FAILED' };
+  await expect(clusterSeenBy('SCRAM-SHA-256', 'pickle')).rejects.toMatchObject(rejected);
   await set('sister', '--mechanism', 'SCRAM-SHA-256');
   expect(await clusterSeenBy('SCRAM-SHA-256', 'sister')).toBe(node.clusterId);
   expect((await users('list')).out).toMatch(/^olga +SCRAM-SHA-256, SCRAM-SHA-512$/m);
 
   expect(await users('remove', 'olga')).toMatchObject({ code: 0, out: 'removed user olga\n' });
-  await expect(clusterSeenBy('SCRAM-SHA-512', 'pickle')).rejects.toMatchObject(refused);
+  await expect(clusterSeenBy('SCRAM-SHA-512', 'pickle')).rejects.toMatchObject(rejected);
   expect(await users('remove', 'olga')).toMatchObject({
     code: 1,
     err: expect.stringContaining('"olga" does not exist'),
@@ -102,8 +102,8 @@ test('sets quotas with kafka-configs options, and describes them by entity', asy
   expect((await configs('describe', '--user-defaults', '--client', 'web')).text).toMatch(
     /\n<default> +web +consumer_byte_rate +1\n$/,
   );
-  const refused = await configs('alter', '--ip', '127.0.0.1', '--set', 'producer_byte_rate=1');
-  expect(refused).toMatchObject({ code: 1, text: expect.stringContaining('does not apply to IP addresses') });
+  const rejected = await configs('alter', '--ip', '127.0.0.1', '--set', 'producer_byte_rate=1');
+  expect(rejected).toMatchObject({ code: 1, text: expect.stringContaining('does not apply to IP addresses') });
   expect((await configs('alter', '--entity-type', 'users', '--set', 'producer_byte_rate=1')).code).toBe(2);
   expect((await configs('describe', '--entity-type', 'people')).code).toBe(2);
 });

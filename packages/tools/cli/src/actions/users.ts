@@ -41,7 +41,7 @@ interface GroupsFlags {
 
 export const groups: Action<GroupsFlags> = async (context, [name = ''], flags) => {
   const namesIn = (texts: readonly string[] = []): string[] =>
-    texts.flatMap((text) => text.split(',').map((one) => one.trim()));
+    texts.flatMap((text) => text.split(',').map((item) => item.trim()));
   const [added, removed] = [namesIn(flags.add), namesIn(flags.remove)];
   const after = await context.withClient(async (client) => {
     const users = client.admin().users();
@@ -87,7 +87,7 @@ export async function passwordsFrom(
 ): Promise<readonly string[]> {
   if (terminal.stdinIsTerminal) note(`Enter the passwords of ${users.join(', ')}, one per line (input is visible):`);
   const passwords = await typedLines(terminal, users.length);
-  const missing = users.find((_, at) => (passwords[at] ?? '') === '');
+  const missing = users.find((_, index) => (passwords[index] ?? '') === '');
   if (missing === undefined) return passwords;
   throw new UsageError(`No password given for ${missing}: its line of standard input is empty or missing`);
 }

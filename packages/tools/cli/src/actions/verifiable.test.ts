@@ -48,7 +48,7 @@ test('the verifiable consumer reads and commits the records that the producer ha
 
   const read = await events('consume', 't', '--group', 'g', '-n', '2', '--verbose');
   const place = { topic: 't', partition };
-  const partitions = [0, 1].map((one) => ({ topic: 't', partition: one }));
+  const partitions = [0, 1].map((item) => ({ topic: 't', partition: item }));
   expect(read).toEqual([
     0,
     { name: 'startup_complete' },
@@ -64,8 +64,8 @@ test('the verifiable consumer reads and commits the records that the producer ha
 });
 
 test('a rejected record is reported as an event and fails the command', async () => {
-  const refused: Interception = { kind: 'entries', error: () => 'TOPIC_AUTHORIZATION_FAILED' };
-  cli.cluster.intercept(({ method }) => (method === 'ProduceStream' ? refused : undefined));
+  const rejected: Interception = { kind: 'entries', error: () => 'TOPIC_AUTHORIZATION_FAILED' };
+  cli.cluster.intercept(({ method }) => (method === 'ProduceStream' ? rejected : undefined));
   const [code, , failed, , data] = await events('produce', 't', '-n', '1');
   expect([code, failed]).toMatchObject([
     1,
@@ -76,8 +76,8 @@ test('a rejected record is reported as an event and fails the command', async ()
 
 test('a failed commit is reported as an event', async () => {
   await events('produce', 't', '-n', '1');
-  const refused: Interception = { kind: 'offsets', error: () => 'GROUP_AUTHORIZATION_FAILED' };
-  cli.cluster.intercept(({ method }) => (method === 'CommitOffsets' ? refused : undefined));
+  const rejected: Interception = { kind: 'offsets', error: () => 'GROUP_AUTHORIZATION_FAILED' };
+  cli.cluster.intercept(({ method }) => (method === 'CommitOffsets' ? rejected : undefined));
   const reported = await events('consume', 't', '--group', 'g', '-n', '1');
   expect(reported).toContainEqual(
     expect.objectContaining({ name: 'offsets_committed', error: 'GROUP_AUTHORIZATION_FAILED', success: false }),

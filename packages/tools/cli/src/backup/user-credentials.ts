@@ -43,9 +43,9 @@ export async function usersFromMetadataLog(
     await node.stop(1_000);
     return Object.fromEntries(users) as Record<string, Record<string, string>>;
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
+    const reason = error instanceof Error ? error.message : String(error);
     throw new CliError(
-      `Cannot copy users, because this machine cannot connect to the controllers as a node (${controllers.join(', ')}: ${why}). Use --node-config with a gateway's configuration, --users-from with a broker's data directory, or --no-users.`,
+      `Cannot copy users, because this machine cannot connect to the controllers as a node (${controllers.join(', ')}: ${reason}). Use --node-config with a gateway's configuration, --users-from with a broker's data directory, or --no-users.`,
     );
   }
 }

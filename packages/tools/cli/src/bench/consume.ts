@@ -24,7 +24,7 @@ export interface ConsumePlan {
 
 export async function measureConsume(consumer: Consumer, plan: ConsumePlan): Promise<ConsumeMeasurement> {
   const places = plan.partitions.map((partition) => ({ topic: plan.topic, partition }));
-  const wanted = Math.min(plan.records ?? Number.POSITIVE_INFINITY, await countAvailableRecords(consumer, places));
+  const targetCount = Math.min(plan.records ?? Number.POSITIVE_INFINITY, await countAvailableRecords(consumer, places));
   const stop = () => void consumer.close();
   plan.stop.addEventListener('abort', stop);
   const started = performance.now();
@@ -33,14 +33,14 @@ export async function measureConsume(consumer: Consumer, plan: ConsumePlan): Pro
   let firstRecordMs = 0;
   try {
     await consumer.assign(places.map((place) => ({ ...place, position: 'earliest' as const })));
-    if (wanted > 0) {
+    if (targetCount > 0) {
       for await (const batch of consumer.batches()) {
         if (records === 0) firstRecordMs = performance.now() - started;
         const size = sizeOf(batch);
         bytes += size;
         plan.progress?.add(batch.records.length, size);
         records += batch.records.length;
-        if (records >= wanted) break;
+        if (records >= targetCount) break;
       }
     }
   } finally {
@@ -64,7 +64,7 @@ export interface GroupPlan {
 
 /** Measures consumption as a group member, starting at the first assignment. */
 export async function measureGroupConsume(consumer: Consumer, plan: GroupPlan): Promise<ConsumeMeasurement> {
-  const wanted = plan.records ?? Number.POSITIVE_INFINITY;
+  const targetCount = plan.records ?? Number.POSITIVE_INFINITY;
   const end = () => void consumer.close();
   const silence = setTimeout(end, plan.timeoutMs);
   plan.stop.addEventListener('abort', end);
@@ -88,7 +88,7 @@ export async function measureGroupConsume(consumer: Consumer, plan: GroupPlan): 
       plan.progress?.add(batch.records.length, size);
       records += batch.records.length;
       metrics = consumer.metrics();
-      if (records >= wanted) break;
+      if (records >= targetCount) break;
     }
   } finally {
     clearTimeout(silence);

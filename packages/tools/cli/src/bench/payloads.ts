@@ -42,9 +42,9 @@ export async function payloadsOf(file: string, delimiter: Buffer): Promise<reado
 export function splitPayloads(bytes: Buffer, delimiter: Buffer): readonly Buffer[] {
   const values: Buffer[] = [];
   let from = 0;
-  for (let at = bytes.indexOf(delimiter); at !== -1; at = bytes.indexOf(delimiter, from)) {
-    values.push(bytes.subarray(from, at));
-    from = at + delimiter.length;
+  for (let index = bytes.indexOf(delimiter); index !== -1; index = bytes.indexOf(delimiter, from)) {
+    values.push(bytes.subarray(from, index));
+    from = index + delimiter.length;
   }
   if (from < bytes.length) values.push(bytes.subarray(from));
   return values;

@@ -30,12 +30,12 @@ export class LatencyRecorder {
   }
 
   percentiles(): Percentiles {
-    const at = (percentile: number) => this.#histogram.getValueAtPercentile(percentile) / MICROSECONDS;
+    const percentileOf = (percentile: number) => this.#histogram.getValueAtPercentile(percentile) / MICROSECONDS;
     return {
-      p50: at(50),
-      p90: at(90),
-      p99: at(99),
-      p999: at(99.9),
+      p50: percentileOf(50),
+      p90: percentileOf(90),
+      p99: percentileOf(99),
+      p999: percentileOf(99.9),
       max: this.#histogram.maxValue / MICROSECONDS,
       mean: this.#histogram.mean / MICROSECONDS,
     };

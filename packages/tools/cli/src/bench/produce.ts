@@ -53,8 +53,8 @@ export async function measureProduce(producer: Producer, plan: ProducePlan): Pro
     const promise = producer.send({ topic, value });
     plan.progress?.add(1, value.length);
     if (sent % SAMPLE_EVERY === 0) {
-      const at = performance.now();
-      promise.then(() => latencies.record(performance.now() - at), outcome.fail);
+      const timeMs = performance.now();
+      promise.then(() => latencies.record(performance.now() - timeMs), outcome.fail);
     } else promise.then(undefined, outcome.fail);
     if (!producer.writable) await producer.drained();
   }

@@ -46,12 +46,12 @@ export function addConnectCommands(program: Command, run: Run): void {
     .argument('<connector>')
     .action(run(async () => (await actions()).status));
   for (const verb of ['pause', 'resume', 'stop'] as const) {
-    const what = {
+    const description = {
       pause: 'pause a connector; its tasks stay assigned',
       resume: 'resume a paused or stopped connector',
       stop: "stop a connector's tasks, keeping its configuration and offsets",
     }[verb];
-    add(verb, what)
+    add(verb, description)
       .argument('<connector>')
       .action(run(async () => (await actions())[verb]));
   }

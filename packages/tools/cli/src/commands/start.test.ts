@@ -35,8 +35,8 @@ test('a node starts even if client environment variables are set', () => {
   // Commands that read a node's files take the encryption keys from the same source as the node.
   const nodeVariable = 'BARNABAS_ENCRYPTION_KEYS_LOCATION';
   const environment = Object.fromEntries(variables.filter((name) => name !== nodeVariable).map((name) => [name, 'x']));
-  const found = layersOf({ dataDir: 'data' }, environment).find(({ source }) => source === 'environment');
-  expect(found?.values).toEqual({});
+  const match = layersOf({ dataDir: 'data' }, environment).find(({ source }) => source === 'environment');
+  expect(match?.values).toEqual({});
 });
 
 test('--kafka-port opens a plaintext listener on the host of the node, and --host alone opens none', () => {

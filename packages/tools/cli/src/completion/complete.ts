@@ -32,7 +32,7 @@ export function complete(program: Command, words: readonly string[]): Completion
       const option = optionsOf(command).find(({ short, long }) => short === word || long === word);
       if (option?.required === true) pending = option;
     } else {
-      const next = operands === 0 ? command.commands.find((one) => one.name() === word) : undefined;
+      const next = operands === 0 ? command.commands.find((candidate) => candidate.name() === word) : undefined;
       if (next === undefined) operands += 1;
       else command = next;
     }
@@ -57,7 +57,7 @@ export function complete(program: Command, words: readonly string[]): Completion
   }
   const subcommands = operands === 0 ? command.createHelp().visibleCommands(command) : [];
   if (subcommands.length > 0) {
-    const candidates = subcommands.map((one) => ({ value: one.name(), description: one.description() }));
+    const candidates = subcommands.map((item) => ({ value: item.name(), description: item.description() }));
     return { candidates: matching(candidates), wanted: undefined, ...place };
   }
   const argument = argumentAt(command, operands);

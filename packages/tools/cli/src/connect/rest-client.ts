@@ -61,11 +61,11 @@ export async function createConnector(
   url: string,
   { name, config, state }: NewConnector,
 ): Promise<{ readonly info: object; readonly hasState: boolean }> {
-  const own = { ...config, name };
+  const ownConfig = { ...config, name };
   if (state !== 'STARTED' && !(await callWorker<readonly string[]>(url, 'GET', '/connectors')).includes(name)) {
-    const request = { name, config: own, initial_state: state };
+    const request = { name, config: ownConfig, initial_state: state };
     return { info: await callWorker<object>(url, 'POST', '/connectors', request), hasState: true };
   }
-  const info = await callWorker<object>(url, 'PUT', `${connectorPath(name)}/config`, own);
+  const info = await callWorker<object>(url, 'PUT', `${connectorPath(name)}/config`, ownConfig);
   return { info, hasState: state === 'STARTED' };
 }

@@ -14,12 +14,14 @@ test('does not check the keys of converters and clients', () => {
 });
 
 test('accepts a Kafka Connect worker file, and warns about keys that have no effect', () => {
-  const known = ['bootstrap.servers', 'key.converter.schemas.enable', 'producer.acks', 'config.providers.a.class'];
+  const knownKeys = ['bootstrap.servers', 'key.converter.schemas.enable', 'producer.acks', 'config.providers.a.class'];
   const ignored = ['offset.storage.file.filename', 'session.timeout.ms', 'plugin.discovery'];
-  expect(unknownWorkerKeys([...known, ...ignored, 'offset.flush.interval', 'access.control.allow.origin'])).toEqual([
-    'these keys are not needed in Barnabas: offset.storage.file.filename, session.timeout.ms, plugin.discovery',
-    'Unknown configuration key "offset.flush.interval": the nearest known key is offset.flush.interval.ms',
-    'access.control.allow.origin is not supported and has no effect',
-  ]);
-  expect(unknownWorkerKeys(known)).toEqual([]);
+  expect(unknownWorkerKeys([...knownKeys, ...ignored, 'offset.flush.interval', 'access.control.allow.origin'])).toEqual(
+    [
+      'these keys are not needed in Barnabas: offset.storage.file.filename, session.timeout.ms, plugin.discovery',
+      'Unknown configuration key "offset.flush.interval": the nearest known key is offset.flush.interval.ms',
+      'access.control.allow.origin is not supported and has no effect',
+    ],
+  );
+  expect(unknownWorkerKeys(knownKeys)).toEqual([]);
 });

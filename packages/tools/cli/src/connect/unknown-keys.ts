@@ -29,15 +29,15 @@ const MISSING =
  * Returns a message for each unknown key in a worker's configuration file, and a single one for all unnecessary keys.
  */
 export function unknownWorkerKeys(given: readonly string[]): readonly string[] {
-  const known = WORKER_KEYS.map(({ name }) => name);
+  const knownKeys = WORKER_KEYS.map(({ name }) => name);
   const ignored = given.filter((key) => IGNORED_KEYS.test(key));
   const others = given.filter(
-    (key) => !known.includes(key) && !UNCHECKED_WORKER_KEYS.test(key) && !IGNORED_KEYS.test(key),
+    (key) => !knownKeys.includes(key) && !UNCHECKED_WORKER_KEYS.test(key) && !IGNORED_KEYS.test(key),
   );
   return [
     ...(ignored.length === 0 ? [] : [`these keys are not needed in Barnabas: ${ignored.join(', ')}`]),
     ...others.map((key) =>
-      MISSING.test(key) ? `${key} is not supported and has no effect` : unknownKey(key, known).text,
+      MISSING.test(key) ? `${key} is not supported and has no effect` : unknownKey(key, knownKeys).text,
     ),
   ];
 }

@@ -60,10 +60,10 @@ export class DecodedRecords {
       try {
         return Buffer.from(stringifyJson(reader.decode(bytes)));
       } catch (error) {
-        const why = error instanceof Error ? error.message : String(error);
+        const reason = error instanceof Error ? error.message : String(error);
         const { topic, partition } = place;
         throw new CliError(
-          `The record at ${topic}-${partition} offset ${record.offset} does not match its schema: ${why}`,
+          `The record at ${topic}-${partition} offset ${record.offset} does not match its schema: ${reason}`,
         );
       }
     };

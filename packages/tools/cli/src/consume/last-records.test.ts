@@ -19,11 +19,11 @@ test('selects the tail of each partition in order, and never omits a newer recor
       const all = partitions.flat();
       expect(chosen).toHaveLength(Math.min(count, all.length));
       partitions.forEach((records, partition) => {
-        const own = chosen.filter((one) => one.partition === partition);
+        const own = chosen.filter((item) => item.partition === partition);
         expect(own).toEqual(own.length === 0 ? [] : records.slice(-own.length));
       });
       const oldest = Math.min(...chosen.map(({ record }) => record.timestamp));
-      const left = all.filter((one) => !chosen.includes(one));
+      const left = all.filter((item) => !chosen.includes(item));
       expect(count === 0 || left.every(({ record }) => record.timestamp <= oldest)).toBe(true);
     }),
     { seed: 7 },

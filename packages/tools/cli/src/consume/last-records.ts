@@ -29,15 +29,15 @@ export async function lastRecords(
     isDone: false,
   }));
   for (let window = count; ; window *= GROWTH) {
-    const open = read.filter((one) => !one.isDone);
+    const open = read.filter((item) => !item.isDone);
     if (open.length === 0) break;
-    const starts = open.map((one) => Math.max(one.begin, one.end - window));
+    const starts = open.map((item) => Math.max(item.begin, item.end - window));
     await consumer.assign(
       open.map(({ topic, partition }, index) => ({ topic, partition, position: { offset: starts[index] ?? 0 } })),
     );
-    const found = await readToEnds(consumer, open);
+    const records = await readToEnds(consumer, open);
     for (const [index, one] of open.entries()) {
-      one.records = (found.get(`${one.topic}-${one.partition}`) ?? [])
+      one.records = (records.get(`${one.topic}-${one.partition}`) ?? [])
         .filter(({ record }) => record.offset < one.end)
         .slice(-count);
       one.isDone = one.records.length >= count || (starts[index] ?? 0) <= one.begin;

@@ -20,8 +20,8 @@ export function offsetFlag(text: string): OffsetFlag {
 
 /** Returns epoch milliseconds. */
 export function momentFlag(text: string): number {
-  const at = parseMoment(text, Date.now());
-  if (at !== undefined) return at;
+  const timeMs = parseMoment(text, Date.now());
+  if (timeMs !== undefined) return timeMs;
   throw new InvalidArgumentError(`Must be a time: ${TIME_FORMS}, or -1h30m.`);
 }
 

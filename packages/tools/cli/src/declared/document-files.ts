@@ -45,17 +45,17 @@ export function sourcesOf(
     },
     variable(name) {
       const value = context.terminal.environment[name];
-      return value === undefined ? refused(`environment variable ${name} is not set`) : Promise.resolve(value);
+      return value === undefined ? rejectWith(`environment variable ${name} is not set`) : Promise.resolve(value);
     },
     secret(name, key) {
       const value = secrets.get(name)?.get(key);
       const problem = secrets.has(name) ? `Secret ${name} has no key ${key}` : `there is no Secret ${name}`;
       return value === undefined
-        ? refused(`${problem} among the documents; add it with another -f, or use password.env or password.file`)
+        ? rejectWith(`${problem} among the documents; add it with another -f, or use password.env or password.file`)
         : Promise.resolve(value);
     },
     generatedPassword: () => Promise.resolve(undefined),
   });
 }
 
-const refused = (problem: string): Promise<never> => Promise.reject(new CliError(problem));
+const rejectWith = (problem: string): Promise<never> => Promise.reject(new CliError(problem));

@@ -46,7 +46,7 @@ function findMetric(sections: readonly Section[], names: readonly string[]): Fou
   for (const name of names.map(squeezed)) {
     const matches = sections.flatMap((section): Match[] => {
       const isMatch = (entry: Entry) =>
-        /metric$/.test(entry.kind) && namesOf(entry).some((one) => squeezed(one) === name);
+        /metric$/.test(entry.kind) && namesOf(entry).some((candidate) => squeezed(candidate) === name);
       const entries = section.entries.filter(isMatch);
       return entries.length === 0 ? [] : [{ section, entries, isWhole: false }];
     });

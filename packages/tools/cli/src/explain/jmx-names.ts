@@ -17,16 +17,16 @@ export function namesInJmx(text: string): readonly string[] {
   const attribute = /[:\s]([\w-]+)\s*$/.exec(rest)?.[1];
   // These types belong to quota metrics, and are too generic to search for.
   const resolvedType = /^(?:Produce|Fetch|Request)$/.test(type) ? 'throttle-time' : type;
-  return [name, attribute, resolvedType].filter((one) => one !== undefined);
+  return [name, attribute, resolvedType].filter((item) => item !== undefined);
 }
 
 /** Tries every suffix, because underscores both separate the type from the name and can occur within either. */
 function namesInSeries(series: string): readonly string[] {
   if (!/^kafka_[a-z]+_[a-z]/.test(series)) return [];
   const whole = series.replace(/\{.*$/s, '');
-  return [whole, whole.replace(FIGURE, '')].flatMap((one) => {
-    const words = one.split('_');
-    return words.slice(2).map((_, at) => words.slice(at + 2).join(''));
+  return [whole, whole.replace(FIGURE, '')].flatMap((item) => {
+    const words = item.split('_');
+    return words.slice(2).map((_, index) => words.slice(index + 2).join(''));
   });
 }
 

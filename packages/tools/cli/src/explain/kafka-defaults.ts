@@ -77,7 +77,9 @@ export function withKafkaDefaults(sections: readonly Section[]): readonly Sectio
   const defaults = new Map(lines.map((line) => [line.replace(/=.*/, ''), line.replace(/^[^=]*=?/, '')]));
   return sections.map((section) => {
     const lookUp = (key: string) =>
-      (SCOPES[section.name] ?? []).map((scope) => defaults.get(`${scope} ${key}`)).find((one) => one !== undefined);
+      (SCOPES[section.name] ?? [])
+        .map((scope) => defaults.get(`${scope} ${key}`))
+        .find((candidate) => candidate !== undefined);
     // A group's key that is not set takes the broker's value.
     const inherits = section.name.endsWith('group');
     return { ...section, entries: section.entries.map((entry) => withKafkaDefault(entry, lookUp, inherits)) };

@@ -4,7 +4,7 @@ import type { TableParts } from '../terminal/table.js';
 import { formatDuration } from '../text/times.js';
 
 const NONE = '-';
-const known = (value: number | undefined): string => (value === undefined ? NONE : String(value));
+const formatNumber = (value: number | undefined): string => (value === undefined ? NONE : String(value));
 const named = (text: string | undefined): string => (text === undefined || text === '' ? NONE : text);
 
 const OFFSETS_HEAD = [
@@ -14,10 +14,21 @@ const OFFSETS_HEAD = [
 
 export function offsetsTable(groups: readonly GroupLag[]): TableParts {
   const rows = groups.flatMap(({ groupId, partitions }) =>
-    partitions.map((one) => [
-      ...[groupId, one.topic, String(one.partition), known(one.committedOffset), known(one.logEndOffset)],
-      ...[known(one.lag), lagTime(one), named(one.member?.memberId), named(one.member?.clientHost)],
-      named(one.member?.clientId),
+    partitions.map((partition) => [
+      ...[
+        groupId,
+        partition.topic,
+        String(partition.partition),
+        formatNumber(partition.committedOffset),
+        formatNumber(partition.logEndOffset),
+      ],
+      ...[
+        formatNumber(partition.lag),
+        lagTime(partition),
+        named(partition.member?.memberId),
+        named(partition.member?.clientHost),
+      ],
+      named(partition.member?.clientId),
     ]),
   );
   return [OFFSETS_HEAD, rows];

@@ -15,7 +15,7 @@ export const shareGroupStates = (text: string): readonly ShareGroupState[] => st
 /** Parses a comma-separated list of state names, ignoring case. */
 function statesIn<State extends string>(text: string, known: readonly State[]): readonly State[] {
   return text.split(',').map((part) => {
-    const state = known.find((one) => one.toLowerCase() === part.trim().toLowerCase());
+    const state = known.find((candidate) => candidate.toLowerCase() === part.trim().toLowerCase());
     if (state !== undefined) return state;
     throw new InvalidArgumentError(`Must be a comma-separated list of ${known.join(', ')}.`);
   });

@@ -27,7 +27,7 @@ test('an exported offsets file can be imported again', () => {
   });
   fc.assert(
     fc.property(singleGroupRows, (offsets) => {
-      const bare = offsets.map((one) => ({ ...one, groupId: undefined }));
+      const bare = offsets.map((offset) => ({ ...offset, groupId: undefined }));
       expect(parseOffsets(formatOffsets(offsets, true), 'f')).toEqual(bare);
     }),
   );

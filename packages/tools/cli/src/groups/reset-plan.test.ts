@@ -37,15 +37,15 @@ test('every reset except --to-current is clamped to the log, with a warning if i
       }
       expect(planned.offset).toBeGreaterThanOrEqual(at.logStartOffset);
       expect(planned.offset).toBeLessThanOrEqual(at.logEndOffset);
-      const wanted =
+      const targetOffset =
         requested.to === 'offset'
           ? requested.offset
           : requested.to === 'shift'
             ? (at.committed ?? 0) + requested.by
             : undefined;
-      if (wanted === undefined) return;
-      expect(planned.offset).toBe(nearest(wanted, at));
-      expect(planned.warning === undefined).toBe(planned.offset === wanted);
+      if (targetOffset === undefined) return;
+      expect(planned.offset).toBe(nearest(targetOffset, at));
+      expect(planned.warning === undefined).toBe(planned.offset === targetOffset);
     }),
     { numRuns: 2_000 },
   );
@@ -57,8 +57,8 @@ test('shifting by N and then by -N restores the offset, unless it was clamped', 
       fc.pre(at.committed !== undefined && at.committed >= at.logStartOffset && at.committed <= at.logEndOffset);
       const shifted = planOffset({ to: 'shift', by }, at);
       fc.pre(shifted?.warning === undefined);
-      const back = planOffset({ to: 'shift', by: -by }, { ...at, committed: shifted?.offset });
-      expect(back?.offset).toBe(at.committed);
+      const shiftedBack = planOffset({ to: 'shift', by: -by }, { ...at, committed: shifted?.offset });
+      expect(shiftedBack?.offset).toBe(at.committed);
     }),
   );
 });

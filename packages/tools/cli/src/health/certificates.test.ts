@@ -13,10 +13,10 @@ test('reports certificates that expire soon, have expired, or do not match the h
     const server = createServer({ key, cert: certificate, ALPNProtocols: ['h2'] }).listen(0, '127.0.0.1');
     await once(server, 'listening');
     const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
-    const found = await reach({ name: 'broker 1', address }, true);
+    const result = await reach({ name: 'broker 1', address }, true);
     server.close();
     const now = jest.spyOn(Date, 'now').mockReturnValue(Date.now() + laterMs);
-    const findings = checkReachability([found]);
+    const findings = checkReachability([result]);
     now.mockRestore();
     return findings.map(({ severity, text }) => `${severity}: ${text.replace(/ for 127.*/, '')}`);
   };

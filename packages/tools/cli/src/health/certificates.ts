@@ -17,10 +17,10 @@ const MIN_VALIDITY_DAYS = 14;
 
 /** Fetches a server's certificate without verifying its CA, which clients do. Rejects with an error that has a code. */
 export function certificateOf(address: string): Promise<PresentedCertificate> {
-  const at = address.lastIndexOf(':');
-  const host = address.slice(0, at).replace(/^\[(.*)\]$/, '$1');
+  const index = address.lastIndexOf(':');
+  const host = address.slice(0, index).replace(/^\[(.*)\]$/, '$1');
   const servername = isIP(host) === 0 ? { servername: host } : {};
-  const port = Number(address.slice(at + 1));
+  const port = Number(address.slice(index + 1));
   return new Promise((resolve, reject) => {
     const socket = connect({ host, port, ...servername, rejectUnauthorized: false, ALPNProtocols: ['h2'] });
     const end = (settle: () => void) => {

@@ -81,11 +81,12 @@ test('reports an unresponsive controller, and that the quorum cannot tolerate an
 });
 
 test('reports replicas that share one machine when another machine is available', () => {
-  const on = (machines: readonly string[]) => machines.map((machine, at) => ({ ...broker(at + 1, false), machine }));
+  const on = (machines: readonly string[]) =>
+    machines.map((machine, index) => ({ ...broker(index + 1, false), machine }));
   const spread = { ...partition([1, 2, 3]), partition: 1, replicas: [1, 4], isr: [1, 4] };
   const topics = [{ name: 't', topicId: '', internal: false, partitions: [partition([1, 2, 3]), spread] }];
-  const found = diagnose(facts({ topics, brokers: on(['a', 'a', 'a', 'b']) }));
-  expect(found.map(({ check, severity, items }) => [check, severity, items])).toEqual([
+  const findings = diagnose(facts({ topics, brokers: on(['a', 'a', 'a', 'b']) }));
+  expect(findings.map(({ check, severity, items }) => [check, severity, items])).toEqual([
     ['one-machine', 'warning', ['t-0']],
   ]);
   expect(diagnose(facts({ topics, brokers: on(['a', 'a', 'a', 'a']) }))).toEqual([]);

@@ -51,7 +51,7 @@ export function diagnose(facts: ClusterFacts): readonly Finding[] {
   const named = (isWrong: (partition: PartitionDescription, requiredIsr: number) => boolean) =>
     partitions.filter(({ partition, requiredIsr }) => isWrong(partition, requiredIsr)).map(({ name }) => name);
   const leaderless = new Set(named(isOffline));
-  const unwritable = (facts.offline ?? []).filter((one) => !leaderless.has(`${one.topic}-${one.partition}`));
+  const unwritable = (facts.offline ?? []).filter((item) => !leaderless.has(`${item.topic}-${item.partition}`));
   const findings = [
     ...quorumFindings(facts),
     ...(brokers.length > 0 ? [] : [noBrokers]),
@@ -111,7 +111,7 @@ export function diagnose(facts: ClusterFacts): readonly Finding[] {
       },
     ),
   ];
-  return [...findings.filter(isCritical), ...findings.filter((one) => !isCritical(one))];
+  return [...findings.filter(isCritical), ...findings.filter((item) => !isCritical(item))];
 }
 
 const noBrokers: Finding = {
@@ -142,7 +142,7 @@ function sharesMachine(brokers: readonly BrokerDescription[]): (partition: Parti
 
 function stallFindings({ stalled = [] }: ClusterFacts): readonly Finding[] {
   return [...new Set(stalled.map(({ task }) => task))].flatMap((task) => {
-    const replicas = stalled.filter((one) => one.task === task).sort((a, b) => b.stalledMs - a.stalledMs);
+    const replicas = stalled.filter((item) => item.task === task).sort((a, b) => b.stalledMs - a.stalledMs);
     const names = replicas.map(({ topic, partition, brokerId }) => `${topic}-${partition} on broker ${brokerId}`);
     return about(names, 'replica', {
       check: `${task}-stalled`,
@@ -155,8 +155,8 @@ function stallFindings({ stalled = [] }: ClusterFacts): readonly Finding[] {
 
 function quorumFindings({ quorum, quorumError }: ClusterFacts): readonly Finding[] {
   if (quorum === undefined || quorum.leaderId < 0) {
-    const why = quorumError === undefined ? '' : ` (${quorumError})`;
-    const text = `the controllers have no leader or do not respond${why}: topics and leaders cannot change`;
+    const reason = quorumError === undefined ? '' : ` (${quorumError})`;
+    const text = `the controllers have no leader or do not respond${reason}: topics and leaders cannot change`;
     return [
       {
         check: 'quorum',
@@ -191,6 +191,6 @@ export function about(
   { text, ...rest }: Omit<Finding, 'items'>,
 ): readonly Finding[] {
   if (items.length === 0) return [];
-  const shown = items.slice(0, MAX_SHOWN_ITEMS).join(', ') + (items.length > MAX_SHOWN_ITEMS ? ', …' : '');
-  return [{ ...rest, text: `${count(items.length, noun)} (${shown}) ${text}`, items }];
+  const displayed = items.slice(0, MAX_SHOWN_ITEMS).join(', ') + (items.length > MAX_SHOWN_ITEMS ? ', …' : '');
+  return [{ ...rest, text: `${count(items.length, noun)} (${displayed}) ${text}`, items }];
 }

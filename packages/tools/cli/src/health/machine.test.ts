@@ -18,9 +18,9 @@ test('a probe returns the clock of a node, and distinguishes other servers from 
   // A socket that is never read does not see the end of its connection, and stays open.
   const other = createTcpServer((socket) => socket.resume().end('HTTP/1.1 400 Bad Request\r\n\r\n'));
   const [address, wrong] = [await addressOf(node), await addressOf(other)];
-  const found = await reach({ name: 'broker 1', address });
-  expect(found).toMatchObject({ problem: undefined, clockMs: [expect.any(Number), expect.any(Number)] });
-  expect(checkReachability([found])).toEqual([]);
+  const result = await reach({ name: 'broker 1', address });
+  expect(result).toMatchObject({ problem: undefined, clockMs: [expect.any(Number), expect.any(Number)] });
+  expect(checkReachability([result])).toEqual([]);
   await expect(assertReachable([wrong, address])).resolves.toBeUndefined();
   await expect(assertReachable([wrong])).rejects.toThrow(`${wrong} does not respond like a Barnabas node`);
   node.close();

@@ -128,12 +128,12 @@ export class MetadataShell {
   }
 
   *#search(words: readonly string[]): Generator<string> {
-    const at = words.indexOf('-name');
-    const [pattern, ...more] = at === -1 ? ['*'] : words.slice(at + 1);
+    const index = words.indexOf('-name');
+    const [pattern, ...more] = index === -1 ? ['*'] : words.slice(index + 1);
     if (pattern === undefined || more.length > 0)
       throw new UsageError('-name must come last, followed by one pattern such as orders*');
     const matcher = patternOf(pattern);
-    for (const start of this.#places(at === -1 ? words : words.slice(0, at))) {
+    for (const start of this.#places(index === -1 ? words : words.slice(0, index))) {
       for (const { names } of below(start)) {
         if (matcher.test(names.at(-1) ?? '')) yield this.#line(pathOf(names));
       }
@@ -211,5 +211,5 @@ function valueOf(node: MetadataNode): unknown {
 const pathOf = (names: readonly string[]): string => `/${names.join('/')}`;
 
 function startingWith(word: string, all: Iterable<string>, end = ''): string[] {
-  return [...all].filter((one) => one.startsWith(word)).map((one) => one + end);
+  return [...all].filter((item) => item.startsWith(word)).map((item) => item + end);
 }

@@ -48,7 +48,7 @@ export function planOf(file: Keys, into: string | undefined, set: Keys = {}): Mi
   const flows = clusters.flatMap((source) =>
     clusters.filter((target) => isEnabled(file, source, target)).map((target) => ({ source, target })),
   );
-  const localCluster = into ?? onlyOne(clusters.filter((one) => flows.some(({ target }) => target === one)));
+  const localCluster = into ?? onlyOne(clusters.filter((item) => flows.some(({ target }) => target === item)));
   if (!clusters.includes(localCluster))
     throw new UsageError(`The file has no cluster ${localCluster}, only ${clusters.join(', ')}`);
   const sources = flows.filter(({ target }) => target === localCluster).map(({ source }) => source);
@@ -150,7 +150,7 @@ function notesOf(file: Keys, clusters: readonly string[], localCluster: string):
     const [, target, flowKey] = /^[^.]*->([^.]*)\.(.+)$/.exec(whole) ?? [];
     // Other clusters have links of their own.
     if (target !== undefined && target !== localCluster) continue;
-    const cluster = clusters.find((one) => whole.startsWith(`${one}.`));
+    const cluster = clusters.find((candidate) => whole.startsWith(`${candidate}.`));
     if (cluster === localCluster) continue;
     const key = (flowKey ?? (cluster === undefined ? whole : whole.slice(cluster.length + 1))).replace(
       /^source\.cluster\./,

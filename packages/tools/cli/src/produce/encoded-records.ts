@@ -51,8 +51,8 @@ function encoded<B extends Uint8Array | null | undefined>(
     return writer.encode(parseJson(Buffer.from(bytes).toString()));
   } catch (error) {
     const { subject, version } = writer.schema;
-    const why =
+    const reason =
       error instanceof SyntaxError ? 'it is not valid JSON' : error instanceof Error ? error.message : String(error);
-    throw new CliError(`${place} does not match version ${version} of schema ${subject}: ${why}`);
+    throw new CliError(`${place} does not match version ${version} of schema ${subject}: ${reason}`);
   }
 }

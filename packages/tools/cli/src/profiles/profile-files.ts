@@ -35,9 +35,9 @@ const SECURITY_KEY = /^(security|ssl|sasl)\./;
 /** The user's own directory comes first. Relative paths are ignored, as the XDG specification requires. */
 export function profileDirectories(environment: Variables): readonly string[] {
   const { USERPROFILE = '', HOME = USERPROFILE, XDG_CONFIG_HOME = '', XDG_CONFIG_DIRS = '' } = environment;
-  const own = path.isAbsolute(XDG_CONFIG_HOME) ? XDG_CONFIG_HOME : HOME === '' ? '' : path.join(HOME, '.config');
+  const configHome = path.isAbsolute(XDG_CONFIG_HOME) ? XDG_CONFIG_HOME : HOME === '' ? '' : path.join(HOME, '.config');
   const shared = (XDG_CONFIG_DIRS === '' ? '/etc/xdg' : XDG_CONFIG_DIRS).split(path.delimiter);
-  return [own, ...shared]
+  return [configHome, ...shared]
     .filter((root) => path.isAbsolute(root))
     .map((root) => path.join(root, 'barnabas', 'profiles'));
 }
@@ -47,7 +47,7 @@ export function listProfiles(environment: Variables): readonly Pick<Profile, 'na
   const found = new Map<string, string>();
   for (const directory of profileDirectories(environment)) {
     for (const entry of existsSync(directory) ? readdirSync(directory).sort() : []) {
-      const extension = EXTENSIONS.find((one) => entry.endsWith(one));
+      const extension = EXTENSIONS.find((candidate) => entry.endsWith(candidate));
       const name = extension === undefined ? '' : entry.slice(0, -extension.length);
       if (isName(name) && !found.has(name)) found.set(name, path.join(directory, entry));
     }

@@ -23,7 +23,8 @@ const target = (changes: object, environment: object = {}) =>
   });
 
 test('locates profile directories by the XDG specification', () => {
-  const own = (environment: Record<string, string>) => profileDirectories(environment).map((one) => path.dirname(one));
+  const own = (environment: Record<string, string>) =>
+    profileDirectories(environment).map((item) => path.dirname(item));
   expect(own({ HOME: '/h' })).toEqual(['/h/.config/barnabas', '/etc/xdg/barnabas']);
   expect(own({ HOME: '/h', XDG_CONFIG_HOME: '/x', XDG_CONFIG_DIRS: '/a:/b' })).toEqual(
     ['/x', '/a', '/b'].map((root) => `${root}/barnabas`),

@@ -27,7 +27,7 @@ export async function begin(
   { throttle, additional = false, forbidReplicationFactorChange = false, allowHealing = false }: StartMovesOptions,
 ): Promise<void> {
   const before = await currentPlaces(admin, plan);
-  const moves = plan.map((one) => ({ ...one, before: (before.get(nameOf(one)) ?? missing(one)).settled }));
+  const moves = plan.map((item) => ({ ...item, before: (before.get(nameOf(item)) ?? missing(item)).settled }));
   const ongoing = await admin.listPartitionReassignments();
   if (!additional) assertNoOngoingMoves(ongoing);
   // Set the directories first, so that brokers create new logs in the requested place.
@@ -71,7 +71,7 @@ function otherMovesOfTopics(
   const topics = new Set(plan.map(({ topic }) => topic));
   const planned = new Set(plan.map(nameOf));
   return ongoing
-    .filter((one) => topics.has(one.topic) && !planned.has(nameOf(one)))
+    .filter((item) => topics.has(item.topic) && !planned.has(nameOf(item)))
     .map(({ topic, partition, replicas, addingReplicas, removingReplicas }) => ({
       topic,
       partition,
@@ -98,9 +98,9 @@ export async function moveStatuses(admin: Admin, plan: readonly PartitionReplica
   const places = await currentPlaces(admin, plan);
   return {
     plan,
-    moveStatuses: plan.map((one) => {
-      const place = places.get(nameOf(one));
-      return { ...one, current: place?.replicas ?? [], state: moveStatusOf(one, place, ongoing.has(nameOf(one))) };
+    moveStatuses: plan.map((item) => {
+      const place = places.get(nameOf(item));
+      return { ...item, current: place?.replicas ?? [], state: moveStatusOf(item, place, ongoing.has(nameOf(item))) };
     }),
   };
 }
@@ -137,7 +137,7 @@ async function currentPlaces(
 ): Promise<ReadonlyMap<string, Placement>> {
   const names = new Set(plan.map(({ topic }) => topic));
   const topics = (await admin.listTopics({ internal: true })).filter(({ name }) => names.has(name));
-  return new Map(topics.flatMap(placesOf).map((one) => [nameOf(one), one]));
+  return new Map(topics.flatMap(placesOf).map((item) => [nameOf(item), item]));
 }
 
 export interface Placement extends PartitionReplicas {

@@ -30,12 +30,14 @@ function deviations(loads: ReadonlyMap<number, Load>): number[] {
   return [0, 1, 2, 3, 4].map((kind) => {
     const all = [...loads.values()].map((load) => load[kind] ?? 0);
     const mean = all.reduce((sum, one) => sum + one, 0) / all.length;
-    return mean === 0 ? 0 : Math.max(...all.map((one) => Math.abs(one - mean) / mean));
+    return mean === 0 ? 0 : Math.max(...all.map((item) => Math.abs(item - mean) / mean));
   });
 }
 
 test('a new broker gets its share of replicas, and nothing else moves', () => {
-  const partitions = Array.from({ length: 60 }, (_, at) => partition(at, [1 + (at % 3), 1 + ((at + 1) % 3)]));
+  const partitions = Array.from({ length: 60 }, (_, index) =>
+    partition(index, [1 + (index % 3), 1 + ((index + 1) % 3)]),
+  );
   const { changes, after, copiedBytes } = balance(partitions, options([1, 2, 3, 4].map((id) => broker(id))));
   for (const deviation of deviations(after)) expect(deviation).toBeLessThanOrEqual(0.1);
   const moved = changes.flatMap(({ replicas }) => replicas).filter((id) => id === 4).length;
@@ -44,7 +46,7 @@ test('a new broker gets its share of replicas, and nothing else moves', () => {
 });
 
 test('balances busy leaders without copying data', () => {
-  const partitions = Array.from({ length: 12 }, (_, at) => partition(at, [1, 2, 3]));
+  const partitions = Array.from({ length: 12 }, (_, index) => partition(index, [1, 2, 3]));
   const { changes, after, copiedBytes } = balance(partitions, options([1, 2, 3].map((id) => broker(id))));
   expect(copiedBytes).toBe(0);
   expect(changes).toHaveLength(8);
@@ -52,28 +54,32 @@ test('balances busy leaders without copying data', () => {
 });
 
 test('balances by size when replica counts are already even', () => {
-  const partitions = Array.from({ length: 12 }, (_, at) => partition(at, [1 + (at % 2)], at % 2 === 0 ? 900 : 100, 0));
+  const partitions = Array.from({ length: 12 }, (_, index) =>
+    partition(index, [1 + (index % 2)], index % 2 === 0 ? 900 : 100, 0),
+  );
   const { after } = balance(partitions, options([broker(1), broker(2)], { tolerance: 0.15 }));
   expect(deviations(after)[0]).toBeLessThanOrEqual(0.15);
 });
 
 test('does not concentrate one topic on a new broker', () => {
-  const small = Array.from({ length: 3 }, (_, at) => ({ ...partition(at, [1], 0, 0), topic: 'small' }));
-  const large = Array.from({ length: 6 }, (_, at) => partition(at, [1 + (at % 3), 1 + ((at + 1) % 3)], 0, 0));
+  const small = Array.from({ length: 3 }, (_, index) => ({ ...partition(index, [1], 0, 0), topic: 'small' }));
+  const large = Array.from({ length: 6 }, (_, index) =>
+    partition(index, [1 + (index % 3), 1 + ((index + 1) % 3)], 0, 0),
+  );
   const { changes } = balance([...small, ...large], options([1, 2, 3, 4].map((id) => broker(id))));
   const onNew = changes.filter(({ replicas }) => replicas.includes(4)).map(({ topic }) => topic);
   expect(new Set(onNew)).toEqual(new Set(['small', 't']));
 });
 
 test('moves nothing to a nearly full disk, and leaves busy partitions in place', () => {
-  const partitions = Array.from({ length: 10 }, (_, at) => ({ ...partition(at, [1]), isBusy: at < 5 }));
+  const partitions = Array.from({ length: 10 }, (_, index) => ({ ...partition(index, [1]), isBusy: index < 5 }));
   const { changes } = balance(partitions, options([broker(1), broker(2, '', 110 * MB), broker(3)]));
   expect(changes.flatMap(({ replicas }) => replicas)).toEqual(changes.map(() => 3));
   expect(changes.every(({ partition: at }) => at >= 5)).toBe(true);
 });
 
 test('respects the copy limit, and balances an idle cluster by replica count', () => {
-  const partitions = Array.from({ length: 10 }, (_, at) => partition(at, [1], 100, 0));
+  const partitions = Array.from({ length: 10 }, (_, index) => partition(index, [1], 100, 0));
   const brokers = [broker(1), broker(2)];
   expect(balance(partitions, options(brokers, { maxBytes: 250 * MB })).copiedBytes).toBe(200 * MB);
   const idle = partitions.map((one) => ({ ...one, sizeBytes: 0 }));
@@ -85,16 +91,19 @@ test('every rebalance plan satisfies the balancer’s invariants (BA1 to BA5), a
     const random = new SeededRandom(seed);
     const racks = 1 + random.below(3);
     const machines = 1 + random.below(9);
-    const brokers = Array.from({ length: 3 + random.below(6) }, (_, at) => {
-      return { ...broker(at + 1, `r${at % racks}`), machine: `m${at % machines}` };
+    const brokers = Array.from({ length: 3 + random.below(6) }, (_, index) => {
+      return { ...broker(index + 1, `r${index % racks}`), machine: `m${index % machines}` };
     });
-    const partitions = Array.from({ length: 5 + random.below(80) }, (_, at) => {
+    const partitions = Array.from({ length: 5 + random.below(80) }, (_, index) => {
       const ids = brokers.map(({ id }) => id);
       const replicas = Array.from(
         { length: 1 + random.below(3) },
         () => ids.splice(random.below(ids.length), 1)[0] ?? 1,
       );
-      return { ...partition(at, replicas, random.below(1000), random.below(100) / 50), isBusy: random.below(10) === 0 };
+      return {
+        ...partition(index, replicas, random.below(1000), random.below(100) / 50),
+        isBusy: random.below(10) === 0,
+      };
     });
     const maxBytes = random.below(3) === 0 ? random.below(2_000) * MB : Infinity;
     const result = balance(partitions, options(brokers, { maxBytes }));
@@ -117,7 +126,7 @@ test('every rebalance plan satisfies the balancer’s invariants (BA1 to BA5), a
       number,
     ];
     if (result.changes.length > 0) expect(now).toBeLessThanOrEqual(worst + 0.5);
-    const changed = new Map(result.changes.map((one) => [one.partition, one.replicas]));
+    const changed = new Map(result.changes.map((change) => [change.partition, change.replicas]));
     const next = partitions.map((one) => ({ ...one, replicas: changed.get(one.partition) ?? one.replicas }));
     expect(balance(next, options(brokers, { maxBytes: maxBytes - copied })).changes).toEqual([]);
   }

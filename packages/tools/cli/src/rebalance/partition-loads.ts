@@ -23,7 +23,9 @@ export async function measureLoads(admin: Admin, measureMs: number, signal: Abor
     admin.listTopics({ internal: true }),
     admin.describeLogDirs(),
   ]);
-  const reachable = new Map(directories.filter(({ error }) => error === undefined).map((one) => [one.brokerId, one]));
+  const reachable = new Map(
+    directories.filter(({ error }) => error === undefined).map((directory) => [directory.brokerId, directory]),
+  );
   const serving = cluster.brokers.filter(({ id, decommissioning, inControlledShutdown, fenced }) => {
     return reachable.has(id) && !(decommissioning || inControlledShutdown || fenced);
   });
@@ -89,8 +91,9 @@ export function freeBytesOf(
     if (totalBytes === undefined || usableBytes === undefined) return undefined;
     const sharesDisk = (other: BrokerLogDirs) =>
       other.logDirs.some(
-        (one) =>
-          one.totalBytes === totalBytes && Math.abs((one.usableBytes ?? 0) - usableBytes) <= SAME_DISK * totalBytes,
+        (candidate) =>
+          candidate.totalBytes === totalBytes &&
+          Math.abs((candidate.usableBytes ?? 0) - usableBytes) <= SAME_DISK * totalBytes,
       );
     disks.set(`${totalBytes}/${usableBytes}`, usableBytes / Math.max(1, neighbours.filter(sharesDisk).length));
     for (const { sizeBytes } of replicas) used += sizeBytes;
@@ -109,8 +112,8 @@ async function writtenRecords(
     partitions.filter(({ leader }) => leader >= 0).map(({ partition }) => ({ topic: name, partition })),
   );
   const listOffsets = async (spec: OffsetQuery['spec']): Promise<ReadonlyMap<string, number>> => {
-    const found = led.length === 0 ? [] : await admin.listOffsets(led.map((place) => ({ ...place, spec })));
-    return new Map(found.map((one) => [nameOf(one), one.offset]));
+    const offsets = led.length === 0 ? [] : await admin.listOffsets(led.map((place) => ({ ...place, spec })));
+    return new Map(offsets.map((item) => [nameOf(item), item.offset]));
   };
   const [starts, before, startedMs] = [await listOffsets('earliest'), await listOffsets('latest'), performance.now()];
   await sleep(measureMs, undefined, { signal }).catch(() => {

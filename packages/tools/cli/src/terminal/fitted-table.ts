@@ -27,7 +27,7 @@ export function fittingColumns(
 ): readonly number[] {
   const widths = columnWidths(head, rows);
   let kept = [...head.keys()];
-  for (const title of SECONDARY.filter((one) => !essential.includes(one))) {
+  for (const title of SECONDARY.filter((item) => !essential.includes(item))) {
     if (totalWidth(kept.map((column) => widths[column] ?? 0)) <= maxWidth) break;
     kept = kept.filter((column) => column === 0 || head[column] !== title);
   }
@@ -45,7 +45,7 @@ export function fittedTable(head: Row, rows: readonly Row[], maxWidth: number): 
     if (widest === undefined || (widths[widest] ?? 0) <= MIN_NAME_WIDTH) break;
     widths[widest] = (widths[widest] ?? 0) - 1;
   }
-  return [keptOf(head), rows.map((row) => keptOf(row).map((cell, at) => shortened(cell, widths[at] ?? 0)))];
+  return [keptOf(head), rows.map((row) => keptOf(row).map((cell, index) => shortened(cell, widths[index] ?? 0)))];
 }
 
 /** Keeps both ends, where names usually differ. */

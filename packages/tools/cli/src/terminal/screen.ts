@@ -19,12 +19,12 @@ export class Screen {
   draw(lines: readonly string[]): void {
     // Reserve the last line for the cursor.
     const maxLines = Math.max(1, (this.terminal.rows || DEFAULT_ROWS) - 1);
-    const shown =
+    const displayed =
       lines.length <= maxLines
         ? lines
         : [...lines.slice(0, maxLines - 1), `… ${lines.length - maxLines + 1} more lines`];
     // Truncate long lines, because a wrapped line would be counted only once when the cursor moves back up.
-    const cut = shown.map((line) => line.slice(0, this.columns));
+    const cut = displayed.map((line) => line.slice(0, this.columns));
     const up = this.#drawn === 0 ? '' : `\u001B[${this.#drawn}A`;
     this.write(`${up}\r\u001B[J${cut.join('\n')}\n`);
     this.#drawn = cut.length;

@@ -34,9 +34,9 @@ export function columnWidths(head: Row, rows: readonly Row[]): readonly number[]
 export function formatRow(cells: Row, widths: readonly number[], isRightAligned: readonly boolean[] = []): string {
   const parts = widths.map((_, column) => (cells[column] ?? '').split('\n'));
   const height = parts.reduce((max, { length }) => Math.max(max, length), 1);
-  return Array.from({ length: height }, (_, at) => {
+  return Array.from({ length: height }, (_, index) => {
     const padded = widths.map((width, column) => {
-      const text = parts[column]?.[at] ?? '';
+      const text = parts[column]?.[index] ?? '';
       const space = ' '.repeat(Math.max(0, width - widthOf(text)));
       return isRightAligned[column] === true ? space + text : text + space;
     });

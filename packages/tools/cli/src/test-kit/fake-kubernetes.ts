@@ -72,11 +72,11 @@ export class FakeKubernetes {
 
   /** A merge patch, as `kubectl patch --type merge` sends it. */
   patch(path: string, change: object): void {
-    const found = this.#objects.get(path);
-    if (found === undefined) throw new Error(`there is no ${path}`);
-    const changed = merged(found, change) as StoredResource;
-    const isOther = JSON.stringify(changed.spec) !== JSON.stringify(found.spec);
-    const generation = (found.metadata.generation ?? 0) + (isOther ? 1 : 0);
+    const object = this.#objects.get(path);
+    if (object === undefined) throw new Error(`there is no ${path}`);
+    const changed = merged(object, change) as StoredResource;
+    const isOther = JSON.stringify(changed.spec) !== JSON.stringify(object.spec);
+    const generation = (object.metadata.generation ?? 0) + (isOther ? 1 : 0);
     this.#put(path, { ...changed, metadata: { ...changed.metadata, generation } }, 'MODIFIED');
   }
 
@@ -128,18 +128,18 @@ export class FakeKubernetes {
       this.create(path, given);
       return { status: 201, body: this.#objects.get(full) ?? {} };
     }
-    const found = this.#objects.get(path);
-    if (found === undefined) return { status: 404, body: { message: `${path} not found` } };
+    const foundObject = this.#objects.get(path);
+    if (foundObject === undefined) return { status: 404, body: { message: `${path} not found` } };
     if (given !== undefined) {
       const version = given.metadata?.resourceVersion;
-      if (version !== undefined && version !== found.metadata.resourceVersion) {
+      if (version !== undefined && version !== foundObject.metadata.resourceVersion) {
         return { status: 409, body: { message: 'the object has been modified' } };
       }
       if (method === 'PUT')
-        this.#put(path, { ...given, metadata: { ...found.metadata, ...given.metadata } }, 'MODIFIED');
+        this.#put(path, { ...given, metadata: { ...foundObject.metadata, ...given.metadata } }, 'MODIFIED');
       else this.patch(path, url === path ? given : { status: given.status });
     }
-    return { status: 200, body: this.#objects.get(path) ?? found };
+    return { status: 200, body: this.#objects.get(path) ?? foundObject };
   }
 }
 

@@ -21,15 +21,15 @@ export function readEscape(text: string, at: number): Escape | undefined {
 export function unescapeBytes(text: string): Buffer {
   const pieces: Buffer[] = [];
   let from = 0;
-  for (let at = text.indexOf('\\'); at !== -1; at = text.indexOf('\\', at)) {
-    const escape = readEscape(text, at);
+  for (let index = text.indexOf('\\'); index !== -1; index = text.indexOf('\\', index)) {
+    const escape = readEscape(text, index);
     if (escape === undefined) {
-      at += 1;
+      index += 1;
       continue;
     }
-    pieces.push(Buffer.from(text.slice(from, at)), Buffer.from([escape.byte]));
-    at += escape.length;
-    from = at;
+    pieces.push(Buffer.from(text.slice(from, index)), Buffer.from([escape.byte]));
+    index += escape.length;
+    from = index;
   }
   return Buffer.concat([...pieces, Buffer.from(text.slice(from))]);
 }

@@ -5,13 +5,13 @@ import { InputError, InputLines } from './input-lines.js';
 function linesOf(input: Buffer, encoding = 'auto', cuts: readonly number[] = []): string[] {
   const lines = new InputLines(encoding, 1000);
   const places = [0, ...cuts.map((cut) => Math.min(cut, input.length)), input.length].sort((one, other) => one - other);
-  const found: string[] = [];
+  const results: string[] = [];
   places.slice(1).forEach((place, index) => {
     const chunk = Buffer.from(input.subarray(places[index], place));
-    for (const line of lines.push(chunk)) found.push(line.toString('latin1'));
+    for (const line of lines.push(chunk)) results.push(line.toString('latin1'));
   });
-  for (const line of lines.end()) found.push(line.toString('latin1'));
-  return found;
+  for (const line of lines.end()) results.push(line.toString('latin1'));
+  return results;
 }
 
 const MARK = '\uFEFF';

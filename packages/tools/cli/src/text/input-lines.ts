@@ -78,8 +78,8 @@ export class InputLines {
   remarks(): readonly string[] {
     const remarks: string[] = [];
     if (this.#kept > 0) {
-      const what = this.#kept === 1 ? 'a carriage return' : `carriage returns at the end of ${this.#kept} lines`;
-      const text = `line 1 has no Windows line ending, so the values include ${what} (first: line ${this.#firstKept})`;
+      const description = this.#kept === 1 ? 'a carriage return' : `carriage returns at the end of ${this.#kept} lines`;
+      const text = `line 1 has no Windows line ending, so the values include ${description} (first: line ${this.#firstKept})`;
       remarks.push(`${text}; if the input is text, add --encoding utf-8`);
     }
     if (this.#firstNonUtf8Line > 0) {

@@ -74,19 +74,19 @@ export function compileFormat(format: string): RecordWriter {
     parts.push((_, sink) => sink.bytes(bytes));
     literal = [];
   };
-  for (let at = 0; at < format.length; ) {
-    const escape = format[at] === '\\' ? escapeAt(format, at) : undefined;
+  for (let position = 0; position < format.length; ) {
+    const escape = format[position] === '\\' ? escapeAt(format, position) : undefined;
     if (escape !== undefined) {
       literal.push(escape.byte);
-      at += escape.length;
-    } else if (format[at] === '%' && format[at + 1] !== '%') {
+      position += escape.length;
+    } else if (format[position] === '%' && format[position + 1] !== '%') {
       closeLiteral();
-      parts.push(field(format[at + 1]));
-      at += 2;
+      parts.push(field(format[position + 1]));
+      position += 2;
     } else {
-      const character = String.fromCodePoint(format.codePointAt(at) ?? 0);
+      const character = String.fromCodePoint(format.codePointAt(position) ?? 0);
       literal.push(...Buffer.from(character));
-      at += format[at] === '%' ? 2 : character.length;
+      position += format[position] === '%' ? 2 : character.length;
     }
   }
   closeLiteral();

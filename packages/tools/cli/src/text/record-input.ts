@@ -107,8 +107,8 @@ function fieldReaders(orNull: (bytes: Buffer) => Buffer | null): Readonly<Record
 }
 
 function timestampOf(text: string): number {
-  const at = parseTime(text);
-  if (at !== undefined) return at;
+  const timeMs = parseTime(text);
+  if (timeMs !== undefined) return timeMs;
   throw new RecordInputError(`has the invalid timestamp ${shortenedJson(text)}: use ${TIME_FORMS}`);
 }
 
@@ -161,13 +161,13 @@ function parseFields(
   };
   // A trailing newline in the format is the line terminator.
   const text = format.replace(/(\\r)?\\n$/, '');
-  for (let at = 0; at < text.length; ) {
-    const letter = text[at + 1] ?? '';
-    if (text[at] === '\\') {
-      const { byte, length } = escapeAt(text, at);
+  for (let position = 0; position < text.length; ) {
+    const letter = text[position + 1] ?? '';
+    if (text[position] === '\\') {
+      const { byte, length } = escapeAt(text, position);
       literal.push(Buffer.from([byte]));
-      at += length;
-    } else if (text[at] === '%' && letter !== '%') {
+      position += length;
+    } else if (text[position] === '%' && letter !== '%') {
       const read = Object.hasOwn(readers, letter) ? readers[letter] : undefined;
       if (read === undefined)
         throw new FormatError(`%${letter} is not a record field. Use %k %v %h %T %p, or %% for a percent sign.`);
@@ -176,11 +176,11 @@ function parseFields(
       }
       if (fields.some((field) => field.letter === letter)) throw new FormatError(`%${letter} appears twice`);
       fields.push({ letter, read, end: undefined });
-      at += 2;
+      position += 2;
     } else {
-      const character = String.fromCodePoint(text.codePointAt(at) ?? 0);
+      const character = String.fromCodePoint(text.codePointAt(position) ?? 0);
       literal.push(Buffer.from(character));
-      at += text[at] === '%' ? 2 : character.length;
+      position += text[position] === '%' ? 2 : character.length;
     }
   }
   closeLiteral();

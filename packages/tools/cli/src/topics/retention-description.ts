@@ -38,11 +38,11 @@ export function describeRetention(key: string, text: string): string | undefined
       ? `there is no size limit${where}`
       : `each partition keeps its newest ${formatBytes(value)}${where}`;
   }
-  const what =
+  const subject =
     scope === 'offsets.' ? 'offsets of inactive groups' : scope.endsWith('delete.') ? 'tombstones' : 'records';
   const effect = isLocal ? 'removed from the brokers’ disks' : 'deleted';
-  if (value < 0) return `${what} are not ${effect} by age`;
-  return `${what} are ${effect} after ${describeDuration(value * (UNIT_MS[unit] ?? 1))}`;
+  if (value < 0) return `${subject} are not ${effect} by age`;
+  return `${subject} are ${effect} after ${describeDuration(value * (UNIT_MS[unit] ?? 1))}`;
 }
 
 /** Writes a line to standard error for each retention setting. */

@@ -74,9 +74,9 @@ export async function lossesOf(admin: Admin, { resource, ops }: ConfigChange, no
   } catch (error) {
     // The change itself reports an unknown topic.
     if (hasCode(error, 'UNKNOWN_TOPIC_OR_PARTITION')) return [];
-    const why = error instanceof Error ? error.message : String(error);
+    const reason = error instanceof Error ? error.message : String(error);
     return [
-      `any records that the new ${relevant.map(({ key }) => key).join(' and ')} excludes (cannot count them: ${why})`,
+      `any records that the new ${relevant.map(({ key }) => key).join(' and ')} excludes (cannot count them: ${reason})`,
     ];
   }
 }

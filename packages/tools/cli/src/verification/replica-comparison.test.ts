@@ -126,9 +126,9 @@ describe('replicas of a compacted topic', () => {
   test('tolerates a value that is superseded during the comparison', async () => {
     const logs = [log('. b a'), log('a b')];
     async function* read(brokerId: number, offset: number) {
-      const batches = (logs[brokerId] ?? []).filter((one) => readBatchHeader(one).baseOffset >= offset);
-      for (const one of batches)
-        yield { batches: one, nextOffset: readBatchHeader(one).lastOffset + 1 } as ReplicaBatches;
+      const batches = (logs[brokerId] ?? []).filter((item) => readBatchHeader(item).baseOffset >= offset);
+      for (const currentBatch of batches)
+        yield { batches: currentBatch, nextOffset: readBatchHeader(currentBatch).lastOffset + 1 } as ReplicaBatches;
     }
     const partition = {
       leader: 0,

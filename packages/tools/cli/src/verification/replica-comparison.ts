@@ -59,8 +59,8 @@ export class ReplicaComparison {
       return { fromOffset: offset, toOffset: offset, why };
     });
     const all: Difference[] = [];
-    for (const one of [...this.#differences, ...keyDifferences].sort((a, b) => a.fromOffset - b.fromOffset))
-      append(all, one);
+    for (const difference of [...this.#differences, ...keyDifferences].sort((a, b) => a.fromOffset - b.fromOffset))
+      append(all, difference);
     return all;
   }
 

@@ -55,8 +55,8 @@ export async function verifyPartition(
     for (;;) {
       const needed = Math.max(...followers.map(({ source }) => (source.isDone ? source.nextOffset : endOffset)));
       const isEnough = leader.hasResponded && leader.nextOffset >= needed;
-      const reading = sources.filter((one) => !one.isDone && !(one === leader && isEnough));
-      const [slowest] = reading.sort((left, right) => left.nextOffset - right.nextOffset);
+      const activeSources = sources.filter((source) => !source.isDone && !(source === leader && isEnough));
+      const [slowest] = activeSources.sort((left, right) => left.nextOffset - right.nextOffset);
       if (slowest === undefined) break;
       const message = await slowest.next();
       if (message === undefined) {

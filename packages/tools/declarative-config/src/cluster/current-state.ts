@@ -33,13 +33,17 @@ export async function topicState(
   const [described] = topic ?? [];
   if (described === undefined) return undefined;
   const [configs] = await admin.describeConfigs([{ type: 'topic', name }]);
-  const own = (configs?.entries ?? []).filter(({ source }) => source === 'DYNAMIC_TOPIC_CONFIG');
-  const replicas = described.partitions.map((one) => one.replicas.filter((id) => !one.removingReplicas.includes(id)));
+  const overrides = (configs?.entries ?? []).filter(({ source }) => source === 'DYNAMIC_TOPIC_CONFIG');
+  const replicas = described.partitions.map((partition) =>
+    partition.replicas.filter((id) => !partition.removingReplicas.includes(id)),
+  );
   const isOther = replicationFactor !== undefined && replicas.some((ids) => ids.length !== replicationFactor);
   return {
     replicas,
-    ...(isOther ? { brokers: (await admin.describeCluster()).brokers.filter((one) => !one.decommissioning) } : {}),
-    config: Object.fromEntries(own.map(({ key, value }) => [key, value])),
+    ...(isOther
+      ? { brokers: (await admin.describeCluster()).brokers.filter((broker) => !broker.decommissioning) }
+      : {}),
+    config: Object.fromEntries(overrides.map(({ key, value }) => [key, value])),
     isInternal: described.internal,
     ...(withRecords ? { hasRecords: await hasRecords(client, name, described.partitions.length) } : {}),
   };
@@ -133,9 +137,9 @@ export async function groupState(client: BarnabasClient, group: string): Promise
     admin.describeConfigs([{ type: 'group', name: group }]),
     unlessMissing(admin.shareGroups().describe([group]), 'GROUP_ID_NOT_FOUND'),
   ]);
-  const own = (described?.entries ?? []).filter(({ source }) => source === 'DYNAMIC_GROUP_CONFIG');
+  const overrides = (described?.entries ?? []).filter(({ source }) => source === 'DYNAMIC_GROUP_CONFIG');
   return {
-    consumerConfig: Object.fromEntries(own.map(({ key, value }) => [key, value])),
+    consumerConfig: Object.fromEntries(overrides.map(({ key, value }) => [key, value])),
     shareConfig: shares?.[0]?.config ?? {},
   };
 }

@@ -22,7 +22,7 @@ export async function fetchHealth(
     }
     case 'Mirror': {
       const { links, topics } = await admin.describeMirrors({ links: [name] });
-      const link = links.find((one) => one.name === name);
+      const link = links.find((candidate) => candidate.name === name);
       const followed = topics.filter(({ state }) => state !== 'promoted').map(({ topic }) => ({ topic }));
       // An empty list would describe all topics.
       const replicas = followed.length === 0 ? [] : await admin.describeReplicas({ topics: followed });

@@ -16,7 +16,7 @@ export interface ManagedObject {
 
 export class ManagedObjects {
   /** Resolves to undefined if no object has ever been created. */
-  #found: Promise<Table | undefined> | undefined;
+  #tableLookup: Promise<Table | undefined> | undefined;
   #table: Promise<Table> | undefined;
 
   /** `owner` identifies a set of documents when several repositories declare parts of one cluster. */
@@ -29,8 +29,10 @@ export class ManagedObjects {
     const table = await this.#find();
     return [...(table?.rows() ?? [])].flatMap(({ key }) => {
       const [owner, kind, name] = JSON.parse(key.toString()) as readonly string[];
-      const known = kindOf(kind ?? '');
-      return owner === this.owner && known !== undefined && name !== undefined ? [{ kind: known.name, name }] : [];
+      const knownKind = kindOf(kind ?? '');
+      return owner === this.owner && knownKind !== undefined && name !== undefined
+        ? [{ kind: knownKind.name, name }]
+        : [];
     });
   }
 
@@ -46,7 +48,7 @@ export class ManagedObjects {
 
   async close(): Promise<void> {
     // If a table failed to open, the caller that needed it has already received the error.
-    const tables = await Promise.allSettled([this.#found, this.#table]);
+    const tables = await Promise.allSettled([this.#tableLookup, this.#table]);
     for (const table of tables) if (table.status === 'fulfilled') await table.value?.close();
   }
 
@@ -55,7 +57,7 @@ export class ManagedObjects {
   }
 
   #find(): Promise<Table | undefined> {
-    return (this.#found ??= this.#open());
+    return (this.#tableLookup ??= this.#open());
   }
 
   /** Checks that the topic exists first, because opening a table waits for its topic. */
@@ -65,8 +67,8 @@ export class ManagedObjects {
   }
 
   async #findOrCreate(): Promise<Table> {
-    const found = await this.#find();
-    if (found !== undefined) return found;
+    const result = await this.#find();
+    if (result !== undefined) return result;
     const configs = { 'cleanup.policy': 'compact' };
     await this.client.admin().createTopics([{ name: MANAGED_OBJECTS_TOPIC, partitions: 1, configs }]);
     return this.client.table(MANAGED_OBJECTS_TOPIC);

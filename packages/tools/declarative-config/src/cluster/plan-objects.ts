@@ -55,21 +55,21 @@ export async function planFor(
   const spec: unknown = declaration.spec;
   switch (kind) {
     case 'Topic': {
-      const wanted = spec as TopicSpec;
-      return planTopic(name, wanted, await topicState(client, name, wanted));
+      const desiredSpec = spec as TopicSpec;
+      return planTopic(name, desiredSpec, await topicState(client, name, desiredSpec));
     }
     case 'User': {
-      const wanted = spec as UserSpec;
-      const state = await userState(client, name, wanted.password);
+      const desiredSpec = spec as UserSpec;
+      const state = await userState(client, name, desiredSpec.password);
       return planUser(
         name,
-        wanted,
+        desiredSpec,
         resetPasswords ? { ...state, passwordMatches: state.passwordMatches ?? false } : state,
       );
     }
     case 'Schema': {
-      const wanted = spec as SchemaSpec;
-      return planSchema(name, wanted, await subjectState(client, name, wanted));
+      const desiredSpec = spec as SchemaSpec;
+      return planSchema(name, desiredSpec, await subjectState(client, name, desiredSpec));
     }
     case 'ClientQuota':
       return planClientQuota(name, spec as ClientQuotaSpec, await quotaState(client, name));

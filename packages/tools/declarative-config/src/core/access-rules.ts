@@ -50,7 +50,7 @@ export function resourcesOf(
 
 export function operationsOf(text: string, invalid: (problem: string) => Error): readonly Operation[] {
   return text.split(',').map((word) => {
-    const operation = OPERATIONS.find((one) => one === normalizeName(word));
+    const operation = OPERATIONS.find((candidate) => candidate === normalizeName(word));
     if (operation !== undefined) return operation;
     throw invalid(
       `Unknown operation ${JSON.stringify(word)}. Valid operations: ${OPERATIONS.join(', ').toLowerCase()}.`,

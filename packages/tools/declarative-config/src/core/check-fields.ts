@@ -16,7 +16,9 @@ export type Values = Readonly<Record<string, unknown>>;
 
 /** Returns all problems. If there are none, the value has the type that the field describes. */
 export function checkField(field: Field, value: unknown, path: Path): readonly FieldProblem[] {
-  const invalid = (allowed: string) => [{ path, text: `${nameOf(path)} must be ${allowed}, not ${shown(value)}` }];
+  const invalid = (allowed: string) => [
+    { path, text: `${nameOf(path)} must be ${allowed}, not ${formatValue(value)}` },
+  ];
   switch (field.type) {
     case 'text':
       return checkText(field, value, invalid);
@@ -46,7 +48,8 @@ function checkText(
   value: unknown,
   invalid: (allowed: string) => readonly FieldProblem[],
 ): readonly FieldProblem[] {
-  if (choices !== undefined) return choices.some((one) => one === value) ? [] : invalid(choices.join(' or '));
+  if (choices !== undefined)
+    return choices.some((candidate) => candidate === value) ? [] : invalid(choices.join(' or '));
   if (typeof value === 'number' || typeof value === 'boolean') return invalid(`a string (write it as "${value}")`);
   if (typeof value !== 'string' || value === '') return invalid('a non-empty string');
   if (words !== undefined && !value.split(',').every((word) => words.includes(normalizeName(word)))) {
@@ -69,9 +72,9 @@ function checkObject(field: ObjectField, value: Values, path: Path): readonly Fi
   const problems: FieldProblem[] = [];
   for (const [name, inner] of Object.entries(value)) {
     const known = Object.hasOwn(field.fields, name) ? field.fields[name] : undefined;
-    const at = [...path, name];
-    if (known !== undefined) problems.push(...checkField(known, inner, at));
-    else problems.push({ path: at, text: `unknown field ${nameOf(at)}; ${nearest(name, names)}` });
+    const childPath = [...path, name];
+    if (known !== undefined) problems.push(...checkField(known, inner, childPath));
+    else problems.push({ path: childPath, text: `unknown field ${nameOf(childPath)}; ${nearest(name, names)}` });
   }
   for (const name of field.required ?? []) {
     if (value[name] === undefined) problems.push({ path, text: `${nameOf([...path, name])} is missing` });
@@ -84,7 +87,10 @@ function checkTexts({ required = [] }: TextsField, values: Values, path: Path): 
   const wrong = Object.entries(values).filter(([, value]) => !isScalar(value));
   return [
     ...missing.map((key) => ({ path, text: `${nameOf([...path, key])} is missing` })),
-    ...wrong.map(([key, value]) => ({ path: [...path, key], text: `${key} must be a string, not ${shown(value)}` })),
+    ...wrong.map(([key, value]) => ({
+      path: [...path, key],
+      text: `${key} must be a string, not ${formatValue(value)}`,
+    })),
   ];
 }
 
@@ -95,20 +101,21 @@ function nearest(name: string, names: readonly string[]): string {
 
 function checkFieldCount(fieldCount: FieldCountLimit | undefined, value: Values, path: Path): readonly FieldProblem[] {
   if (fieldCount === undefined) return [];
-  const given = fieldCount.names.filter((name) => value[name] !== undefined);
-  if (given.length >= fieldCount.min && given.length <= (fieldCount.max ?? given.length)) return [];
-  const wanted = fieldCount.max === undefined ? 'at least one' : fieldCount.min === 1 ? 'one' : 'at most one';
-  return [{ path, text: `${nameOf(path)} must have ${wanted} of ${fieldCount.names.join(', ')}` }];
+  const specifiedFields = fieldCount.names.filter((name) => value[name] !== undefined);
+  if (specifiedFields.length >= fieldCount.min && specifiedFields.length <= (fieldCount.max ?? specifiedFields.length))
+    return [];
+  const expectedCount = fieldCount.max === undefined ? 'at least one' : fieldCount.min === 1 ? 'one' : 'at most one';
+  return [{ path, text: `${nameOf(path)} must have ${expectedCount} of ${fieldCount.names.join(', ')}` }];
 }
 
 function checkSettings({ definitions }: SettingsField, values: Values, path: Path): readonly FieldProblem[] {
   return Object.entries(values).flatMap(([key, value]) => {
-    const at = [...path, key];
+    const childPath = [...path, key];
     const definition = definitions.find(({ names }) => names.has(key));
     if (definition === undefined) {
       return [
         {
-          path: at,
+          path: childPath,
           text: unknownKey(
             key,
             definitions.flatMap(({ names }) => [...names]),
@@ -116,16 +123,16 @@ function checkSettings({ definitions }: SettingsField, values: Values, path: Pat
         },
       ];
     }
-    if (value === null) return [{ path: at, text: `${key} has no value; omit it to use the default` }];
+    if (value === null) return [{ path: childPath, text: `${key} has no value; omit it to use the default` }];
     if (Array.isArray(value)) {
-      return [{ path: at, text: `${key} must be a comma-separated string: "${value.join(',')}"` }];
+      return [{ path: childPath, text: `${key} must be a comma-separated string: "${value.join(',')}"` }];
     }
     try {
       definition.parsePartial(typedValues({ [key]: value }));
       return [];
     } catch (error) {
       if (!(error instanceof ConfigError)) throw error;
-      return [{ path: at, text: error.message }];
+      return [{ path: childPath, text: error.message }];
     }
   });
 }
@@ -152,7 +159,7 @@ const isScalar = (value: unknown): boolean => ['string', 'number', 'boolean'].in
 
 const MAX_SHOWN_CHARACTERS = 60;
 
-function shown(value: unknown): string {
+function formatValue(value: unknown): string {
   const text = JSON.stringify(value) ?? 'nothing';
   return text.length > MAX_SHOWN_CHARACTERS ? `${text.slice(0, MAX_SHOWN_CHARACTERS)}…` : text;
 }

@@ -41,6 +41,6 @@ function afterDependencies<D extends Declaration>(
     for (const other of objects) if (uses(other.name)) visit(other);
     ordered.add(one);
   };
-  for (const one of objects) visit(one);
+  for (const object of objects) visit(object);
   return [...ordered];
 }

@@ -171,12 +171,13 @@ describe('SQL statement plan', () => {
 
   test('accepts a query that inserts into a stream', () => {
     const spec = { statement: "INSERT INTO visits (user) WITH (from='latest') SELECT user FROM old" };
-    const made = "INSERT INTO visits (user) WITH (query_id='old-visits', from='latest') SELECT user FROM old";
-    expect(sqlOf(planSqlStatement('old-visits', spec, undefined))).toEqual([made]);
-    const query = { kind: 'QUERY', statement: made } as const;
+    const insertStatement =
+      "INSERT INTO visits (user) WITH (query_id='old-visits', from='latest') SELECT user FROM old";
+    expect(sqlOf(planSqlStatement('old-visits', spec, undefined))).toEqual([insertStatement]);
+    const query = { kind: 'QUERY', statement: insertStatement } as const;
     expect(planSqlStatement('old-visits', spec, query).steps).toEqual([]);
-    const other = { ...query, statement: made.replace('FROM old', 'FROM older') };
-    expect(sqlOf(planSqlStatement('old-visits', spec, other))).toEqual([`TERMINATE "old-visits"; ${made}`]);
+    const other = { ...query, statement: insertStatement.replace('FROM old', 'FROM older') };
+    expect(sqlOf(planSqlStatement('old-visits', spec, other))).toEqual([`TERMINATE "old-visits"; ${insertStatement}`]);
     expect(sqlOf(planSqlRemoval('old-visits', query))).toEqual(['TERMINATE "old-visits"']);
   });
 

@@ -134,7 +134,7 @@ test('moves only the replicas of removed brokers and those above a broker’s sh
       const needed = partitions.reduce((sum, one) => sum + mustLeave(one), 0);
       expect(movedReplicas(partitions, planReassignment(partitions, { brokers: flat }))).toBeGreaterThanOrEqual(needed);
 
-      const settled = partitions.filter((one) => mustLeave(one) === 0);
+      const settled = partitions.filter((partition) => mustLeave(partition) === 0);
       const loads = [...loadsOf(settled, flat).values()];
       const share = Math.floor(loads.reduce((sum, load) => sum + load, 0) / flat.length);
       const surplus = loads.reduce((sum, load) => sum + Math.max(0, load - share), 0);

@@ -177,8 +177,8 @@ class Planner {
 
   /** RP2: computes the machine limits first, then the rack limits from the capacity of their machines. */
   #limitsFor(wanted: number): Limits {
-    const known = this.#limits.get(wanted);
-    if (known !== undefined) return known;
+    const existing = this.#limits.get(wanted);
+    if (existing !== undefined) return existing;
     const machines = levelled(sumsOf([...this.#machines.values()].map((machine) => [machine, 1])), wanted);
     const racks = new Map([...this.#machines].map(([id, machine]) => [machine, this.#racks.get(id) ?? '']));
     const capacity = sumsOf([...machines].map(([machine, max]) => [racks.get(machine) ?? '', max]));
@@ -232,7 +232,7 @@ function putFirst(draft: Draft, leader: number): void {
 
 /** Counts the replicas that a plan places on brokers that did not hold the partition before. */
 export function movedReplicas(before: readonly PartitionReplicas[], after: readonly PartitionReplicas[]): number {
-  const old = new Map(before.map((one) => [`${one.partition}/${one.topic}`, one.replicas]));
+  const old = new Map(before.map((item) => [`${item.partition}/${item.topic}`, item.replicas]));
   let moved = 0;
   for (const { topic, partition, replicas } of after) {
     const had = old.get(`${partition}/${topic}`) ?? [];

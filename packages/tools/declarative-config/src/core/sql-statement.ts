@@ -71,7 +71,7 @@ const removalOf = (name: string, { kind }: SqlState): string =>
 /** Returns the statement to execute, or the reason why it is not valid for this name. */
 function read(name: string, statement: string): DesiredStatement | string {
   const text = statement.trim().replace(/[;\s]+$/, '');
-  if (partsOf(text).some((part, at) => at % 2 === 0 && part.includes(';')))
+  if (partsOf(text).some((part, index) => index % 2 === 0 && part.includes(';')))
     return 'spec.statement contains several statements; declare each as a separate object';
   const created = CREATE.exec(text);
   if (created !== null) {
@@ -94,7 +94,7 @@ const partsOf = (text: string): readonly string[] => text.split(/('(?:[^']|'')*'
 
 /** Normalizes a statement to one line, without the clauses that matter only at creation. */
 function plain(statement: string): string {
-  const parts = partsOf(statement.trim()).map((part, at) => (at % 2 === 0 ? part.replace(/\s+/g, ' ') : part));
+  const parts = partsOf(statement.trim()).map((part, index) => (index % 2 === 0 ? part.replace(/\s+/g, ' ') : part));
   return parts
     .join('')
     .replace(/^CREATE (OR REPLACE )?(STREAM|TABLE) (IF NOT EXISTS )?/i, (_all, _or, kind: string) => {

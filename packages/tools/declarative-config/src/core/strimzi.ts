@@ -169,12 +169,18 @@ export function toNativeFields(
   spec: Values,
 ): { readonly spec: Values; readonly problems: readonly FieldProblem[] } {
   const words = STRIMZI_MAPPINGS[kind];
-  const given = Object.entries(spec).filter(([name]) => Object.hasOwn(words?.fields ?? {}, name));
-  if (words === undefined || given.length === 0) return { spec, problems: [] };
-  const rest = Object.fromEntries(Object.entries(spec).filter((entry) => !given.some(([name]) => name === entry[0])));
-  const problems = given.flatMap(([name, value]) => checkField(words.fields[name] as Field, value, ['spec', name]));
+  const specifiedFields = Object.entries(spec).filter(([name]) => Object.hasOwn(words?.fields ?? {}, name));
+  if (words === undefined || specifiedFields.length === 0) return { spec, problems: [] };
+  const rest = Object.fromEntries(
+    Object.entries(spec).filter((entry) => !specifiedFields.some(([name]) => name === entry[0])),
+  );
+  const problems = specifiedFields.flatMap(([name, value]) =>
+    checkField(words.fields[name] as Field, value, ['spec', name]),
+  );
   if (problems.length > 0) return { spec: rest, problems };
-  const own = Object.entries(words.translate(Object.fromEntries(given))).filter(([, value]) => value !== undefined);
+  const own = Object.entries(words.translate(Object.fromEntries(specifiedFields))).filter(
+    ([, value]) => value !== undefined,
+  );
   // A connector's fields translate into keys of its configuration.
   const isConnector = kind === 'Connector';
   const config = isConnector ? (rest['config'] ?? {}) : rest;

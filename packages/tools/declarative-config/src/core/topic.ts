@@ -86,7 +86,7 @@ function moves(topic: string, replicationFactor: number, { replicas, brokers }: 
   if (brokers === undefined) return [];
   const before = replicas.map((ids, partition) => ({ topic, partition, replicas: ids }));
   const after = planReassignment(before, { brokers, replicationFactor });
-  const partitions = after.filter((one, index) => one.replicas.join() !== replicas[index]?.join());
+  const partitions = after.filter((item, index) => item.replicas.join() !== replicas[index]?.join());
   const factors = [...new Set(replicas.map((ids) => ids.length))].sort().join(' and ');
   return [{ do: 'moveReplicas', partitions, change: `replication factor ${factors} → ${replicationFactor}` }];
 }

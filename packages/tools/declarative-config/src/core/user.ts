@@ -67,7 +67,7 @@ const PASSWORD_NOT_COMPARED =
   'the password was not compared, because this listener does not support SCRAM; use --reset-passwords to set it again';
 
 function groupsStep(name: string, declared: readonly string[], actual: readonly string[]): readonly Step[] {
-  const wanted = [...new Set(declared.flatMap((text) => text.split(',').flatMap((one) => one.trim() || [])))].sort();
+  const wanted = [...new Set(declared.flatMap((text) => text.split(',').flatMap((item) => item.trim() || [])))].sort();
   if (wanted.join() === actual.join()) return [];
   const op = wanted.length === 0 ? { key: 'groups', op: 'delete' as const } : { key: 'groups', value: wanted.join() };
   const change = `groups ${actual.join(', ') || '(none)'} -> ${wanted.join(', ') || '(none)'}`;
@@ -75,18 +75,18 @@ function groupsStep(name: string, declared: readonly string[], actual: readonly 
 }
 
 function rulesStep(name: string, words: readonly AclSpec[], actual: readonly AccessRule[]): readonly Step[] {
-  const wanted = byKey(words.flatMap((one) => rulesOf(principalOf(name), one, (problem) => new Error(problem))));
+  const wanted = byKey(words.flatMap((item) => rulesOf(principalOf(name), item, (problem) => new Error(problem))));
   const present = byKey(actual);
   const added = [...wanted].filter(([key, { allow }]) => present.get(key)?.allow !== allow);
-  const gone = [...present].filter(([key]) => !wanted.has(key));
-  if (added.length + gone.length === 0) return [];
+  const removedEntries = [...present].filter(([key]) => !wanted.has(key));
+  if (added.length + removedEntries.length === 0) return [];
   const ops = [
     ...added.map(([key, { allow }]) => ({ key, value: allow ? 'ALLOW' : 'DENY' })),
-    ...gone.map(([key]) => ({ key, op: 'delete' as const })),
+    ...removedEntries.map(([key]) => ({ key, op: 'delete' as const })),
   ];
   const change = [
     ...added.map(([, rule]) => `may ${ruleText(rule)}`),
-    ...gone.map(([, rule]) => `revoked: may ${ruleText(rule)}`),
+    ...removedEntries.map(([, rule]) => `revoked: may ${ruleText(rule)}`),
   ].join(', ');
   return [{ do: 'alterConfigs', resource: { type: 'acl', name: '' }, ops, change }];
 }

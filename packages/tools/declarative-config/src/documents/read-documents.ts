@@ -133,14 +133,14 @@ class Reader implements ReadDocuments {
     }
     if (apiVersion !== API_VERSION)
       return void invalid(`unsupported apiVersion ${apiVersion}; use ${API_VERSION}`, ['apiVersion']);
-    const known = kindOf(kind);
-    const kinds = KINDS.map((one) => one.name).join(', ');
-    if (known === undefined) return void invalid(`unknown kind ${kind}; valid kinds are ${kinds}`, ['kind']);
+    const knownKind = kindOf(kind);
+    const kinds = KINDS.map((item) => item.name).join(', ');
+    if (knownKind === undefined) return void invalid(`unknown kind ${kind}; valid kinds are ${kinds}`, ['kind']);
     if (typeof name !== 'string' || name === '') return void invalid('metadata.name is missing', ['metadata']);
     // Allow `status`: the operator writes it, and `kubectl get -o yaml` prints it.
     const [extra] = Object.keys(rest).filter((key) => key !== 'status');
     if (extra !== undefined) invalid(`unknown field ${extra}; valid fields are metadata and spec`, [extra]);
-    if (extra === undefined) this.#declare(file, known.name, name, { spec: spec ?? {}, base, above: 0 }, place);
+    if (extra === undefined) this.#declare(file, knownKind.name, name, { spec: spec ?? {}, base, above: 0 }, place);
   }
 
   /** `above` is the number of leading segments of a problem's path that the document omits. */
@@ -151,16 +151,18 @@ class Reader implements ReadDocuments {
     { spec, base, above }: { readonly spec: unknown; readonly base: Path; readonly above: number },
     place: Place,
   ): void {
-    const known = kindOf(kind);
-    if (known === undefined) return;
-    const at = (path: Path): Path => [...base, ...path.slice(above)];
+    const knownKind = kindOf(kind);
+    if (knownKind === undefined) return;
+    const rebasePath = (path: Path): Path => [...base, ...path.slice(above)];
     const written =
-      kind === 'Connector' ? asWritten(spec, (key) => place.writtenAt(at(['spec', 'config', key]))) : spec;
-    const { declaration, problems } = declare(known, metadataName, written);
+      kind === 'Connector' ? asWritten(spec, (key) => place.writtenAt(rebasePath(['spec', 'config', key]))) : spec;
+    const { declaration, problems } = declare(knownKind, metadataName, written);
     const object = `${kind} ${metadataName}`;
     const where = place.whereOf(base);
-    const same = this.declared.find((one) => one.kind === declaration.kind && one.name === declaration.name);
-    for (const { text, path } of problems) this.problems.push({ where: place.whereOf(at(path)), object, text });
+    const same = this.declared.find(
+      (candidate) => candidate.kind === declaration.kind && candidate.name === declaration.name,
+    );
+    for (const { text, path } of problems) this.problems.push({ where: place.whereOf(rebasePath(path)), object, text });
     if (same !== undefined) this.problems.push({ where, object, text: `it is also declared in ${same.where}` });
     else if (problems.length === 0) this.declared.push({ ...declaration, where, file });
   }
@@ -180,13 +182,17 @@ function connectorIn(
   if (value['apiVersion'] !== undefined || value['kind'] !== undefined) return undefined;
   const nameOf = (name: unknown) => (typeof name === 'string' && name !== '' ? name : undefined);
   // As in Kafka Connect, null means unset.
-  const given = (of: Values) => Object.fromEntries(Object.entries(of).filter(([, member]) => member !== null));
+  const withoutNulls = (of: Values) => Object.fromEntries(Object.entries(of).filter(([, member]) => member !== null));
   if (value['connector.class'] !== undefined)
-    return { name: nameOf(value['name']), spec: { config: given(value) }, above: 2 };
+    return { name: nameOf(value['name']), spec: { config: withoutNulls(value) }, above: 2 };
   const { name, config, initial_state: state, ...rest } = value;
   if (!isValues(config) || config['connector.class'] === undefined) return undefined;
   const initial = state === undefined || state === null ? {} : { initialState: String(state).trim().toUpperCase() };
-  return { name: nameOf(name ?? config['name']), spec: { ...rest, config: given(config), ...initial }, above: 1 };
+  return {
+    name: nameOf(name ?? config['name']),
+    spec: { ...rest, config: withoutNulls(config), ...initial },
+    above: 1,
+  };
 }
 
 function titleOf(value: unknown): string | undefined {

@@ -79,11 +79,11 @@ export function nextStatus(
     // The time of the last transition, not of the last check.
     lastTransitionTime: before?.status === value ? before.lastTransitionTime : now,
   };
-  const gone = Object.keys(previousFields).filter((key) => currentFields[key] === undefined);
+  const removedKeys = Object.keys(previousFields).filter((key) => currentFields[key] === undefined);
   return {
     observedGeneration: generation,
     conditions: [ready],
-    ...Object.fromEntries(gone.map((key) => [key, null])),
+    ...Object.fromEntries(removedKeys.map((key) => [key, null])),
     ...currentFields,
   };
 }

@@ -33,7 +33,7 @@ export function customResources(): readonly object[] {
 
 function versionOf({ name: kind, doc, spec, columns }: Kind): Schema {
   const ready = '.status.conditions[?(@.type=="Ready")]';
-  const shown = columns.map((name) => ({
+  const displayed = columns.map((name) => ({
     name: titleOf(name),
     jsonPath: `.spec.${name}`,
     type: spec.fields[name]?.type === 'whole' ? 'integer' : 'string',
@@ -44,7 +44,7 @@ function versionOf({ name: kind, doc, spec, columns }: Kind): Schema {
     storage: true,
     subresources: { status: {} },
     additionalPrinterColumns: [
-      ...shown,
+      ...displayed,
       { name: 'Ready', jsonPath: `${ready}.status`, type: 'string' },
       { name: 'Message', jsonPath: `${ready}.message`, type: 'string', priority: 1 },
       { name: 'Age', jsonPath: '.metadata.creationTimestamp', type: 'date' },
@@ -203,8 +203,8 @@ function rulesOf({ names, min, max }: FieldCountLimit, served: ReadonlySet<strin
   const servedNames = names.filter((name) => served.has(name));
   const count = `[${servedNames.map((name) => `has(self.${name})`).join(', ')}].filter(given, given).size()`;
   const range = max === undefined ? `${count} >= ${min}` : min === max ? `${count} == ${max}` : `${count} <= ${max}`;
-  const wanted = max === undefined ? 'at least one' : min === max ? 'one' : 'at most one';
-  return [{ rule: range, message: `must have ${wanted} of ${servedNames.join(', ')}` }];
+  const expectedCount = max === undefined ? 'at least one' : min === max ? 'one' : 'at most one';
+  return [{ rule: range, message: `must have ${expectedCount} of ${servedNames.join(', ')}` }];
 }
 
 /** Matching ignores case, and accepts `-` or nothing in place of `_`. */

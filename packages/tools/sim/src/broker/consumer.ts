@@ -184,7 +184,7 @@ export class SimulatedConsumer {
       throw new Violation('served', 'a fetch response has an unknown subscription id', { name: this.name });
     if (message.ended) {
       connection.subscribed.delete(message.subscriptionId);
-      this.#ended(connection, served, cursor, message);
+      this.#onSubscriptionEnded(connection, served, cursor, message);
       return;
     }
     cursor.position = message.nextOffset;
@@ -193,7 +193,7 @@ export class SimulatedConsumer {
     if (message.batches.length > 0) this.#grant(connection, message.batches.length);
   }
 
-  #ended(
+  #onSubscriptionEnded(
     connection: Connection,
     served: Map<number, ServedSubscription>,
     cursor: PartitionCursor,

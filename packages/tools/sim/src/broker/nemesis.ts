@@ -122,8 +122,8 @@ export class Nemesis {
     if (entries.length === 0) return;
     partition.isCorrupt = true;
     file?.corrupt(rng.pick(entries).key, (value) => {
-      const at = rng.below(value.length);
-      value[at] = (value[at] ?? 0) ^ (1 << rng.below(8));
+      const position = rng.below(value.length);
+      value[position] = (value[position] ?? 0) ^ (1 << rng.below(8));
       return value;
     });
   }

@@ -84,10 +84,10 @@ export class PartitionHistory {
     this.deletedBefore = Math.min(this.deletedBefore, offset);
     if (offset >= this.#reportedEndOffset) return;
     this.hasLost = true;
-    for (let at = offset; at < this.#reportedEndOffset; at++) {
-      const tag = this.#tags.get(at);
+    for (let index = offset; index < this.#reportedEndOffset; index++) {
+      const tag = this.#tags.get(index);
       if (tag === undefined) continue;
-      this.#tags.delete(at);
+      this.#tags.delete(index);
       this.#offsets.delete(nameOf(tag));
     }
     this.#reportedEndOffset = offset;

@@ -73,8 +73,8 @@ export class PartitionWriter {
   }
 
   done(batch: PendingBatch): void {
-    const at = this.pending.indexOf(batch);
-    if (at !== -1) this.pending.splice(at, 1);
+    const index = this.pending.indexOf(batch);
+    if (index !== -1) this.pending.splice(index, 1);
   }
 
   entry(batch: PendingBatch): v1.ProduceEntry {

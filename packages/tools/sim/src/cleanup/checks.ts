@@ -22,8 +22,8 @@ const SLACK_BYTES = { [TABLE]: 15_000, [EVENTS]: 15_000, [ARCHIVE]: 250_000 } as
 /** Returns the first condition that does not hold yet. */
 export async function findUnfinished(world: CleanupWorld): Promise<Violation | undefined> {
   for (const replica of world.replicas()) {
-    const found = await checkReplica(replica, world.committed(replica.topic));
-    if (found !== undefined) return found;
+    const result = await checkReplica(replica, world.committed(replica.topic));
+    if (result !== undefined) return result;
   }
   const [stall] = world.brokers.flatMap(({ node }) => node?.cleanup.stalls() ?? []);
   return stall && new Violation('stall', 'a broker still reports stalled cleanup', { ...stall });

@@ -25,8 +25,9 @@ export function corruptReplica(cluster: Cluster): void {
   counters.count('logs corrupted');
   truth.replica(broker.id, topicId, partition).markCorrupt();
   file?.corrupt(rng.pick(entries).key, (value) => {
-    const at = rng.below(value.length);
-    if (at < LEADER_EPOCH.from || at >= LEADER_EPOCH.to) value[at] = (value[at] ?? 0) ^ (1 << rng.below(8));
+    const position = rng.below(value.length);
+    if (position < LEADER_EPOCH.from || position >= LEADER_EPOCH.to)
+      value[position] = (value[position] ?? 0) ^ (1 << rng.below(8));
     return value;
   });
 }

@@ -23,9 +23,9 @@ interface Target {
 }
 
 export function startBurst(cluster: Cluster, outages: Outages, admin: ClusterAdmin): void {
-  const at = cluster.rng.pick(cluster.partitions());
-  cluster.trace.note(`  ${at.topic}-${at.partition} gets a burst of faults`);
-  new FaultBurst(cluster, outages, admin, at).go(cluster.rng.between(4, MAX_ROUNDS));
+  const partition = cluster.rng.pick(cluster.partitions());
+  cluster.trace.note(`  ${partition.topic}-${partition.partition} gets a burst of faults`);
+  new FaultBurst(cluster, outages, admin, partition).go(cluster.rng.between(4, MAX_ROUNDS));
 }
 
 class FaultBurst {

@@ -26,15 +26,15 @@ function edited(original: Buffer, below: number): Buffer {
   const file = Buffer.from(original);
   for (let block = 0; block < file.length; block += BLOCK_BYTES) {
     const blockEnd = Math.min(file.length, block + BLOCK_BYTES);
-    for (let at = block; at + HEADER_BYTES < blockEnd; ) {
-      const end = at + HEADER_BYTES + file.readUInt16LE(at + LENGTH_AT);
-      const checked = file.subarray(at + TYPE_AT, end);
-      if (file.readUInt32LE(at) !== maskedCrc(checked)) break;
+    for (let position = block; position + HEADER_BYTES < blockEnd; ) {
+      const end = position + HEADER_BYTES + file.readUInt16LE(position + LENGTH_AT);
+      const checked = file.subarray(position + TYPE_AT, end);
+      if (file.readUInt32LE(position) !== maskedCrc(checked)) break;
       if (checked[0] === WHOLE_RECORD && checked[1] === SETTLED_KIND) {
-        file.writeUIntBE(below, at + HEADER_BYTES + BELOW_AT, BELOW_BYTES);
-        file.writeUInt32LE(maskedCrc(checked), at);
+        file.writeUIntBE(below, position + HEADER_BYTES + BELOW_AT, BELOW_BYTES);
+        file.writeUInt32LE(maskedCrc(checked), position);
       }
-      at = end;
+      position = end;
     }
   }
   return file;
@@ -58,10 +58,10 @@ export function withProvenLastWrite(files: StoreFactory): StoreFactory {
 
 function ended(file: Buffer): Buffer {
   const record = Buffer.alloc(HEADER_BYTES + BELOW_AT);
-  let at = file.length - (file.length % BLOCK_BYTES);
-  while (at + HEADER_BYTES <= file.length && file[at + TYPE_AT] !== 0)
-    at += HEADER_BYTES + file.readUInt16LE(at + LENGTH_AT);
-  if (at !== file.length || (at % BLOCK_BYTES) + record.length > BLOCK_BYTES) return file;
+  let position = file.length - (file.length % BLOCK_BYTES);
+  while (position + HEADER_BYTES <= file.length && file[position + TYPE_AT] !== 0)
+    position += HEADER_BYTES + file.readUInt16LE(position + LENGTH_AT);
+  if (position !== file.length || (position % BLOCK_BYTES) + record.length > BLOCK_BYTES) return file;
   record.writeUInt16LE(BELOW_AT, LENGTH_AT);
   record.set([WHOLE_RECORD, END_KIND], TYPE_AT);
   record.writeUIntBE(file.length, HEADER_BYTES + 1, BELOW_BYTES);

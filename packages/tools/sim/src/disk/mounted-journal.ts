@@ -46,19 +46,19 @@ export class MountedJournal implements JournalFiles {
   }
 
   async #append(name: string, file: JournalFile, bytes: Buffer, position: number): Promise<void> {
-    const refusal = this.disk.nextFailure();
+    const rejection = this.disk.nextFailure();
     await this.scope.delay(this.disk.writeMs(), 'journal write');
     if (this.disk.isFull) throw diskError('full', 'the journal');
-    if (refusal === 'refused') throw diskError('write', 'the journal');
+    if (rejection === 'refused') throw diskError('write', 'the journal');
     const written = this.disk.partOf(bytes.length);
     await file.append(bytes.subarray(0, written));
     const finish = this.disk.beginWrite(bytes.subarray(written), position + written, (left) => file.append(left));
     this.disk.cachedJournalTails.set(name, bytes.subarray(written));
     await this.scope.delay(this.disk.syncMs(), 'journal sync');
     finish();
-    if (refusal === undefined && this.disk.isSyncFailing()) throw diskError('sync', 'the journal');
+    if (rejection === undefined && this.disk.isSyncFailing()) throw diskError('sync', 'the journal');
     this.disk.cachedJournalTails.delete(name);
-    if (refusal !== undefined) throw diskError('write', 'the journal');
+    if (rejection !== undefined) throw diskError('write', 'the journal');
     await file.append(bytes.subarray(written));
   }
 }

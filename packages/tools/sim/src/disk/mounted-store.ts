@@ -30,7 +30,7 @@ export class MountedStore implements KeyValueStore {
 
   get(key: Uint8Array): Promise<Buffer | undefined> {
     return this.#call(async () => {
-      await this.#turn(this.disk.readMs(), 'get');
+      await this.#delay(this.disk.readMs(), 'get');
       this.disk.read(this.store.location);
       return this.store.get(key);
     });
@@ -42,7 +42,7 @@ export class MountedStore implements KeyValueStore {
 
   readChunk(options: ReadOptions): Promise<{ readonly entries: readonly Entry[]; readonly done: boolean }> {
     return this.#call(async () => {
-      await this.#turn(this.disk.readMs(), 'read');
+      await this.#delay(this.disk.readMs(), 'read');
       this.disk.read(this.store.location);
       return this.store.readChunk(options);
     });
@@ -50,7 +50,7 @@ export class MountedStore implements KeyValueStore {
 
   async *read(options: ReadOptions): AsyncGenerator<readonly Entry[], void, undefined> {
     for await (const chunk of this.store.read(options)) {
-      await this.#turn(this.disk.readMs(), 'read on');
+      await this.#delay(this.disk.readMs(), 'read on');
       this.disk.read(this.store.location);
       yield chunk;
     }
@@ -61,11 +61,11 @@ export class MountedStore implements KeyValueStore {
     const { location } = this.store;
     return this.#change(async () => {
       const failure = this.disk.nextFailure();
-      await this.#turn(this.disk.writeMs(), 'write');
+      await this.#delay(this.disk.writeMs(), 'write');
       if (this.disk.isFull) throw diskError('full', location);
       if (failure === 'refused') throw diskError('write', location);
       if (sync === 'this' && failure === undefined) {
-        await this.#turn(this.disk.syncMs(), 'sync');
+        await this.#delay(this.disk.syncMs(), 'sync');
         if (!this.disk.isSyncFailing()) return this.store.write(copies, { sync });
         await this.store.write(copies, { sync: false });
         this.#failSync();
@@ -85,14 +85,14 @@ export class MountedStore implements KeyValueStore {
 
   clear(range: KeyRange): Promise<void> {
     return this.#change(async () => {
-      await this.#turn(this.disk.writeMs(), 'clear');
+      await this.#delay(this.disk.writeMs(), 'clear');
       await this.store.clear(range);
     });
   }
 
   compactRange(range: KeyRange): Promise<void> {
     return this.#call(async () => {
-      await this.#turn(this.disk.writeMs(), 'compact');
+      await this.#delay(this.disk.writeMs(), 'compact');
       await this.store.compactRange(range);
     });
   }
@@ -105,12 +105,12 @@ export class MountedStore implements KeyValueStore {
     if (this.#closed) return;
     this.#closed = true;
     if (this.#inFlight > 0) await new Promise<void>((resolve) => (this.#whenQuiet = resolve));
-    await this.#turn(this.disk.readMs(), 'close');
+    await this.#delay(this.disk.readMs(), 'close');
     await this.store.close();
   }
 
   async #sync(fails: boolean): Promise<void> {
-    await this.#turn(this.disk.syncMs(), 'sync');
+    await this.#delay(this.disk.syncMs(), 'sync');
     if (fails) throw diskError('write', this.store.location);
     if (this.disk.isSyncFailing()) this.#failSync();
     await this.store.sync();
@@ -125,7 +125,7 @@ export class MountedStore implements KeyValueStore {
     return this.#call(() => this.latch.run(change));
   }
 
-  #turn(ms: number, what: string): Promise<void> {
+  #delay(ms: number, what: string): Promise<void> {
     return this.scope.delay(ms, `disk ${this.#name} ${what}`);
   }
 

@@ -84,15 +84,15 @@ export class MountedValueFiles implements ValueFiles {
 
   /** Takes the time of the sync, and leaves the sync itself to the caller. */
   async #write(file: ValueFile, bytes: Buffer, position: number, { sync }: { readonly sync: boolean }): Promise<void> {
-    const refusal = this.disk.nextFailure();
+    const rejection = this.disk.nextFailure();
     await this.scope.delay(this.disk.writeMs(), 'value file write');
     if (this.disk.isFull) throw diskError('full', this.location);
-    if (refusal === 'refused') throw diskError('write', this.location);
+    if (rejection === 'refused') throw diskError('write', this.location);
     const written = this.disk.partOf(bytes.length);
     await file.write([bytes.subarray(0, written)], position, { sync: false });
     await this.scope.delay(sync ? this.disk.syncMs() : this.disk.writeMs(), 'value file write on');
     await file.write([bytes.subarray(written)], position + written, { sync: false });
-    if (refusal !== undefined) throw diskError('write', this.location);
+    if (rejection !== undefined) throw diskError('write', this.location);
   }
 }
 

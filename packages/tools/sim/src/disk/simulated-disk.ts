@@ -175,8 +175,12 @@ export class SimulatedDisk {
   #remainsOf({ bytes, position }: UnfinishedWrite, holes: boolean): Buffer {
     if (!holes) return Buffer.alloc(this.rng.between(0, bytes.length + SECTOR_BYTES));
     const left = Buffer.from(bytes);
-    for (let at = (SECTOR_BYTES - (position % SECTOR_BYTES)) % SECTOR_BYTES; at < left.length; at += SECTOR_BYTES) {
-      if (this.rng.chance(0.5)) left.fill(0, at, Math.min(left.length, at + SECTOR_BYTES));
+    for (
+      let index = (SECTOR_BYTES - (position % SECTOR_BYTES)) % SECTOR_BYTES;
+      index < left.length;
+      index += SECTOR_BYTES
+    ) {
+      if (this.rng.chance(0.5)) left.fill(0, index, Math.min(left.length, index + SECTOR_BYTES));
     }
     return left;
   }

@@ -25,7 +25,7 @@ export class Events {
 
   /** Runs events until `count` have occurred in total. */
   async upTo(count: number): Promise<void> {
-    while (this.scenarioRun.sim.scheduler.events < count) await this.#one();
+    while (this.scenarioRun.sim.scheduler.events < count) await this.#runOneEvent();
   }
 
   /** Runs events until the condition holds, which must be soon. `describePending` names the parts that still wait. */
@@ -39,7 +39,7 @@ export class Events {
           waiting: describePending(),
         });
       }
-      await this.#one();
+      await this.#runOneEvent();
     }
   }
 
@@ -59,7 +59,7 @@ export class Events {
     return failure;
   }
 
-  async #one(): Promise<void> {
+  async #runOneEvent(): Promise<void> {
     const { sim } = this.scenarioRun;
     await sim.scheduler.next();
     sim.runCheck(() => this.scenarioRun.check());

@@ -70,9 +70,9 @@ export class Scheduler {
   #take(): Task | undefined {
     while (true) {
       while (this.#due.length > 0) {
-        const at = this.rng.below(this.#due.length);
-        const task = present(this.#due[at], 'a task that is due');
-        this.#due.splice(at, 1);
+        const index = this.rng.below(this.#due.length);
+        const task = present(this.#due[index], 'a task that is due');
+        this.#due.splice(index, 1);
         if (!task.cancelled) return task;
       }
       const deadline = this.#time.nextDeadline();

@@ -54,20 +54,20 @@ export class CommittedQueueState {
   }
 
   isDone(groupId: string, partition: number, offset: number): boolean {
-    const progress = this.#of(groupId, partition);
+    const progress = this.#progressOf(groupId, partition);
     return progress.isFinished(offset) || this.deliveryStates(groupId, partition, offset).at(-1)?.isDead === true;
   }
 
   isFinished(groupId: string, partition: number, offset: number): boolean {
-    return this.#of(groupId, partition).isFinished(offset);
+    return this.#progressOf(groupId, partition).isFinished(offset);
   }
 
   /** In order. */
   deliveryStates(groupId: string, partition: number, offset: number): readonly DeliveryState[] {
-    return this.#of(groupId, partition).tries.get(offset) ?? [NEVER];
+    return this.#progressOf(groupId, partition).tries.get(offset) ?? [NEVER];
   }
 
-  #of(groupId: string, partition: number): Progress {
+  #progressOf(groupId: string, partition: number): Progress {
     const key = `${groupId}/${partition}`;
     const progress = this.#progress.get(key) ?? new Progress();
     this.#progress.set(key, progress);
@@ -78,7 +78,7 @@ export class CommittedQueueState {
     if (key === undefined) return;
     const record = decodeShareRecord({ key, value: value ?? null });
     if (record.type === 'group' || record.value === undefined) return;
-    const progress = this.#of(record.groupId, record.partition);
+    const progress = this.#progressOf(record.groupId, record.partition);
     if (record.type === 'partition') progress.startOffset = record.value.startOffset;
     else this.#takePage(progress, record.groupId, record.page * PAGE_RECORDS, record.value);
   }

@@ -151,8 +151,8 @@ export class QueueLedger {
 
   #recordAt({ partition, offset }: Pick<DeliveredRecord, 'partition' | 'offset'>): v1.ConsumedRecord | undefined {
     const records = this.committed.records.get(partition) ?? [];
-    const found = records[offset];
-    return found?.offset === offset ? found : records.find((record) => record.offset === offset);
+    const foundRecord = records[offset];
+    return foundRecord?.offset === offset ? foundRecord : records.find((record) => record.offset === offset);
   }
 
   #history(groupId: string, { partition, offset }: Pick<DeliveredRecord, 'partition' | 'offset'>): RecordHistory {

@@ -73,8 +73,8 @@ export class Network {
     const { scheduler, rng } = this.sim;
     const isLate = !this.sim.isWindingDown && rng.chance(this.plan.lateness);
     const delayMs = rng.between(0, isLate ? VERY_LATE_MS : this.plan.maxNetworkMs);
-    const what = `${message.from} -> ${to} ${message.type} of term ${message.term}`;
-    scheduler.after(delayMs, what, () => {
+    const description = `${message.from} -> ${to} ${message.type} of term ${message.term}`;
+    scheduler.after(delayMs, description, () => {
       const receiver = this.#receivers.get(to);
       const arrived = this.bug.onReceive?.(message, this.sim, this.statusOf(to)) ?? message;
       // A suspended node receives the message when it resumes.

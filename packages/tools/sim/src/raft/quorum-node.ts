@@ -74,7 +74,7 @@ export class QuorumNode {
     const scope = new Scope(scheduler, `node ${this.id}#${this.#incarnationCount}`);
     const process: NodeProcess = { scope, registers: new RegisterStateMachine(this.options.listener), raft: undefined };
     this.#process = process;
-    this.#startRaft(process).catch((error: unknown) => this.#ended(process, error));
+    this.#startRaft(process).catch((error: unknown) => this.#onEnded(process, error));
   }
 
   /** Suspends the process, as SIGSTOP does. */
@@ -124,12 +124,12 @@ export class QuorumNode {
     };
     const rules = bug.rules?.();
     const raft = await startRaft(options, rules === undefined ? {} : { rules });
-    raft.failed.catch((error: unknown) => this.#ended(process, error));
+    raft.failed.catch((error: unknown) => this.#onEnded(process, error));
     process.raft = bug.node?.(raft, sim) ?? raft;
   }
 
   /** A disk failure ends the process. Any other error is a bug in the code under test. */
-  #ended(process: NodeProcess, error: unknown): void {
+  #onEnded(process: NodeProcess, error: unknown): void {
     const { sim } = this.options;
     sim.trace.note(`  node ${this.id} ended: ${String(error)}`);
     if (!String(error).includes('simulated disk')) sim.fail(error);

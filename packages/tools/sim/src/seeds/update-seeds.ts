@@ -37,9 +37,9 @@ function loadBugs(): Bug[] {
 function saveBugs(bugs: readonly Bug[]): void {
   const seeds: RecordedSeeds = {};
   for (const scenario of SCENARIOS) {
-    const own = bugs.filter((bug) => bug.scenario === scenario && !bug.isDirected);
-    own.sort((a, b) => (a.name < b.name ? -1 : 1));
-    seeds[scenario.name] = Object.fromEntries(own.map(({ name, seed }) => [name, seed]));
+    const scenarioBugs = bugs.filter((bug) => bug.scenario === scenario && !bug.isDirected);
+    scenarioBugs.sort((a, b) => (a.name < b.name ? -1 : 1));
+    seeds[scenario.name] = Object.fromEntries(scenarioBugs.map(({ name, seed }) => [name, seed]));
   }
   writeSeeds(seeds);
 }

@@ -61,13 +61,13 @@ const forgetSequences: ClusterBug = {
     wrapEachLog(logs, (log) =>
       withOverrides(log, {
         appendAsLeader: (batches, options) => {
-          const again = Buffer.from(batches);
+          const batchesCopy = Buffer.from(batches);
           const result = log.appendAsLeader(batches, options);
-          const { producerId, producerEpoch, isTransactional, isControl } = readBatchHeader(again);
+          const { producerId, producerEpoch, isTransactional, isControl } = readBatchHeader(batchesCopy);
           if (!result.duplicate || !isTransactional || isControl) return result;
           const last = log.producers().find((item) => item.producerId === producerId)?.lastSequence ?? -1;
-          setProducerState(again, 0, { producerId, producerEpoch, baseSequence: last + 1 });
-          return log.appendAsLeader(again, { ...options, ownsBuffer: false });
+          setProducerState(batchesCopy, 0, { producerId, producerEpoch, baseSequence: last + 1 });
+          return log.appendAsLeader(batchesCopy, { ...options, ownsBuffer: false });
         },
       }),
     ),

@@ -14,7 +14,7 @@ function committed(writer: number, ...tags: string[]): Transaction {
 }
 
 /** `a@0` means that record a is at offset 0 of partition p. */
-function found(...places: string[]): Map<string, RecordLocation[]> {
+function locationsOf(...places: string[]): Map<string, RecordLocation[]> {
   const all = new Map<string, RecordLocation[]>();
   for (const [tag = '', offset] of places.map((place) => place.split('@'))) {
     all.set(tag, [...(all.get(tag) ?? []), { partition: 'p', offset: Number(offset) }]);
@@ -27,7 +27,7 @@ const violationOf = (check: string) => expect.objectContaining({ check });
 test('accepts committed transactions that are complete and in order', () => {
   committed(0, 'a', 'b');
   committed(0, 'c');
-  expect(() => ledger.verify(found('a@0', 'b@1', 'c@3'))).not.toThrow();
+  expect(() => ledger.verify(locationsOf('a@0', 'b@1', 'c@3'))).not.toThrow();
 });
 
 test.each([
@@ -38,14 +38,14 @@ test.each([
 ])('detects a violation of the %s check', (check, places) => {
   committed(0, 'a', 'b');
   committed(0, 'c');
-  expect(() => ledger.verify(found(...places))).toThrow(violationOf(check));
+  expect(() => ledger.verify(locationsOf(...places))).toThrow(violationOf(check));
 });
 
 test('detects a dependency cycle (G1c) when a transaction precedes one that was read before it began', () => {
   committed(0, 'a');
   ledger.read('a', { partition: 'p', offset: 5 });
   committed(1, 'b');
-  expect(() => ledger.verify(found('b@0', 'a@5'))).toThrow(violationOf('G1c'));
+  expect(() => ledger.verify(locationsOf('b@0', 'a@5'))).toThrow(violationOf('G1c'));
 });
 
 test('detects reads of open (precommitted) and aborted (G1a) transactions', () => {
@@ -55,7 +55,7 @@ test('detects reads of open (precommitted) and aborted (G1a) transactions', () =
   expect(() => ledger.read('a', where)).toThrow(violationOf('precommitted'));
   ledger.ended(open, 'aborted');
   expect(() => ledger.read('a', where)).toThrow(violationOf('G1a'));
-  expect(() => ledger.verify(found('a@0'))).toThrow(violationOf('G1a'));
+  expect(() => ledger.verify(locationsOf('a@0'))).toThrow(violationOf('G1a'));
 });
 
 test('detects a transaction written after its producer was fenced', () => {
@@ -65,6 +65,6 @@ test('detects a transaction written after its producer was fenced', () => {
   ledger.producerStarted(0, [], new Map([['p', 0]]));
   ledger.producerStarted(0, ledger.producersOf(0), new Map([['p', 3]]));
   ledger.ended(fenced, 'unknown');
-  expect(() => ledger.verify(found('a@2'))).not.toThrow();
-  expect(() => ledger.verify(found('a@3'))).toThrow(violationOf('late'));
+  expect(() => ledger.verify(locationsOf('a@2'))).not.toThrow();
+  expect(() => ledger.verify(locationsOf('a@3'))).toThrow(violationOf('late'));
 });

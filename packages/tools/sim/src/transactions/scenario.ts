@@ -82,8 +82,8 @@ class TransactionsRun implements ScenarioRun {
       () => sim.unmetConditions().join('; '),
     );
     let found: ReadonlyMap<string, readonly RecordLocation[]> = new Map();
-    const reading = this.#reader.readAll().then((all) => void (found = all));
-    const unread = await events.of('all committed records can be read', reading, () => false);
+    const pendingRead = this.#reader.readAll().then((all) => void (found = all));
+    const unread = await events.of('all committed records can be read', pendingRead, () => false);
     if (unread !== undefined) throw unread;
     this.#ledger.verify(found);
     this.#attempts.verify(found);

@@ -88,7 +88,7 @@ export class TransactionalWriter {
           if (!wasHealed && rng.chance(0.2)) throw new WorkFailed();
           transaction.outcome = 'asked';
         });
-        this.#ended(transaction, 'committed');
+        this.#onEnded(transaction, 'committed');
         if (wasHealed) this.#isDone = true;
       } catch (error) {
         if (!(error instanceof WorkFailed) && !(error instanceof BarnabasError)) throw error;
@@ -97,7 +97,7 @@ export class TransactionalWriter {
         counters.count(`transactions that failed with ${name}`);
         // A transaction whose commit was not requested is aborted by this producer, the next one, or a timeout.
         // Otherwise its outcome is unknown.
-        this.#ended(transaction, transaction.outcome === 'asked' ? 'unknown' : 'aborted');
+        this.#onEnded(transaction, transaction.outcome === 'asked' ? 'unknown' : 'aborted');
         if (name === 'PRODUCER_FENCED') {
           // A delayed call from its previous incarnation may have fenced it. The error requires a new producer.
           if (process === this.#process) this.#startProcess();
@@ -124,7 +124,7 @@ export class TransactionalWriter {
     return tagOf(100 * (transaction + 1) + this.number, true, topicPartition, tags.length);
   }
 
-  #ended(transaction: Transaction, outcome: 'committed' | 'aborted' | 'unknown'): void {
+  #onEnded(transaction: Transaction, outcome: 'committed' | 'aborted' | 'unknown'): void {
     this.world.counters.count(`transactions ${outcome}`);
     this.world.runCheck(() => this.ledger.ended(transaction, outcome));
   }

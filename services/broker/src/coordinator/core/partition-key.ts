@@ -45,8 +45,8 @@ const setsOf = new WeakMap<readonly internal.GroupTopicPartitions[], ReadonlySet
 const ownedOf = new WeakMap<readonly internal.GroupTopicPartitions[], OwnedPartitions>();
 
 export function fromTopicPartitions(topics: readonly internal.GroupTopicPartitions[]): ReadonlySet<PartitionKey> {
-  const known = setsOf.get(topics);
-  if (known !== undefined) return known;
+  const existing = setsOf.get(topics);
+  if (existing !== undefined) return existing;
   const keys = new Set<PartitionKey>();
   for (const { topicId, partitions } of topics) {
     for (const partition of partitions) keys.add(partitionKey(topicId, partition));
@@ -56,8 +56,8 @@ export function fromTopicPartitions(topics: readonly internal.GroupTopicPartitio
 }
 
 export function fromOwnedTopicPartitions(topics: readonly internal.GroupTopicPartitions[]): OwnedPartitions {
-  const known = ownedOf.get(topics);
-  if (known !== undefined) return known;
+  const existing = ownedOf.get(topics);
+  if (existing !== undefined) return existing;
   const owned = new Map<PartitionKey, number>();
   for (const { topicId, partitions, assignmentEpochs } of topics) {
     assert(partitions.length === assignmentEpochs.length, 'every owned partition has an assignment epoch', { topicId });

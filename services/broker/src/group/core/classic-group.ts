@@ -199,6 +199,8 @@ export function sameProtocols(one: readonly v1.GroupProtocol[], other: readonly 
 /** The protocols that all members support, in the first member's order. */
 function shared([first, ...others]: readonly Pick<ClassicMember, 'protocols'>[]): string[] {
   const supports = ({ protocols }: Pick<ClassicMember, 'protocols'>, name: string): boolean =>
-    protocols.some((one) => one.name === name);
-  return (first?.protocols ?? []).map(({ name }) => name).filter((name) => others.every((one) => supports(one, name)));
+    protocols.some((candidate) => candidate.name === name);
+  return (first?.protocols ?? [])
+    .map(({ name }) => name)
+    .filter((name) => others.every((item) => supports(item, name)));
 }

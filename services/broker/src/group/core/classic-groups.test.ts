@@ -201,12 +201,12 @@ test('does not persist an oversized generation, so a new coordinator does not kn
 test('a static member that rejoins keeps its assignment, and fences its previous process', () => {
   const coordinator = createCoordinator();
   const [a, b] = pair(coordinator, { instanceId: 'ib' });
-  const again = new Member(coordinator, 'b2', { instanceId: 'ib' });
-  expect([again.join(), again.generation, again.sync()]).toEqual([true, 2, 'two']);
+  const rejoined = new Member(coordinator, 'b2', { instanceId: 'ib' });
+  expect([rejoined.join(), rejoined.generation, rejoined.sync()]).toEqual([true, 2, 'two']);
   expect(errorNameOf(() => b.heartbeat())).toBe('FENCED_INSTANCE_ID');
   a.heartbeat();
   coordinator.move();
-  expect([again.sync(), errorNameOf(() => b.commit(1))]).toEqual(['two', 'FENCED_INSTANCE_ID']);
+  expect([rejoined.sync(), errorNameOf(() => b.commit(1))]).toEqual(['two', 'FENCED_INSTANCE_ID']);
   // A static member that rejoins with different metadata triggers a rebalance.
   const other = new Member(coordinator, 'b3', { instanceId: 'ib', protocols: [{ name: 'own', metadata: bytes('y') }] });
   expect([other.join(), errorNameOf(() => a.heartbeat())]).toEqual([false, 'REBALANCE_IN_PROGRESS']);

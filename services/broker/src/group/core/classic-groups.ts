@@ -114,19 +114,19 @@ export class ClassicGroups {
     this.#checkJoin(request);
     const { groupId, memberId, instanceId, begins, protocolType, protocols } = request;
     const group = this.#groups.get(groupId) ?? new ClassicGroup(groupId, this.images.get(groupId)?.epoch ?? 0);
-    const known = group.members.get(memberId);
+    const existingMember = group.members.get(memberId);
     const holder = group.holderOf(instanceId);
     const isTaken = holder !== undefined && holder.id !== memberId;
     if (isTaken && !begins) throw fenced(instanceId, holder.id);
-    if (known === undefined && !begins) throw unknown(request);
+    if (existingMember === undefined && !begins) throw unknown(request);
     if (!group.accepts(holder?.id ?? memberId, protocolType, protocols)) throw inconsistent(group, request);
-    if (known === undefined && !isTaken && group.members.size >= this.settings.maxSize) {
+    if (existingMember === undefined && !isTaken && group.members.size >= this.settings.maxSize) {
       throw new BarnabasError(
         'GROUP_MAX_SIZE_REACHED',
         `Group ${groupId} has reached its maximum size of ${group.members.size} (group.consumer.max.size)`,
       );
     }
-    const assignment = (holder ?? known)?.assignment ?? Buffer.alloc(0);
+    const assignment = (holder ?? existingMember)?.assignment ?? Buffer.alloc(0);
     const { sessionTimeoutMs, rebalanceTimeoutMs, clientId, clientHost } = request;
     const timeouts = { sessionTimeoutMs, rebalanceTimeoutMs };
     const member = { ...timeouts, id: memberId, instanceId, clientId, clientHost, protocols, assignment };
@@ -138,12 +138,12 @@ export class ClassicGroups {
     group.put(member);
     if (isFirst) this.#gather(group, 'gathering', now);
     const wakeups: Wakeup[] = [];
-    const isNew = known === undefined || !sameProtocols(known.protocols, protocols);
+    const isNew = existingMember === undefined || !sameProtocols(existingMember.protocols, protocols);
     // The leader rejoins to trigger a rebalance. Other members may just have missed a response, so it is repeated.
     if (group.phase === 'assigning' ? isNew : group.phase === 'stable' && (isNew || group.leaderId === memberId)) {
       wakeups.push(...this.#gather(group, 'joining', now));
     }
-    return this.#arrive(group, memberId, now, wakeups, known === undefined);
+    return this.#arrive(group, memberId, now, wakeups, existingMember === undefined);
   }
 
   sync(request: ClassicSync, now: Now): Decision<Buffer | undefined> {
@@ -156,7 +156,7 @@ export class ClassicGroups {
     if (group.leaderId !== memberId) return decided([], undefined);
     const others = [...group.present].filter((id) => id !== memberId);
     const records = [...this.#formerStreams(groupId), this.#record(group, group.stageAssignments(assignments))];
-    const assignment = assignments.find((one) => one.memberId === memberId)?.assignment ?? Buffer.alloc(0);
+    const assignment = assignments.find((candidate) => candidate.memberId === memberId)?.assignment ?? Buffer.alloc(0);
     return decided(records, assignment, [{ groupId, memberIds: others }]);
   }
 

@@ -29,9 +29,9 @@ describe('committed offsets', () => {
 
   test('committed offsets and their metadata survive a coordinator failover', () => {
     const coordinator = createCoordinator();
-    const one = new TestMember(coordinator, 'one');
-    one.heartbeat();
-    expect(commit(coordinator, one, 0, 17)).toBeUndefined();
+    const firstMember = new TestMember(coordinator, 'one');
+    firstMember.heartbeat();
+    expect(commit(coordinator, firstMember, 0, 17)).toBeUndefined();
     coordinator.move({ compacted: true });
     const fetched = coordinator.take(
       coordinator.shard.fetchOffsets({ groupId: 'g', ...nonMember }, coordinator.metadata.image),
@@ -73,15 +73,15 @@ describe('committed offsets', () => {
 
   test('rejects a commit or fetch with the wrong member id, incarnation or epoch', () => {
     const coordinator = createCoordinator();
-    const one = new TestMember(coordinator, 'one', { incarnation: 1 });
-    one.heartbeat();
-    expect(errorNameOf(() => commit(coordinator, one, 0, 1, { memberId: 'two' }))).toBe('UNKNOWN_MEMBER_ID');
-    expect(errorNameOf(() => commit(coordinator, one, 0, 1, { incarnation: 0 }))).toBe('FENCED_MEMBER_EPOCH');
-    expect(errorNameOf(() => commit(coordinator, one, 0, 1, { memberEpoch: 9 }))).toBe('STALE_MEMBER_EPOCH');
-    expect(errorNameOf(() => commit(coordinator, one, 0, 1, { memberEpoch: 0 }))).toBe('STALE_MEMBER_EPOCH');
-    expect(errorNameOf(() => commit(coordinator, one, 0, 1, nonMember))).toBe('UNKNOWN_MEMBER_ID');
+    const firstMember = new TestMember(coordinator, 'one', { incarnation: 1 });
+    firstMember.heartbeat();
+    expect(errorNameOf(() => commit(coordinator, firstMember, 0, 1, { memberId: 'two' }))).toBe('UNKNOWN_MEMBER_ID');
+    expect(errorNameOf(() => commit(coordinator, firstMember, 0, 1, { incarnation: 0 }))).toBe('FENCED_MEMBER_EPOCH');
+    expect(errorNameOf(() => commit(coordinator, firstMember, 0, 1, { memberEpoch: 9 }))).toBe('STALE_MEMBER_EPOCH');
+    expect(errorNameOf(() => commit(coordinator, firstMember, 0, 1, { memberEpoch: 0 }))).toBe('STALE_MEMBER_EPOCH');
+    expect(errorNameOf(() => commit(coordinator, firstMember, 0, 1, nonMember))).toBe('UNKNOWN_MEMBER_ID');
     const fetch = (change: object) => () =>
-      coordinator.shard.fetchOffsets({ ...one.request(), ...change }, coordinator.metadata.image);
+      coordinator.shard.fetchOffsets({ ...firstMember.request(), ...change }, coordinator.metadata.image);
     expect(errorNameOf(fetch({ memberEpoch: 9 }))).toBe('STALE_MEMBER_EPOCH');
     expect(errorNameOf(fetch({ memberId: 'two' }))).toBe('UNKNOWN_MEMBER_ID');
     expect(errorNameOf(fetch({}))).toBeUndefined();
@@ -89,20 +89,20 @@ describe('committed offsets', () => {
 
   test('ignores a late commit of a lower offset, but applies an explicit rewind', () => {
     const coordinator = createCoordinator();
-    const one = new TestMember(coordinator, 'one');
-    one.heartbeat();
-    expect(commit(coordinator, one, 0, 9)).toBeUndefined();
+    const firstMember = new TestMember(coordinator, 'one');
+    firstMember.heartbeat();
+    expect(commit(coordinator, firstMember, 0, 9)).toBeUndefined();
     const records = coordinator.log.length;
-    expect(commit(coordinator, one, 0, 4)).toBeUndefined();
+    expect(commit(coordinator, firstMember, 0, 4)).toBeUndefined();
     expect([committed(coordinator, 0), coordinator.log.length]).toEqual([9, records]);
-    expect(commit(coordinator, one, 0, 4, { rewinds: 1 })).toBeUndefined();
+    expect(commit(coordinator, firstMember, 0, 4, { rewinds: 1 })).toBeUndefined();
     expect(committed(coordinator, 0)).toBe(4);
   });
 
   test('ignores late commits from before the latest rewind, even after a coordinator failover', () => {
     const coordinator = createCoordinator();
-    const one = new TestMember(coordinator, 'one');
-    one.heartbeat();
+    const firstMember = new TestMember(coordinator, 'one');
+    firstMember.heartbeat();
     const steps = [
       [9, 0, 9],
       [4, 1, 4],
@@ -120,21 +120,21 @@ describe('committed offsets', () => {
       [8, 3, 1],
     ] as const;
     for (const [offset, rewinds, expected] of steps) {
-      expect(commit(coordinator, one, 0, offset, { rewinds })).toBeUndefined();
+      expect(commit(coordinator, firstMember, 0, offset, { rewinds })).toBeUndefined();
       expect([offset, rewinds, committed(coordinator, 0)]).toEqual([offset, rewinds, expected]);
       coordinator.move({ compacted: true });
     }
     // A client that does not count rewinds can only advance the committed offset.
-    expect(commit(coordinator, one, 0, 0)).toBeUndefined();
-    expect(commit(coordinator, one, 0, 5)).toBeUndefined();
+    expect(commit(coordinator, firstMember, 0, 0)).toBeUndefined();
+    expect(commit(coordinator, firstMember, 0, 5)).toBeUndefined();
     expect(committed(coordinator, 0)).toBe(5);
     // A Kafka client's commit always replaces the offset.
     for (const offset of [2, 7, 1]) {
-      expect(commit(coordinator, one, 0, offset, { rewinds: 0, replaces: true })).toBeUndefined();
+      expect(commit(coordinator, firstMember, 0, offset, { rewinds: 0, replaces: true })).toBeUndefined();
       expect(committed(coordinator, 0)).toBe(offset);
     }
     for (const rewinds of [-1, 0.5, 2 ** 31])
-      expect(commit(coordinator, one, 0, 6, { rewinds })).toBe('INVALID_REQUEST');
+      expect(commit(coordinator, firstMember, 0, 6, { rewinds })).toBe('INVALID_REQUEST');
   });
 
   test('an offset reset counts as a rewind, which the next owner continues from', () => {
@@ -158,17 +158,17 @@ describe('committed offsets', () => {
 
   test('any client can commit and reset offsets while the group is empty', () => {
     const coordinator = createCoordinator();
-    const one = new TestMember(coordinator, 'one');
-    expect(commit(coordinator, one, 0, 9, nonMember)).toBeUndefined();
-    expect(commit(coordinator, one, 0, 3, nonMember)).toBeUndefined();
+    const firstMember = new TestMember(coordinator, 'one');
+    expect(commit(coordinator, firstMember, 0, 9, nonMember)).toBeUndefined();
+    expect(commit(coordinator, firstMember, 0, 3, nonMember)).toBeUndefined();
     expect(committed(coordinator, 0)).toBe(3);
     expect(state(coordinator)).toBe('Empty');
   });
 
   test('validates each partition of a commit independently', () => {
     const coordinator = createCoordinator(2);
-    const one = new TestMember(coordinator, 'one');
-    one.heartbeat();
+    const firstMember = new TestMember(coordinator, 'one');
+    firstMember.heartbeat();
     const topicId = coordinator.metadata.topicId('orders');
     const offset = { topicId, partition: 0, offset: 1, leaderEpoch: -1, metadata: '' };
     const offsets = [
@@ -180,7 +180,7 @@ describe('committed offsets', () => {
       { ...offset, metadata: 'ü'.repeat(2_049) },
       { ...offset, partition: 1, metadata: 'ü'.repeat(2_048) },
     ];
-    expect(coordinator.commit({ ...one.request(), offsets })).toEqual([
+    expect(coordinator.commit({ ...firstMember.request(), offsets })).toEqual([
       undefined,
       'UNKNOWN_TOPIC_OR_PARTITION',
       'UNKNOWN_TOPIC_ID',
@@ -193,16 +193,16 @@ describe('committed offsets', () => {
 
   test('deletes offsets only if no member subscribes to their topic', () => {
     const coordinator = createCoordinator();
-    const one = new TestMember(coordinator, 'one');
-    one.heartbeat();
-    commit(coordinator, one, 0, 9);
+    const firstMember = new TestMember(coordinator, 'one');
+    firstMember.heartbeat();
+    commit(coordinator, firstMember, 0, 9);
     const topicId = coordinator.metadata.topicId('orders');
     const remove = () =>
       coordinator
         .take(coordinator.shard.deleteOffsets('g', [{ topicId, partition: 0 }], coordinator.metadata.image))
         .map(({ error }) => error?.errorName);
     expect(remove()).toEqual(['GROUP_SUBSCRIBED_TO_TOPIC']);
-    one.leave();
+    firstMember.leave();
     expect(remove()).toEqual([undefined]);
     expect(committed(coordinator, 0)).toBe(-1);
     expect(errorNameOf(() => coordinator.shard.deleteOffsets('h', [], coordinator.metadata.image))).toBe(
@@ -251,19 +251,19 @@ describe('committed offsets', () => {
 
   test('expires offsets and then the group, but not while a member subscribes to the topic', () => {
     const coordinator = createCoordinator(1, { settings: { offsetsRetentionMs: 3_600_000 } });
-    const one = new TestMember(coordinator, 'one');
-    one.heartbeat();
-    commit(coordinator, one, 0, 9);
+    const firstMember = new TestMember(coordinator, 'one');
+    firstMember.heartbeat();
+    commit(coordinator, firstMember, 0, 9);
     const advanceWithHeartbeats = (ms: number) => {
       for (let left = ms; left > 0; left -= 30_000) {
         coordinator.advance(30_000);
-        one.heartbeat();
+        firstMember.heartbeat();
         coordinator.tick();
       }
     };
     advanceWithHeartbeats(8_000_000);
     expect(committed(coordinator, 0)).toBe(9);
-    one.leave();
+    firstMember.leave();
     coordinator.advanceInSteps(3_000_000);
     expect(committed(coordinator, 0)).toBe(9);
     coordinator.advanceInSteps(1_300_000);

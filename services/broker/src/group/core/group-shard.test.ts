@@ -13,9 +13,9 @@ const orders = (coordinator: TestCoordinator, ...partitions: number[]) =>
 describe('joining and leaving', () => {
   test('the first member gets all partitions at once', () => {
     const coordinator = createCoordinator();
-    const one = new TestMember(coordinator, 'one');
-    expect(one.heartbeat()).toMatchObject({ memberEpoch: 1, heartbeatIntervalMs: 5_000 });
-    expect(one.partitions).toEqual(orders(coordinator, 0, 1, 2, 3));
+    const firstMember = new TestMember(coordinator, 'one');
+    expect(firstMember.heartbeat()).toMatchObject({ memberEpoch: 1, heartbeatIntervalMs: 5_000 });
+    expect(firstMember.partitions).toEqual(orders(coordinator, 0, 1, 2, 3));
     expect(state(coordinator)).toBe('Stable');
   });
 
@@ -126,26 +126,26 @@ describe('member epochs', () => {
 
   test('sends the assignment again if the response was lost', () => {
     const coordinator = createCoordinator();
-    const one = new TestMember(coordinator, 'one');
-    coordinator.heartbeat(one.request());
-    one.epoch = 1;
-    expect(one.heartbeat().assignment?.partitions).toHaveLength(4);
-    expect(one.heartbeat().assignment).toBeUndefined();
+    const firstMember = new TestMember(coordinator, 'one');
+    coordinator.heartbeat(firstMember.request());
+    firstMember.epoch = 1;
+    expect(firstMember.heartbeat().assignment?.partitions).toHaveLength(4);
+    expect(firstMember.heartbeat().assignment).toBeUndefined();
   });
 
   test('fences a member’s old stream, and continues on the new one without a rebalance', () => {
     const coordinator = createCoordinator();
-    const one = new TestMember(coordinator, 'one');
-    one.heartbeat();
+    const firstMember = new TestMember(coordinator, 'one');
+    firstMember.heartbeat();
     const groupEpoch = coordinator.shard.group('g')?.epoch;
     const resumed = new TestMember(coordinator, 'one', { incarnation: 1 });
-    resumed.epoch = one.epoch;
+    resumed.epoch = firstMember.epoch;
     expect(resumed.heartbeat().assignment?.partitions).toHaveLength(4);
     expect(coordinator.shard.group('g')?.epoch).toBe(groupEpoch);
-    expect(errorNameOf(() => one.heartbeat())).toBe('FENCED_MEMBER_EPOCH');
-    expect(errorNameOf(() => one.leave())).toBe('FENCED_MEMBER_EPOCH');
+    expect(errorNameOf(() => firstMember.heartbeat())).toBe('FENCED_MEMBER_EPOCH');
+    expect(errorNameOf(() => firstMember.leave())).toBe('FENCED_MEMBER_EPOCH');
     coordinator.move();
-    expect(errorNameOf(() => one.heartbeat())).toBe('FENCED_MEMBER_EPOCH');
+    expect(errorNameOf(() => firstMember.heartbeat())).toBe('FENCED_MEMBER_EPOCH');
     resumed.heartbeat();
   });
 });
@@ -250,34 +250,34 @@ describe('session and rebalance timeouts', () => {
 
   test('removes a member that does not revoke within the rebalance timeout, despite its heartbeats', () => {
     const coordinator = createCoordinator(2);
-    const one = new TestMember(coordinator, 'one', { rebalanceTimeoutMs: 20_000 });
+    const firstMember = new TestMember(coordinator, 'one', { rebalanceTimeoutMs: 20_000 });
     const two = new TestMember(coordinator, 'two');
-    one.heartbeat();
-    const all = one.owned;
+    firstMember.heartbeat();
+    const all = firstMember.owned;
     two.heartbeat();
-    one.heartbeat();
+    firstMember.heartbeat();
     for (let heartbeats = 0; heartbeats < 3; heartbeats++) {
       coordinator.advanceInSteps(5_000);
-      one.heartbeat({ owned: all });
+      firstMember.heartbeat({ owned: all });
       two.heartbeat();
     }
     expect(two.partitions).toEqual([]);
     coordinator.advanceInSteps(6_000);
-    expect(errorNameOf(() => one.heartbeat({ owned: all }))).toBe('UNKNOWN_MEMBER_ID');
+    expect(errorNameOf(() => firstMember.heartbeat({ owned: all }))).toBe('UNKNOWN_MEMBER_ID');
     two.heartbeat();
     expect(two.partitions).toHaveLength(2);
   });
 
   test('a coordinator that was stalled extends sessions by half the session timeout', () => {
     const coordinator = createCoordinator();
-    const one = new TestMember(coordinator, 'one');
-    one.heartbeat();
+    const firstMember = new TestMember(coordinator, 'one');
+    firstMember.heartbeat();
     coordinator.tick();
     coordinator.advance(60_000);
     coordinator.tick();
-    one.heartbeat();
+    firstMember.heartbeat();
     coordinator.advanceInSteps(50_000);
-    expect(errorNameOf(() => one.heartbeat())).toBe('UNKNOWN_MEMBER_ID');
+    expect(errorNameOf(() => firstMember.heartbeat())).toBe('UNKNOWN_MEMBER_ID');
   });
 
   test('retries the removal of an expired member until it is written to the log', () => {
@@ -300,13 +300,13 @@ describe('session and rebalance timeouts', () => {
 
   test('a new coordinator gives every member a full session timeout', () => {
     const coordinator = createCoordinator();
-    const one = new TestMember(coordinator, 'one');
-    one.heartbeat();
+    const firstMember = new TestMember(coordinator, 'one');
+    firstMember.heartbeat();
     coordinator.advanceInSteps(40_000);
     coordinator.move();
     coordinator.advanceInSteps(40_000);
-    one.heartbeat();
-    expect(one.partitions).toHaveLength(4);
+    firstMember.heartbeat();
+    expect(firstMember.partitions).toHaveLength(4);
   });
 });
 
@@ -328,11 +328,11 @@ describe('a client that joins again without resuming its broken stream', () => {
   test('a client that rejoins after a broken stream gets its partitions once its old member misses a heartbeat', () => {
     const coordinator = createCoordinator();
     relayed(coordinator, 'old').heartbeat();
-    const again = relayed(coordinator, 'again');
-    again.heartbeat();
+    const rejoined = relayed(coordinator, 'again');
+    rejoined.heartbeat();
     advance(coordinator, 8_500);
-    again.heartbeat();
-    expect(again.partitions).toHaveLength(4);
+    rejoined.heartbeat();
+    expect(rejoined.partitions).toHaveLength(4);
   });
 
   test('a client that rejoins after a broken stream gets the same partitions, like a static member', () => {
@@ -340,11 +340,11 @@ describe('a client that joins again without resuming its broken stream', () => {
     const [old, other] = [relayed(coordinator, 'old', { instanceId: 'i' }), relayed(coordinator, 'other')];
     converge(old, other);
     const epoch = coordinator.shard.group('g')?.epoch;
-    const again = relayed(coordinator, 'again', { instanceId: 'i' });
-    expect(errorNameOf(() => again.heartbeat())).toBe('UNRELEASED_INSTANCE_ID');
+    const rejoined = relayed(coordinator, 'again', { instanceId: 'i' });
+    expect(errorNameOf(() => rejoined.heartbeat())).toBe('UNRELEASED_INSTANCE_ID');
     advance(coordinator, 8_500);
-    again.heartbeat();
-    expect([again.partitions, coordinator.shard.group('g')?.epoch]).toEqual([old.partitions, epoch]);
+    rejoined.heartbeat();
+    expect([rejoined.partitions, coordinator.shard.group('g')?.epoch]).toEqual([old.partitions, epoch]);
   });
 
   test('a rejoining client displaces no member that sends heartbeats, is another client, or connects directly', () => {
@@ -380,9 +380,9 @@ describe('static members', () => {
     const [owned, epoch] = [one.partitions, coordinator.shard.group('g')?.epoch];
     one.heartbeat({ memberEpoch: -2 });
     other.heartbeat();
-    const again = member(coordinator, 'again');
-    again.heartbeat();
-    expect(again.partitions).toEqual(owned);
+    const rejoined = member(coordinator, 'again');
+    rejoined.heartbeat();
+    expect(rejoined.partitions).toEqual(owned);
     expect(coordinator.shard.group('g')?.epoch).toBe(epoch);
     expect(errorNameOf(() => member(coordinator, 'one').heartbeat({ memberEpoch: 2 }))).toBe('FENCED_INSTANCE_ID');
   });
@@ -429,9 +429,9 @@ describe('static members', () => {
 
   test('a dynamic member can neither leave temporarily nor become static', () => {
     const coordinator = createCoordinator();
-    const one = new TestMember(coordinator, 'one');
-    one.heartbeat();
-    expect(errorNameOf(() => one.heartbeat({ memberEpoch: -2 }))).toBe('INVALID_REQUEST');
+    const firstMember = new TestMember(coordinator, 'one');
+    firstMember.heartbeat();
+    expect(errorNameOf(() => firstMember.heartbeat({ memberEpoch: -2 }))).toBe('INVALID_REQUEST');
     expect(errorNameOf(() => member(coordinator, 'one').heartbeat())).toBe('INVALID_REQUEST');
   });
 
@@ -451,18 +451,18 @@ describe('static members', () => {
 describe('topic changes', () => {
   test('rebalances when a subscribed topic is expanded, created or deleted', () => {
     const coordinator = createCoordinator(2);
-    const one = new TestMember(coordinator, 'one', { topicNames: ['orders', 'later'] });
-    one.heartbeat();
+    const firstMember = new TestMember(coordinator, 'one', { topicNames: ['orders', 'later'] });
+    firstMember.heartbeat();
     coordinator.follow(coordinator.metadata.grow('orders', 5));
     expect(coordinator.wakeups.at(-1)).toEqual({ groupId: 'g', memberIds: ['one'] });
-    one.heartbeat();
-    expect(one.partitions).toHaveLength(5);
+    firstMember.heartbeat();
+    expect(firstMember.partitions).toHaveLength(5);
     coordinator.follow(coordinator.metadata.addTopic('later', 1));
-    one.heartbeat();
-    expect(one.partitions).toHaveLength(6);
+    firstMember.heartbeat();
+    expect(firstMember.partitions).toHaveLength(6);
     coordinator.follow(coordinator.metadata.remove('orders'));
-    converge(one);
-    expect(one.partitions).toHaveLength(1);
+    converge(firstMember);
+    expect(firstMember.partitions).toHaveLength(1);
     const epoch = coordinator.shard.group('g')?.epoch;
     coordinator.follow(coordinator.metadata.addTopic('unrelated', 3));
     expect(coordinator.shard.group('g')?.epoch).toBe(epoch);
@@ -470,27 +470,27 @@ describe('topic changes', () => {
 
   test('a pattern subscription includes matching topics as they are created', () => {
     const coordinator = createCoordinator(2);
-    const one = new TestMember(coordinator, 'one', { topicNames: [], topicPattern: 'or.*' });
+    const firstMember = new TestMember(coordinator, 'one', { topicNames: [], topicPattern: 'or.*' });
     coordinator.metadata.addTopic('__consumer_offsets', 3);
-    one.heartbeat();
-    expect(one.partitions).toHaveLength(2);
+    firstMember.heartbeat();
+    expect(firstMember.partitions).toHaveLength(2);
     coordinator.follow(coordinator.metadata.addTopic('orion', 1));
     coordinator.follow(coordinator.metadata.addTopic('other', 1));
-    one.heartbeat();
-    expect(one.partitions).toHaveLength(3);
-    one.heartbeat({ topicPattern: '', topicNames: ['other'] });
-    converge(one);
-    expect(one.partitions).toHaveLength(1);
+    firstMember.heartbeat();
+    expect(firstMember.partitions).toHaveLength(3);
+    firstMember.heartbeat({ topicPattern: '', topicNames: ['other'] });
+    converge(firstMember);
+    expect(firstMember.partitions).toHaveLength(1);
   });
 
   test('a new coordinator rebalances if topic metadata changed during the failover', () => {
     const coordinator = createCoordinator(2);
-    const one = new TestMember(coordinator, 'one');
-    one.heartbeat();
+    const firstMember = new TestMember(coordinator, 'one');
+    firstMember.heartbeat();
     coordinator.metadata.grow('orders', 3);
     coordinator.move();
-    one.heartbeat();
-    expect(one.partitions).toHaveLength(3);
+    firstMember.heartbeat();
+    expect(firstMember.partitions).toHaveLength(3);
   });
 
   test('balances partitions across members in different racks', () => {
@@ -499,17 +499,17 @@ describe('topic changes', () => {
     const coordinator = createCoordinator(6, { metadata });
     const members = ['c', 'b', 'a'].map((rackId) => new TestMember(coordinator, `in-${rackId}`, { rackId }));
     // All members join before any partition is assigned, so that stickiness does not affect placement.
-    for (const one of members) one.heartbeat({ topicNames: ['none'] });
-    for (const one of members) one.heartbeat({ topicNames: ['orders'] });
+    for (const member of members) member.heartbeat({ topicNames: ['none'] });
+    for (const member of members) member.heartbeat({ topicNames: ['orders'] });
     converge(...members);
-    expect(members.map((one) => one.partitions.length)).toEqual([2, 2, 2]);
+    expect(members.map((member) => member.partitions.length)).toEqual([2, 2, 2]);
   });
 
   test('uses the assignor that most members prefer', () => {
     const coordinator = createCoordinator(4);
     const members = ['one', 'two'].map((id) => new TestMember(coordinator, id, { serverAssignor: 'range' }));
     converge(...members);
-    expect(members.map((one) => one.partitions)).toEqual([orders(coordinator, 0, 1), orders(coordinator, 2, 3)]);
+    expect(members.map((member) => member.partitions)).toEqual([orders(coordinator, 0, 1), orders(coordinator, 2, 3)]);
   });
 });
 
@@ -532,8 +532,8 @@ describe('a partially written decision', () => {
 describe('administration', () => {
   test('lists, describes and deletes groups', () => {
     const coordinator = createCoordinator(1);
-    const one = new TestMember(coordinator, 'one');
-    one.heartbeat();
+    const firstMember = new TestMember(coordinator, 'one');
+    firstMember.heartbeat();
     new TestMember(coordinator, 'x', { groupId: 'h' }).heartbeat();
     new TestMember(coordinator, 'x', { groupId: 'h' }).heartbeat({ memberEpoch: -1 });
     const list = (...states: ('Empty' | 'Stable')[]) =>
@@ -554,7 +554,7 @@ describe('administration', () => {
     expect(errorNameOf(() => coordinator.shard.deleteGroup('g'))).toBe('NON_EMPTY_GROUP');
     expect(errorNameOf(() => coordinator.shard.deleteGroup('nobody'))).toBe('GROUP_ID_NOT_FOUND');
     expect(errorNameOf(() => coordinator.shard.describeGroup('nobody'))).toBe('GROUP_ID_NOT_FOUND');
-    one.leave();
+    firstMember.leave();
     coordinator.take(coordinator.shard.deleteGroup('g'));
     expect(list()).toEqual([['h', 'Empty', 0]]);
     coordinator.move({ compacted: true });

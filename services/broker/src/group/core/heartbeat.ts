@@ -116,13 +116,13 @@ function join(plan: Plan, request: HeartbeatRequest, context: AssignmentContext)
 
 /** Returns the member if it is rejoining, or undefined if it is new. */
 function joiningMember(group: GroupImage, request: HeartbeatRequest): MemberImage | undefined {
-  const known = group.members.get(request.memberId);
-  if (known === undefined) return undefined;
-  checkIncarnation(known, request);
-  if ((request.instanceId ?? known.instanceId) === known.instanceId) return known;
+  const existingMember = group.members.get(request.memberId);
+  if (existingMember === undefined) return undefined;
+  checkIncarnation(existingMember, request);
+  if ((request.instanceId ?? existingMember.instanceId) === existingMember.instanceId) return existingMember;
   throw new BarnabasError(
     'INVALID_REQUEST',
-    `Member ${known.id} cannot change its group.instance.id. Join as a new member.`,
+    `Member ${existingMember.id} cannot change its group.instance.id. Join as a new member.`,
   );
 }
 
@@ -199,8 +199,8 @@ function describeTo(
   description: MemberDescription,
   before: MemberImage | undefined,
 ): boolean {
-  const known = plan.group(groupId).members.get(memberId);
-  if (known === undefined || !sameDescription(known, description)) {
+  const existingMember = plan.group(groupId).members.get(memberId);
+  if (existingMember === undefined || !sameDescription(existingMember, description)) {
     plan.add(memberRecord(groupId, memberId, description));
   }
   const { emptySinceMs } = plan.group(groupId);

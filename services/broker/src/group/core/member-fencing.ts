@@ -60,7 +60,7 @@ export function checkMemberEpoch(member: MemberImage, request: HeartbeatRequest)
  */
 function hasMissedResponse(member: MemberImage, { memberEpoch, owned }: HeartbeatRequest): boolean {
   const isPrevious = memberEpoch === member.previousEpoch;
-  return isPrevious && owned?.every((one) => member.assigned.has(partitionKey(one.topicId, one.partition))) === true;
+  return isPrevious && owned?.every((item) => member.assigned.has(partitionKey(item.topicId, item.partition))) === true;
 }
 
 /**
@@ -71,7 +71,7 @@ function hasMissedResponse(member: MemberImage, { memberEpoch, owned }: Heartbea
  */
 function hasMissedOnlyEpochBump(member: MemberImage, { memberEpoch, owned }: HeartbeatRequest): boolean {
   const assignmentEpochOf = (key: PartitionKey) => member.assigned.get(key) ?? member.pendingRevocation.get(key) ?? 0;
-  return owned?.every((one) => assignmentEpochOf(partitionKey(one.topicId, one.partition)) <= memberEpoch) === true;
+  return owned?.every((item) => assignmentEpochOf(partitionKey(item.topicId, item.partition)) <= memberEpoch) === true;
 }
 
 function fencedEpoch(member: MemberImage, memberEpoch: number): BarnabasError {

@@ -160,7 +160,7 @@ export function fetchOffsets(
     const member = validMember(group, request);
     if (request.memberEpoch !== member.epoch) throw staleEpoch(member, request.memberEpoch);
   }
-  const wanted = request.partitions ?? [...(group?.offsets.values() ?? [])];
+  const requestedPartitions = request.partitions ?? [...(group?.offsets.values() ?? [])];
   // A member would start reading at an offset that a pending commit may change. Other clients only display it.
   const pending =
     request.memberId === '' && request.requireStable !== true ? NOTHING_PENDING : pendingPartitions(group);
@@ -169,7 +169,7 @@ export function fetchOffsets(
     readBefore ??= new Set(left === undefined ? [] : deletedTopics(left, topics));
     return readBefore.size > 0 && readBefore.has(topics.withId(topicId)?.name ?? '');
   };
-  return wanted.map(({ topicId, partition }) => {
+  return requestedPartitions.map(({ topicId, partition }) => {
     if (pending.has(partitionKey(topicId, partition))) {
       return { topicId, partition, ...NOTHING_COMMITTED, error: unstable() };
     }

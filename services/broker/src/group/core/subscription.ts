@@ -92,9 +92,9 @@ export function resolveSubscriptions(
   const topicIdsOf = (member: Subscription): ReadonlySet<string> => {
     // Members usually have identical subscriptions, so they share one set.
     const id = JSON.stringify([member.topicNames, member.topicPattern]);
-    const known = sets.get(id) ?? topicIds(member, image, patterns);
-    sets.set(id, known);
-    return known;
+    const existing = sets.get(id) ?? topicIds(member, image, patterns);
+    sets.set(id, existing);
+    return existing;
   };
   const topics = new Map<string, TopicView>();
   for (const member of sortedMembers(group)) {
@@ -152,8 +152,8 @@ class TopicView implements AssignorTopic {
   }
 
   racksOf(partition: number): ReadonlySet<string> {
-    const known = this.#racks.get(partition);
-    if (known !== undefined) return known;
+    const existingRack = this.#racks.get(partition);
+    if (existingRack !== undefined) return existingRack;
     const racks = new Set<string>();
     for (const replica of this.topic.partitions[partition]?.replicas ?? []) {
       const rack = this.brokers.get(replica)?.rack;
@@ -177,8 +177,8 @@ class TopicView implements AssignorTopic {
 const views = new WeakMap<TopicImage, TopicView>();
 
 function viewOf(topic: TopicImage, image: MetadataImage): TopicView {
-  const known = views.get(topic);
-  if (known?.brokers === image.brokers) return known;
+  const existing = views.get(topic);
+  if (existing?.brokers === image.brokers) return existing;
   const view = new TopicView(topic, image.brokers);
   views.set(topic, view);
   return view;

@@ -7,7 +7,7 @@ type Coordinator = ReturnType<typeof createCoordinator>;
 const partitionsOf = (coordinator: Coordinator, topic: string, ...partitions: number[]) =>
   partitions.map((partition) => ({ topicId: coordinator.metadata.image.topics.named(topic)?.id ?? '', partition }));
 const keys = (coordinator: Coordinator, topic: string, ...partitions: number[]) =>
-  partitionsOf(coordinator, topic, ...partitions).map((one) => partitionKey(one.topicId, one.partition));
+  partitionsOf(coordinator, topic, ...partitions).map((item) => partitionKey(item.topicId, item.partition));
 const member = (coordinator: Coordinator, id: string, ...ready: number[]) =>
   new TestMember(coordinator, id, { serverAssignor: 'range', ready: partitionsOf(coordinator, 'orders', ...ready) });
 

@@ -91,7 +91,7 @@ export function checkAssignorName(name: string, { assignors }: GroupSettings): v
   if (name === '' || assignors.some((assignor) => assignor.name === name)) return;
   throw new BarnabasError(
     'UNSUPPORTED_ASSIGNOR',
-    `Unknown assignor ${JSON.stringify(name)}. This broker supports ${assignors.map((one) => one.name).join(', ')}.`,
+    `Unknown assignor ${JSON.stringify(name)}. This broker supports ${assignors.map((item) => item.name).join(', ')}.`,
   );
 }
 

@@ -34,12 +34,12 @@ export function checkTransaction(
   group: GroupImage | undefined,
   { producerId, producerEpoch }: OffsetTransaction,
 ): void {
-  const known = group?.transactions.get(producerId);
-  if (known === undefined || producerEpoch >= known.producerEpoch) return;
+  const existingTransaction = group?.transactions.get(producerId);
+  if (existingTransaction === undefined || producerEpoch >= existingTransaction.producerEpoch) return;
   throw new BarnabasError(
     'INVALID_PRODUCER_EPOCH',
     `Cannot commit offsets: the transaction of producer ${producerId} at epoch ${producerEpoch} has ended`,
-    { producerId, producerEpoch, currentEpoch: known.producerEpoch },
+    { producerId, producerEpoch, currentEpoch: existingTransaction.producerEpoch },
   );
 }
 
@@ -51,21 +51,21 @@ export function addPending(
   offsets: readonly CommittedOffset[],
   now: Now,
 ): void {
-  const known = plan.find(groupId)?.transactions.get(producerId);
-  const before = known?.producerEpoch === producerEpoch ? known.offsets : [];
+  const existingTransaction = plan.find(groupId)?.transactions.get(producerId);
+  const before = existingTransaction?.producerEpoch === producerEpoch ? existingTransaction.offsets : [];
   const byPartition = new Map<PartitionKey, internal.PendingOffset>();
-  for (const one of before) byPartition.set(partitionKey(one.topicId, one.partition), one);
+  for (const previous of before) byPartition.set(partitionKey(previous.topicId, previous.partition), previous);
   for (const { topicId, partition, ...value } of offsets) {
     byPartition.set(partitionKey(topicId, partition), { topicId, partition, value });
   }
-  const isKept = known?.producerEpoch === producerEpoch && known.isKept;
+  const isKept = existingTransaction?.producerEpoch === producerEpoch && existingTransaction.isKept;
   plan.add(transactionRecord({ groupId, producerId }, { producerEpoch, isKept }, [...byPartition.values()], now));
 }
 
 /** Whether the producer may commit offsets in this epoch without verification by its coordinator. */
 export function isKept(group: GroupImage | undefined, { producerId, producerEpoch }: OffsetTransaction): boolean {
-  const known = group?.transactions.get(producerId);
-  return known?.producerEpoch === producerEpoch && known.isKept;
+  const existingTransaction = group?.transactions.get(producerId);
+  return existingTransaction?.producerEpoch === producerEpoch && existingTransaction.isKept;
 }
 
 export interface TransactionEnd extends OffsetTransaction {
@@ -78,16 +78,17 @@ export interface TransactionEnd extends OffsetTransaction {
 export function endTransaction(plan: Plan, groupId: string, end: TransactionEnd, now: Now): boolean {
   const { producerId, producerEpoch, committed, keepsPartitions } = end;
   const group = plan.group(groupId);
-  const known = group.transactions.get(producerId);
-  if (known !== undefined && known.producerEpoch >= producerEpoch) return isKept(group, end);
-  for (const { topicId, partition, value } of committed ? (known?.offsets ?? []) : []) {
+  const existingTransaction = group.transactions.get(producerId);
+  if (existingTransaction !== undefined && existingTransaction.producerEpoch >= producerEpoch)
+    return isKept(group, end);
+  for (const { topicId, partition, value } of committed ? (existingTransaction?.offsets ?? []) : []) {
     if (value === undefined) continue;
     const before = group.offsets.get(partitionKey(topicId, partition));
     if (before === undefined || !isLate(value, before)) {
       plan.add(offsetCommitRecord(groupId, { topicId, partition, ...value }));
     }
   }
-  const isKeptNow = keepsPartitions && known !== undefined && known.offsets.length > 0;
+  const isKeptNow = keepsPartitions && existingTransaction !== undefined && existingTransaction.offsets.length > 0;
   plan.add(transactionRecord({ groupId, producerId }, { producerEpoch, isKept: isKeptNow }, [], now));
   return isKeptNow;
 }

@@ -140,7 +140,7 @@ class AssignmentBuilder {
 
   /** The unassigned partitions, those with the fewest rack-local members first, and otherwise in order. */
   #unplaced(): UnassignedPartition[] {
-    const found: UnassignedPartition[] = [];
+    const unassignedPartitions: UnassignedPartition[] = [];
     for (const topic of this.#topics) {
       const subscribers = this.#subscribers.get(topic.id) ?? [];
       const hasRacks = subscribers.some(({ member }) => member.rackId !== '');
@@ -149,11 +149,11 @@ class AssignmentBuilder {
         if (this.#placed.has(key)) continue;
         const racks = hasRacks ? topic.racksOf(partition) : NO_RACKS;
         const local = racks.size === 0 ? [] : subscribers.filter(({ member }) => racks.has(member.rackId));
-        found.push({ topic, key, racks, local });
+        unassignedPartitions.push({ topic, key, racks, local });
       }
     }
     // The sort is stable, so ties keep their order.
-    return found.sort((one, other) => rank(one) - rank(other));
+    return unassignedPartitions.sort((one, other) => rank(one) - rank(other));
   }
 
   /**
@@ -333,11 +333,11 @@ function leastLoaded(shares: readonly Share[]): Share | undefined {
 
 function stepsTo(end: Share, start: Share, reachedVia: ReadonlyMap<Share, Step>): Step[] {
   const steps: Step[] = [];
-  for (let at = end; at !== start; ) {
-    const step = reachedVia.get(at);
+  for (let position = end; position !== start; ) {
+    const step = reachedVia.get(position);
     if (step === undefined) break;
     steps.unshift(step);
-    at = step.from;
+    position = step.from;
   }
   return steps;
 }

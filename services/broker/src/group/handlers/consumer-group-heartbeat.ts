@@ -38,7 +38,7 @@ export async function consumerGroupHeartbeat(
       sessionTimeoutMs,
       assignment: assignment && {
         version: assignment.version,
-        partitions: assignment.partitions.map((one) => named(one, coordinator.image)),
+        partitions: assignment.partitions.map((partition) => named(partition, coordinator.image)),
       },
       error: undefined,
     };
@@ -88,9 +88,9 @@ function toHeartbeat(
 /** Leaves out partitions of deleted topics, which no member can own. */
 function existing({ partitions }: Pick<v1.OwnedPartitions, 'partitions'>, image: MetadataImage): TopicPartitionId[] {
   checkPartitionCount(partitions.length, 0);
-  return partitions.flatMap((one) => {
+  return partitions.flatMap((partition) => {
     try {
-      return [resolvePartition(one, image)];
+      return [resolvePartition(partition, image)];
     } catch (error) {
       if (error instanceof BarnabasError && error.errorName === 'UNKNOWN_TOPIC_OR_PARTITION') return [];
       throw error;

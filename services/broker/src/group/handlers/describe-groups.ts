@@ -60,7 +60,7 @@ function memberMessage(member: DescribedMember, image: MetadataImage): v1.Descri
     clientHost,
     epoch,
     subscription: { topics: [...member.topicNames], pattern: member.topicPattern },
-    assignment: member.assignment.map((one) => named(one, image)),
-    target: member.target.map((one) => named(one, image)),
+    assignment: member.assignment.map((item) => named(item, image)),
+    target: member.target.map((item) => named(item, image)),
   };
 }

@@ -30,7 +30,7 @@ export async function fetchOffsets(
     const claim = { groupId, memberId, memberEpoch, incarnation, requireStable };
     if (request.partitions.length === 0) {
       const all = await runner.request((shard, _, latest) => shard.fetchOffsets(claim, latest));
-      const offsets = all.map((one) => toMessage(named(one, image), one)).sort(byTopicAndPartition);
+      const offsets = all.map((item) => toMessage(named(item, image), item)).sort(byTopicAndPartition);
       return { offsets, error: undefined };
     }
     const requested = request.partitions.map((partition) => asResolved(partition, image));

@@ -18,7 +18,7 @@ export function stateToProto(state: GroupState): v1.GroupState {
 
 /** Throws INVALID_REQUEST. */
 export function stateFromProto(state: v1.GroupState): GroupState {
-  const known = BY_NUMBER.get(state);
-  if (known !== undefined) return known;
+  const match = BY_NUMBER.get(state);
+  if (match !== undefined) return match;
   throw new BarnabasError('INVALID_REQUEST', `Unknown group state ${state}`);
 }

@@ -34,11 +34,14 @@ export class Backlog {
   acknowledged(partition: { find(offset: number): BacklogEntry | undefined }, offset: number, isDone: boolean): void {
     if (partition.find(offset)?.overtakenBy === this) return;
     const deliveries = this.#deliveries;
-    let at = this.#head;
-    while (at < deliveries.length && (deliveries[at]?.offset !== offset || deliveries[at]?.partition !== partition))
-      at++;
-    if (at === deliveries.length) return;
-    for (const end = isDone ? at + 1 : at; this.#head < end; this.#head++) {
+    let position = this.#head;
+    while (
+      position < deliveries.length &&
+      (deliveries[position]?.offset !== offset || deliveries[position]?.partition !== partition)
+    )
+      position++;
+    if (position === deliveries.length) return;
+    for (const end = isDone ? position + 1 : position; this.#head < end; this.#head++) {
       const passed = deliveries[this.#head] as BacklogEntry;
       if (passed.holder?.backlog === this) passed.overtakenBy = this;
     }

@@ -22,15 +22,15 @@ export class OffsetIndex {
 
   push(rank: number, offset: number): void {
     if (this.#size === this.#ranks.length) this.#resize(this.#size * 2);
-    let at = this.#size++;
-    while (at > 0) {
-      const parent = (at - 1) >> 1;
+    let index = this.#size++;
+    while (index > 0) {
+      const parent = (index - 1) >> 1;
       if ((this.#ranks[parent] as number) <= rank) break;
-      this.#move(parent, at);
-      at = parent;
+      this.#move(parent, index);
+      index = parent;
     }
-    this.#ranks[at] = rank;
-    this.#offsets[at] = offset;
+    this.#ranks[index] = rank;
+    this.#offsets[index] = offset;
   }
 
   /** Removes and returns the offset with the lowest rank, or undefined if the queue is empty. */

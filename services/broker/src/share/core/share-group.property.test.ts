@@ -86,8 +86,8 @@ class RandomizedRun {
 
   #commit(end: number): void {
     this.#committed = Math.max(this.#committed, end);
-    const due = this.#later.filter((one) => one.end <= this.#committed);
-    this.#later = this.#later.filter((one) => one.end > this.#committed);
+    const due = this.#later.filter((item) => item.end <= this.#committed);
+    this.#later = this.#later.filter((item) => item.end > this.#committed);
     for (const { run } of due) run();
   }
 
@@ -166,7 +166,7 @@ class RandomizedRun {
     const { offset, memberId } = held;
     const request = { topicId: 't', partition: 0, offsets: [offset], type, reason: '' };
     const rejected = this.#write(this.#core.acknowledge('g', memberId, request, this.#now));
-    if (type !== RENEW) this.#held = this.#held.filter((one) => one !== held);
+    if (type !== RENEW) this.#held = this.#held.filter((item) => item !== held);
     if (rejected.length > 0 || type !== ACCEPT) return;
     this.#acceptRequested.add(offset);
     this.#whenCommitted(() => void this.accepted.add(offset));
@@ -254,9 +254,9 @@ class RandomizedRun {
       const { progress, startOffset } = this.#partition;
       const before = this.#records.slice(this.#indexOf(startOffset), this.#indexOf(offset));
       const open = before.filter(
-        (one) => one.keyHash === keyHash && one.deliverAtMs === 0 && !progress.isFinished(one.offset),
+        (item) => item.keyHash === keyHash && item.deliverAtMs === 0 && !progress.isFinished(item.offset),
       );
-      const waiting = open.filter((one) => (progress.tried(one.offset)?.deadReason ?? '') === '');
+      const waiting = open.filter((item) => (progress.tried(item.offset)?.deadReason ?? '') === '');
       if (waiting.length > 0) throw new Error(`${offset} is delivered before ${waiting[0]?.offset}, which has its key`);
     }
     this.#held.push(held);

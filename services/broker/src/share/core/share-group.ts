@@ -145,7 +145,8 @@ export class ShareGroup {
   }
 
   *partitions(): Generator<SharePartition> {
-    for (const partitions of this.#partitions.values()) for (const one of partitions) if (one !== undefined) yield one;
+    for (const partitions of this.#partitions.values())
+      for (const partition of partitions) if (partition !== undefined) yield partition;
   }
 
   partition(topicId: string, partition: number): SharePartition | undefined {
@@ -297,15 +298,15 @@ export class ShareGroup {
         return;
       }
       const cause = final ?? 'delivery_limit';
-      const known = abandoned.get(partition) ?? {
+      const existing = abandoned.get(partition) ?? {
         sharePartition: partition.sharePartition,
         offsets: [],
         cause,
         reason,
         deadLetterTopic,
       };
-      known.offsets.push(offset);
-      abandoned.set(partition, known);
+      existing.offsets.push(offset);
+      abandoned.set(partition, existing);
       const deadReason = final === undefined ? `delivered ${deliveries} times, and at last: ${reason}` : reason;
       if (deadLetterTopic === '') edit.finish(offset);
       else edit.try(offset, { deliveries, dueMs: 0, deadReason });

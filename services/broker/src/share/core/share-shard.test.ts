@@ -137,7 +137,7 @@ test('distributes records within each consumer’s limit, from the higher-priori
   expect(delivered['two']).toHaveLength(2);
   expect(delivered['one']).toHaveLength(6);
   expect(
-    [...(delivered['one'] ?? []), ...(delivered['two'] ?? [])].filter((one) => one.startsWith('urgent')),
+    [...(delivered['one'] ?? []), ...(delivered['two'] ?? [])].filter((item) => item.startsWith('urgent')),
   ).toHaveLength(3);
   expect((delivered['one'] ?? []).findLastIndex((one) => one.startsWith('urgent'))).toBeLessThan(3);
 });

@@ -186,7 +186,7 @@ export class ShareShard {
       held: new Set(),
       backlog: new Backlog(),
     };
-    this.#found(groupId).members.set(memberId, member);
+    this.#requireGroup(groupId).members.set(memberId, member);
     return member;
   }
 
@@ -245,7 +245,7 @@ export class ShareShard {
   /** Responds with the offsets that this consumer no longer holds. */
   acknowledge(groupId: string, memberId: string, request: Acknowledgement, now: Now): ShareDecision<number[]> {
     const { topicId, partition: number, offsets, type, reason } = request;
-    const group = this.#found(groupId);
+    const group = this.#requireGroup(groupId);
     const member = group.members.get(memberId);
     const partition = group.partition(topicId, number);
     const rejected: number[] = [];
@@ -353,7 +353,7 @@ export class ShareShard {
 
   /** Throws GROUP_ID_NOT_FOUND. */
   describe(groupId: string): ShareDecision<ShareGroup> {
-    return { records: [], response: this.#found(groupId) };
+    return { records: [], response: this.#requireGroup(groupId) };
   }
 
   alterOffsets(
@@ -378,7 +378,7 @@ export class ShareShard {
 
   /** Throws GROUP_ID_NOT_FOUND. */
   readState(groupId: string): ShareDecision<GroupState> {
-    const group = this.#found(groupId);
+    const group = this.#requireGroup(groupId);
     const { requestedSettings: settings, config, isMirrored } = group;
     const started = [...group.partitions()].filter(({ startOffset }) => startOffset >= 0);
     return {
@@ -411,7 +411,9 @@ export class ShareShard {
       groupId,
       value: { settings, config, mirrored: isMirrored || undefined },
     };
-    const moved = partitions.flatMap((one) => recordsOf(one, group?.partition(one.topicId, one.partition)));
+    const moved = partitions.flatMap((partition) =>
+      recordsOf(partition, group?.partition(partition.topicId, partition.partition)),
+    );
     return { records: isKnown ? moved : [groupRecord, ...moved], response: undefined };
   }
 
@@ -433,7 +435,7 @@ export class ShareShard {
   }
 
   delete(groupId: string): ShareDecision<void> {
-    const group = this.#found(groupId);
+    const group = this.#requireGroup(groupId);
     checkEmpty(group);
     const records = [...group.partitions()].flatMap(({ progress, sharePartition }) =>
       progress.tombstones(sharePartition),
@@ -450,7 +452,7 @@ export class ShareShard {
     );
   }
 
-  #found(groupId: string): ShareGroup {
+  #requireGroup(groupId: string): ShareGroup {
     const group = this.#groups.get(groupId);
     if (group !== undefined) return group;
     throw new BarnabasError('GROUP_ID_NOT_FOUND', `The share group ${JSON.stringify(groupId)} does not exist`, {
@@ -496,8 +498,8 @@ function checkEmpty({ groupId, members }: ShareGroup): void {
 }
 
 export function topicIdOf(topic: string, image: MetadataImage): string {
-  const found = image.topics.named(topic);
-  if (found !== undefined) return found.id;
+  const topicImage = image.topics.named(topic);
+  if (topicImage !== undefined) return topicImage.id;
   throw new BarnabasError(
     'UNKNOWN_TOPIC_OR_PARTITION',
     `Topic ${JSON.stringify(topic)} does not exist. Check the name, or create the topic.`,

@@ -256,14 +256,14 @@ export class TransactionShard {
     image: MetadataImage,
   ): TransactionDecision<InitResponse> {
     const { transactionalId } = request;
-    const found = this.#ids.get(transactionalId);
-    if (found?.keptProducer?.producerId !== request.producerId)
+    const entry = this.#ids.get(transactionalId);
+    if (entry?.keptProducer?.producerId !== request.producerId)
       throw unknownMapping(transactionalId, request.producerId);
-    if (!mayContinue(found, request)) throw fenced(request, found);
+    if (!mayContinue(entry, request)) throw fenced(request, entry);
     // T3. Until its marker is written, a partition would add new records to the previous transaction.
-    if (isPreparing(found)) return { records: [], response: { kind: 'wait' } };
-    let current: Value = { ...found, continuesSequences: true };
-    if (found.producerEpoch >= EXHAUSTED_EPOCH) {
+    if (isPreparing(entry)) return { records: [], response: { kind: 'wait' } };
+    let current: Value = { ...entry, continuesSequences: true };
+    if (entry.producerEpoch >= EXHAUSTED_EPOCH) {
       if (freshId === undefined) return { records: [], response: { kind: 'needs-id' } };
       current = { ...current, producerId: freshId, producerEpoch: 0, endedEpoch: -1 };
     }
@@ -433,7 +433,7 @@ export class TransactionShard {
 
   /** Aborts transactions that have been open at leaders past their timeout. Returns the time left for the others. */
   expire(open: readonly OpenAtLeader[], now: Now): TransactionDecision<TimeLeft[]> {
-    const requested = new Map(open.map((one) => [one.producerId, one]));
+    const requested = new Map(open.map((item) => [item.producerId, item]));
     const records: TransactionRecord[] = [];
     const response: TimeLeft[] = [];
     for (const [transactionalId, value] of this.#ids) {

@@ -92,8 +92,8 @@ const joined: FunctionFactory = (given, at) => {
     evaluate: (row) => {
       const [items, between, instead] = [array.evaluate(row), by.evaluate(row), nothing?.evaluate(row) ?? null];
       if (!Array.isArray(items) || between === null) return null;
-      const shown = items.map((item: unknown) => cast(item, type, VARCHAR) ?? instead);
-      return shown.filter((item) => item !== null).join(between as string);
+      const displayed = items.map((item: unknown) => cast(item, type, VARCHAR) ?? instead);
+      return displayed.filter((item) => item !== null).join(between as string);
     },
   };
 };

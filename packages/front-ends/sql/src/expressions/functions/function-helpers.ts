@@ -32,8 +32,8 @@ export function fixed(
 
 export function checkCount(given: readonly unknown[], min: number, max: number, at: number): void {
   if (given.length >= min && given.length <= max) return;
-  const wanted = min === max ? `${min}` : max === Infinity ? `${min} or more` : `${min} to ${max}`;
-  throw new SqlError(`wrong number of function arguments: expected ${wanted}, got ${given.length}`, at);
+  const expectedCount = min === max ? `${min}` : max === Infinity ? `${min} or more` : `${min} to ${max}`;
+  throw new SqlError(`wrong number of function arguments: expected ${expectedCount}, got ${given.length}`, at);
 }
 
 /** Returns BIGINT for integers and DOUBLE otherwise. `computeBigInt` handles integers that need a bigint. */

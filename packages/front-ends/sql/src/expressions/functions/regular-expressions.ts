@@ -29,8 +29,8 @@ function compile(source: string, flags: string): Re2 | RegExp {
       return new RegExp(source, `${flags}gu`);
     } catch {
       const reason = (error as Error).message.replace('error parsing regexp: ', '').slice(0, 200);
-      const shown = JSON.stringify(source.slice(0, 100));
-      throw new BarnabasError('INVALID_REQUEST', `${shown} is not a valid regular expression: ${reason}`);
+      const displayed = JSON.stringify(source.slice(0, 100));
+      throw new BarnabasError('INVALID_REQUEST', `${displayed} is not a valid regular expression: ${reason}`);
     }
   }
 }

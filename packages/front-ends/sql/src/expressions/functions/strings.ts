@@ -9,7 +9,7 @@ import { length } from './arrays.js';
 import { isSimilar, matches, replacedByPattern } from './regular-expressions.js';
 
 /** In a concatenation, true becomes t. */
-const shown = ({ type, evaluate }: Compiled, row: Row): unknown => {
+const formatValue = ({ type, evaluate }: Compiled, row: Row): unknown => {
   const value = evaluate(row);
   return typeof value === 'boolean' ? (value ? 't' : 'f') : cast(value, type, VARCHAR);
 };
@@ -17,7 +17,7 @@ const shown = ({ type, evaluate }: Compiled, row: Row): unknown => {
 const concat: FunctionFactory = (given, at) => {
   checkCount(given, 1, Infinity, at);
   // Unlike ||, and as in other databases, CONCAT skips NULLs.
-  const evaluate: Compiled['evaluate'] = (row) => given.map((compiled) => shown(compiled, row) ?? '').join('');
+  const evaluate: Compiled['evaluate'] = (row) => given.map((compiled) => formatValue(compiled, row) ?? '').join('');
   return { type: VARCHAR, evaluate };
 };
 
@@ -29,7 +29,7 @@ const concatWith: FunctionFactory = (given, at) => {
     evaluate: (row) => {
       const by = separator?.evaluate(row);
       if (typeof by !== 'string') return null;
-      const nonNull = values.map((value) => shown(value, row)).filter((item) => item !== null);
+      const nonNull = values.map((value) => formatValue(value, row)).filter((item) => item !== null);
       return nonNull.join(by);
     },
   };
@@ -76,8 +76,8 @@ function replaced(text: string, what: string, by: string): string {
 
 /** Returns the one-based character position, or 0 if not found. */
 function positionOf(text: string, what: string): number {
-  const at = text.indexOf(what);
-  return at === -1 ? 0 : [...text.slice(0, at)].length + 1;
+  const index = text.indexOf(what);
+  return index === -1 ? 0 : [...text.slice(0, index)].length + 1;
 }
 
 /** `start` is one-based, as in other databases. Positions below 1 are empty but still count toward the length. */
@@ -192,8 +192,8 @@ export const TEXTS: readonly FunctionDefinition[] = [
     fixed([VARCHAR, VARCHAR, VARCHAR], VARCHAR, (text: string, from: string, to: string) => {
       const [characters, others] = [[...from], [...to]];
       const replace = (one: string): string => {
-        const at = characters.indexOf(one);
-        return at === -1 ? one : (others[at] ?? '');
+        const index = characters.indexOf(one);
+        return index === -1 ? one : (others[index] ?? '');
       };
       return [...text].map(replace).join('');
     }),

@@ -15,7 +15,7 @@ function partition(name: string, rewindsBefore?: number): Partition {
   return { name, progress };
 }
 
-function at(offset: number, metadata = '') {
+function offsetAt(offset: number, metadata = '') {
   return { offset, leaderEpoch: -1, metadata };
 }
 
@@ -34,7 +34,7 @@ test('coalesces commits while one is in flight, and notifies each caller once', 
   const [a, b] = [partition('a', 0), partition('b', 0)];
   const results: string[] = [];
   const requestCommit = (partition: Partition, offset: number): void =>
-    commits.ask(partition, at(offset), (error) =>
+    commits.ask(partition, offsetAt(offset), (error) =>
       results.push(`${partition.name}@${offset} ${error?.errorName ?? 'done'}`),
     );
   requestCommit(a, 1);
@@ -54,30 +54,34 @@ test('coalesces commits while one is in flight, and notifies each caller once', 
 test('a commit of a lower offset carries a higher rewind counter, so an earlier commit cannot undo it', () => {
   const commits = new MemberCommits<Partition>();
   const a = partition('a', 5);
-  commits.want(a, at(10));
+  commits.want(a, offsetAt(10));
   const first = commits.next(0);
   a.progress.stepBack();
-  commits.want(a, at(3));
-  commits.want(a, at(2));
+  commits.want(a, offsetAt(3));
+  commits.want(a, offsetAt(2));
   commits.settled(first?.commitId ?? 0, [undefined], 0);
-  expect(a.progress.isNews(at(3))).toBe(true);
+  expect(a.progress.isNews(offsetAt(3))).toBe(true);
   const second = commits.next(0);
   expect([sent(first), sent(second)]).toEqual(['a@10/5', 'a@3/6']);
   commits.settled(second?.commitId ?? 0, [undefined], 0);
-  expect([a.progress.committed?.offset, a.progress.isNews(at(3)), a.progress.isNews(at(4))]).toEqual([3, false, true]);
+  expect([a.progress.committed?.offset, a.progress.isNews(offsetAt(3)), a.progress.isNews(offsetAt(4))]).toEqual([
+    3,
+    false,
+    true,
+  ]);
 });
 
 test('does not commit a withdrawn offset unless another request still needs it', () => {
   const commits = new MemberCommits<Partition>();
   const [a, b] = [partition('a'), partition('b')];
-  commits.want(b, at(1));
+  commits.want(b, offsetAt(1));
   const first = commits.next(0);
   const requester = (): void => {
     throw new Error('it has withdrawn');
   };
-  commits.ask(a, at(5), requester);
-  commits.ask(b, at(6), requester);
-  commits.want(b, at(7));
+  commits.ask(a, offsetAt(5), requester);
+  commits.ask(b, offsetAt(6), requester);
+  commits.want(b, offsetAt(7));
   expect([commits.withdraw(a, requester), commits.withdraw(b, requester)]).toEqual([true, true]);
   commits.settled(first?.commitId ?? 0, [undefined], 0);
   const second = commits.next(0);
@@ -88,11 +92,11 @@ test('does not commit a withdrawn offset unless another request still needs it',
 test('retries a failed auto-commit after a backoff', () => {
   const commits = new MemberCommits<Partition>();
   const a = partition('a');
-  commits.want(a, at(1));
+  commits.want(a, offsetAt(1));
   commits.settled(commits.next(0)?.commitId ?? 0, RETRIABLE_ERROR, 100);
-  commits.want(a, at(1));
+  commits.want(a, offsetAt(1));
   expect([sent(commits.next(1_099)), commits.dueMs]).toEqual(['nothing', 1_100]);
-  commits.ask(a, at(1), () => undefined);
+  commits.ask(a, offsetAt(1), () => undefined);
   expect(sent(commits.next(1_099))).toBe('a@1/undefined');
 });
 
@@ -100,9 +104,9 @@ test('does not commit a lost partition, and ignores a late response for a lost m
   const commits = new MemberCommits<Partition>();
   const [a, b] = [partition('a'), partition('b')];
   const results: (string | undefined)[] = [];
-  commits.ask(a, at(1), (error) => results.push(error?.errorName));
+  commits.ask(a, offsetAt(1), (error) => results.push(error?.errorName));
   const first = commits.next(0);
-  commits.ask(b, at(1), (error) => results.push(error?.errorName));
+  commits.ask(b, offsetAt(1), (error) => results.push(error?.errorName));
   commits.abandon(LOST);
   commits.settled(first?.commitId ?? 0, [undefined], 0);
   expect([results, a.progress.committed, sent(commits.next(0))]).toEqual([
@@ -114,13 +118,13 @@ test('does not commit a lost partition, and ignores a late response for a lost m
 
 test('a position needs a commit unless it is already committed with the same metadata, or was rejected', () => {
   const { progress } = partition('a');
-  progress.begin(at(5, 'half'));
-  const rejected = at(9);
-  expect([at(4), at(5, 'half'), at(5, 'whole'), rejected].map((item) => progress.isNews(item))).toEqual([
-    ...[false, false, true, true],
-  ]);
+  progress.begin(offsetAt(5, 'half'));
+  const rejected = offsetAt(9);
+  expect(
+    [offsetAt(4), offsetAt(5, 'half'), offsetAt(5, 'whole'), rejected].map((item) => progress.isNews(item)),
+  ).toEqual([...[false, false, true, true]]);
   progress.refuse(rejected);
-  expect([rejected, at(9)].map((item) => progress.isNews(item))).toEqual([false, true]);
+  expect([rejected, offsetAt(9)].map((item) => progress.isNews(item))).toEqual([false, true]);
   progress.forgive();
   expect(progress.isNews(rejected)).toBe(true);
 });

@@ -59,7 +59,7 @@ const RETRY_AFTER_MS = 1_000;
 
 export class MemberCommits<P extends Committable> {
   readonly #onSettled: (settled: SettledPosition<P>, nowMs: number) => void;
-  readonly #wanted = new Map<P, PendingCommit<P>>();
+  readonly #pendingCommits = new Map<P, PendingCommit<P>>();
   #inFlight: { readonly commitId: number; readonly wanted: readonly PendingCommit<P>[] } | undefined;
   #commits = 0;
   #notBeforeMs = -Infinity;
@@ -71,7 +71,7 @@ export class MemberCommits<P extends Committable> {
 
   /** No commit is pending or in flight. */
   get isIdle(): boolean {
-    return this.#inFlight === undefined && this.#wanted.size === 0;
+    return this.#inFlight === undefined && this.#pendingCommits.size === 0;
   }
 
   get isOnItsWay(): boolean {
@@ -80,13 +80,14 @@ export class MemberCommits<P extends Committable> {
 
   /** When `next` will return a commit; Infinity while none is pending or one is in flight. */
   get dueMs(): number {
-    if (this.#inFlight !== undefined || this.#wanted.size === 0) return Infinity;
+    if (this.#inFlight !== undefined || this.#pendingCommits.size === 0) return Infinity;
     return this.#isRequested() ? -Infinity : this.#notBeforeMs;
   }
 
   isCommitting(partition: P): boolean {
     return (
-      this.#wanted.has(partition) || this.#inFlight?.wanted.some((commit) => commit.partition === partition) === true
+      this.#pendingCommits.has(partition) ||
+      this.#inFlight?.wanted.some((commit) => commit.partition === partition) === true
     );
   }
 
@@ -104,9 +105,10 @@ export class MemberCommits<P extends Committable> {
    * Removes a waiting requester. Returns true if its position had not been sent, and so is not committed on its behalf.
    */
   withdraw(partition: P, requester: CommitAsker): boolean {
-    const wanted = this.#wanted.get(partition);
-    const isUnsent = wanted?.callbacks.delete(requester) === true;
-    if (isUnsent && wanted.callbacks.size === 0 && !wanted.isAutomatic) this.#wanted.delete(partition);
+    const pendingCommit = this.#pendingCommits.get(partition);
+    const isUnsent = pendingCommit?.callbacks.delete(requester) === true;
+    if (isUnsent && pendingCommit.callbacks.size === 0 && !pendingCommit.isAutomatic)
+      this.#pendingCommits.delete(partition);
     for (const { callbacks } of this.#inFlight?.wanted ?? []) callbacks.delete(requester);
     return isUnsent;
   }
@@ -114,8 +116,8 @@ export class MemberCommits<P extends Committable> {
   /** Returns the commit to send now, unless one is in flight. */
   next(nowMs: number): PlannedCommit<P> | undefined {
     if (nowMs < this.dueMs) return undefined;
-    const wanted = [...this.#wanted.values()];
-    this.#wanted.clear();
+    const wanted = [...this.#pendingCommits.values()];
+    this.#pendingCommits.clear();
     const commitId = ++this.#commits;
     this.#inFlight = { commitId, wanted };
     return {
@@ -145,9 +147,9 @@ export class MemberCommits<P extends Committable> {
 
   /** Fails the pending commit of a partition that can no longer be committed. */
   forget(partition: P, error: BarnabasError): void {
-    const wanted = this.#wanted.get(partition);
-    this.#wanted.delete(partition);
-    for (const notify of wanted?.callbacks ?? []) notify(error, false);
+    const pendingCommit = this.#pendingCommits.get(partition);
+    this.#pendingCommits.delete(partition);
+    for (const notify of pendingCommit?.callbacks ?? []) notify(error, false);
   }
 
   /** Fails the in-flight commit after the membership is lost. A late response belongs to the old membership. */
@@ -160,15 +162,15 @@ export class MemberCommits<P extends Committable> {
   /** Stops waiting because the member is leaving. Requesters are notified that the outcome is unknown. */
   abandon(error: BarnabasError): void {
     this.forgetOnItsWay(error);
-    for (const partition of [...this.#wanted.keys()]) this.forget(partition, error);
+    for (const partition of [...this.#pendingCommits.keys()]) this.forget(partition, error);
   }
 
   #want(partition: P, position: Position, deadlineMs: number): PendingCommit<P> {
     const { progress } = partition;
     progress.willCommit(position.offset);
-    const known = this.#wanted.get(partition);
-    if (known === undefined) {
-      const wanted = {
+    const existing = this.#pendingCommits.get(partition);
+    if (existing === undefined) {
+      const pendingCommit = {
         partition,
         position,
         life: progress.life,
@@ -176,18 +178,18 @@ export class MemberCommits<P extends Committable> {
         isAutomatic: false,
         callbacks: new Set<CommitAsker>(),
       };
-      this.#wanted.set(partition, wanted);
-      return wanted;
+      this.#pendingCommits.set(partition, pendingCommit);
+      return pendingCommit;
     }
     // Merge as if both were committed in order: the higher offset wins, unless the member rewound in between.
-    if (known.life !== progress.life || position.offset >= known.position.offset) known.position = position;
-    known.life = progress.life;
-    known.deadlineMs = Math.max(known.deadlineMs, deadlineMs);
-    return known;
+    if (existing.life !== progress.life || position.offset >= existing.position.offset) existing.position = position;
+    existing.life = progress.life;
+    existing.deadlineMs = Math.max(existing.deadlineMs, deadlineMs);
+    return existing;
   }
 
   #isRequested(): boolean {
-    for (const { callbacks } of this.#wanted.values()) if (callbacks.size > 0) return true;
+    for (const { callbacks } of this.#pendingCommits.values()) if (callbacks.size > 0) return true;
     return false;
   }
 }

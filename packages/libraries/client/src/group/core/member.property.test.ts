@@ -198,11 +198,11 @@ class RandomizedRun {
   }
 
   #deliver(): void {
-    const at = this.#random.below(Math.max(1, Math.min(4, this.#inFlight.length)));
-    const message = this.#inFlight[at];
+    const index = this.#random.below(Math.max(1, Math.min(4, this.#inFlight.length)));
+    const message = this.#inFlight[index];
     if (message === undefined) return;
     // One message in ten is delivered again later.
-    if (this.#random.below(10) > 0) this.#inFlight.splice(at, 1);
+    if (this.#random.below(10) > 0) this.#inFlight.splice(index, 1);
     this.#deliverHeartbeat(message, this.#random.below(8) === 0);
   }
 

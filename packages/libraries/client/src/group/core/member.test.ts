@@ -144,12 +144,12 @@ test.each(['answered', 'failed'] as const)(
     script.take();
     expect(script.member.isInDoubt(script.now)).toBe(true);
     script.member.confirmMembership(script.now);
-    const asking = script.sent();
-    expect(asking.heartbeat.kind).toBe('say');
+    const sentRequest = script.sent();
+    expect(sentRequest.heartbeat.kind).toBe('say');
     script.member.confirmMembership(script.now);
     expect(script.kinds()).toEqual([]);
-    if (outcome === 'answered') script.respond(asking.id);
-    else script.member.failed(asking.id, new BarnabasError('COORDINATOR_NOT_AVAILABLE', 'away'), script.now);
+    if (outcome === 'answered') script.respond(sentRequest.id);
+    else script.member.failed(sentRequest.id, new BarnabasError('COORDINATOR_NOT_AVAILABLE', 'away'), script.now);
     expect(script.member.isInDoubt(script.now)).toBe(false);
   },
 );

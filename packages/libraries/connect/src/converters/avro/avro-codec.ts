@@ -54,11 +54,11 @@ export class CodecFactory {
   }
 
   #find(name: string, namespace: string): Codec {
-    const known = [`${namespace}.${name}`, name].find((full) => this.#named.has(full));
-    const codec = this.#named.get(known ?? name);
+    const existing = [`${namespace}.${name}`, name].find((full) => this.#named.has(full));
+    const codec = this.#named.get(existing ?? name);
     if (codec !== undefined) return codec;
     throw new Error(
-      known === undefined
+      existing === undefined
         ? `The schema does not define type ${name}`
         : `Type ${name} is recursive, which Connect schemas do not support`,
     );
@@ -122,14 +122,14 @@ export class CodecFactory {
 
   #map(object: AvroObject, namespace: string): Codec {
     const values = this.make(object.values ?? 'null', namespace);
-    const each = (value: unknown, change: (member: unknown) => unknown) => {
+    const mapMembers = (value: unknown, change: (member: unknown) => unknown) => {
       if (!isObject(value)) throw typeMismatch('a map', value);
       return Object.fromEntries(Object.entries(value).map(([key, member]) => [key, change(member)]));
     };
     return {
       schema: { type: 'map', ...own(object), keys: { type: 'string' }, values: values.schema },
-      read: (value) => each(value, (member) => values.read(member)),
-      write: (value) => each(value, (member) => values.write(member)),
+      read: (value) => mapMembers(value, (member) => values.read(member)),
+      write: (value) => mapMembers(value, (member) => values.write(member)),
     };
   }
 
@@ -172,10 +172,10 @@ export class CodecFactory {
       },
       write: (value) => {
         if (value === null || value === undefined) return nothing();
-        const given = (name: string) => (isObject(value) ? (value[name] ?? null) : null);
-        const at = fields.findIndex(({ name }) => given(name) !== null);
-        const chosen = branches[at];
-        if (chosen !== undefined) return { [chosen.name]: chosen.codec.write(given(fields[at]?.name ?? '')) };
+        const memberOf = (name: string) => (isObject(value) ? (value[name] ?? null) : null);
+        const index = fields.findIndex(({ name }) => memberOf(name) !== null);
+        const chosen = branches[index];
+        if (chosen !== undefined) return { [chosen.name]: chosen.codec.write(memberOf(fields[index]?.name ?? '')) };
         return firstThatTakes(branches, value);
       },
     };

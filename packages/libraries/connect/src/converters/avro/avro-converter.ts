@@ -39,10 +39,10 @@ export class AvroConverter implements Converter {
 
   toBytes(topic: string, schema: Schema | undefined, value: unknown): Uint8Array | null {
     if ((value === null || value === undefined) && schema?.default === undefined) return null;
-    const given = value ?? schema?.default;
-    if (this.#registry === undefined) return encode(this.#fixed, given);
-    const registered = this.#registry.forWriting(topic, schema?.name, this.#textFor(schema, given));
-    return withHeader(registered.id, encode(this.#form(registered), given));
+    const valueOrDefault = value ?? schema?.default;
+    if (this.#registry === undefined) return encode(this.#fixed, valueOrDefault);
+    const registered = this.#registry.forWriting(topic, schema?.name, this.#textFor(schema, valueOrDefault));
+    return withHeader(registered.id, encode(this.#form(registered), valueOrDefault));
   }
 
   fromBytes(_topic: string, bytes: Uint8Array | null): SchemaAndValue {
@@ -56,16 +56,16 @@ export class AvroConverter implements Converter {
   #textFor(schema: Schema | undefined, value: unknown): string | undefined {
     const known = schema === undefined ? undefined : this.#texts.get(schema);
     if (known !== undefined) return known;
-    const own = schema ?? schemaOf(value);
-    if (own === undefined || (schema === undefined && own.type === 'struct')) return undefined;
-    const text = stringifyJson(toAvroSchema(own));
+    const effectiveSchema = schema ?? schemaOf(value);
+    if (effectiveSchema === undefined || (schema === undefined && effectiveSchema.type === 'struct')) return undefined;
+    const text = stringifyJson(toAvroSchema(effectiveSchema));
     if (schema !== undefined) this.#texts.set(schema, text);
     return text;
   }
 
   #form({ text, references }: RegisteredSchema): Form {
-    const known = this.#forms.get(text);
-    if (known !== undefined) return known;
+    const existing = this.#forms.get(text);
+    if (existing !== undefined) return existing;
     const registry = {};
     const codecs = new CodecFactory();
     const parse = (schema: AvroSchema) =>

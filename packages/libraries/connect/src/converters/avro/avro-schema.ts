@@ -128,9 +128,9 @@ class Writer {
     const text = stringifyJson([fields, own]);
     for (let number = 1; ; number++) {
       const full = number === 1 ? wanted : `${wanted}${number}`;
-      const known = this.#records.get(full);
-      if (known === text) return full;
-      if (known !== undefined) continue;
+      const existingRecord = this.#records.get(full);
+      if (existingRecord === text) return full;
+      if (existingRecord !== undefined) continue;
       this.#records.set(full, text);
       const dot = full.lastIndexOf('.');
       const namespace = dot === -1 ? {} : { namespace: full.slice(0, dot) };

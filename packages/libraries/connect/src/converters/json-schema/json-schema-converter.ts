@@ -37,9 +37,12 @@ export class JsonSchemaConverter implements Converter {
   toBytes(topic: string, schema: Schema | undefined, value: unknown): Uint8Array | null {
     const payload = this.#values.toBytes(topic, schema, value);
     if (payload === null) return null;
-    const own = schema ?? schemaOf(value);
+    const effectiveSchema = schema ?? schemaOf(value);
     // A schemaless object uses the latest registered schema.
-    const text = schema === undefined && own?.type === 'struct' ? undefined : own && this.#textOf(own);
+    const text =
+      schema === undefined && effectiveSchema?.type === 'struct'
+        ? undefined
+        : effectiveSchema && this.#textOf(effectiveSchema);
     return withHeader(this.#registry.forWriting(topic, schema?.name, text).id, payload);
   }
 
@@ -58,8 +61,8 @@ export class JsonSchemaConverter implements Converter {
   }
 
   #textOf(schema: Schema): string {
-    const known = this.#texts.get(schema);
-    if (known !== undefined) return known;
+    const existing = this.#texts.get(schema);
+    if (existing !== undefined) return existing;
     const text = stringifyJson(toJsonSchema(schema, this.#options, (of, value) => this.#values.toJson(of, value)));
     this.#texts.set(schema, text);
     return text;

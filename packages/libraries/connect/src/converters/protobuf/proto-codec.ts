@@ -78,14 +78,14 @@ function fieldCodec(field: Field, outer: readonly Type[]): Codec {
   const codec = valueCodec(field, outer);
   if (field instanceof MapField) {
     const keys = SCALARS[field.keyType] ?? 'string';
-    const each = (value: unknown, change: (member: unknown) => unknown) => {
+    const mapMembers = (value: unknown, change: (member: unknown) => unknown) => {
       if (!isObject(value)) throw typeMismatch('a map', value);
       return Object.fromEntries(Object.entries(value).map(([key, member]) => [key, change(member)]));
     };
     return {
       schema: { type: 'map', keys: { type: keys }, values: codec.schema },
-      read: (value) => each(value ?? {}, (member) => codec.read(member)),
-      write: (value) => each(value, (member) => codec.write(member)),
+      read: (value) => mapMembers(value ?? {}, (member) => codec.read(member)),
+      write: (value) => mapMembers(value, (member) => codec.write(member)),
     };
   }
   if (field.repeated) {

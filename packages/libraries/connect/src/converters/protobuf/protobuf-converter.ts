@@ -62,22 +62,22 @@ export class ProtobufConverter implements Converter {
   /** Returns undefined for a schemaless value, which uses the latest registered schema. */
   #textFor(schema: Schema | undefined): string | undefined {
     if (schema === undefined) return undefined;
-    const known = this.#texts.get(schema) ?? toProtoText(schema);
-    this.#texts.set(schema, known);
-    return known;
+    const existing = this.#texts.get(schema) ?? toProtoText(schema);
+    this.#texts.set(schema, existing);
+    return existing;
   }
 
   #file(schema: RegisteredSchema): ProtoFile {
-    const known = this.#files.get(schema.text) ?? new ProtoFile(schema);
-    this.#files.set(schema.text, known);
-    return known;
+    const existing = this.#files.get(schema.text) ?? new ProtoFile(schema);
+    this.#files.set(schema.text, existing);
+    return existing;
   }
 }
 
 class ProtoFile {
   readonly #root = new Root();
   /** Its own messages, without those that it imports. */
-  readonly #own: readonly Type[];
+  readonly #ownTypes: readonly Type[];
   readonly #messages = new Map<string, Message>();
 
   constructor({ text, references }: RegisteredSchema) {
@@ -88,12 +88,12 @@ class ProtoFile {
     this.#add(text, files, new Set());
     // Field presence is known only after resolution.
     this.#root.resolveAll();
-    this.#own = messagesOf(parse(text, new Root()).root);
+    this.#ownTypes = messagesOf(parse(text, new Root()).root);
   }
 
   named(name: string): Message {
-    const known = this.#messages.get(name);
-    if (known !== undefined) return known;
+    const existingMessage = this.#messages.get(name);
+    if (existingMessage !== undefined) return existingMessage;
     const type = this.#root.lookupType(name);
     const message = { type, codec: messageCodec(type) };
     this.#messages.set(name, message);
@@ -101,7 +101,7 @@ class ProtoFile {
   }
 
   at([first = 0, ...others]: readonly number[]): Message {
-    let type = this.#own[first];
+    let type = this.#ownTypes[first];
     for (const index of others) type = type === undefined ? undefined : typesIn(type)[index];
     if (type === undefined) throw new Error(`The schema has no message at index ${[first, ...others].join('.')}`);
     return this.named(type.fullName);
@@ -112,9 +112,9 @@ class ProtoFile {
     for (const file of imports) {
       if (added.has(file)) continue;
       added.add(file);
-      const known = files.get(file);
+      const existingFile = files.get(file);
       const builtIn = common.get(file)?.nested;
-      if (known !== undefined) this.#add(known, files, added);
+      if (existingFile !== undefined) this.#add(existingFile, files, added);
       else if (builtIn !== undefined) this.#root.addJSON(builtIn);
       else throw new Error(`The schema imports ${file}, which is not among its references`);
     }

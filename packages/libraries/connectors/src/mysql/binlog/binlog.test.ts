@@ -99,9 +99,11 @@ test('decodes binlog values of all column types', () => {
     big: 'wide',
   });
   expect(columns.filter(({ isKey }) => isKey).map(({ name }) => name)).toEqual(['id']);
-  const at = (name: string): number => table.names?.indexOf(name) ?? -1;
-  expect([updated?.change.before?.[at('i')], updated?.change.after?.[at('i')]]).toEqual([-2000000000, 5]);
-  expect([deleted?.change.before?.[at('vc')], deleted?.change.after]).toEqual([null, undefined]);
+  const columnIndex = (name: string): number => table.names?.indexOf(name) ?? -1;
+  expect([updated?.change.before?.[columnIndex('i')], updated?.change.after?.[columnIndex('i')]]).toEqual([
+    -2000000000, 5,
+  ]);
+  expect([deleted?.change.before?.[columnIndex('vc')], deleted?.change.after]).toEqual([null, undefined]);
 });
 
 test('snapshot rows have the same types as binlog rows', () => {
@@ -194,9 +196,11 @@ describe('transactions without an ordinary commit', () => {
 
   test('omits rows that were rolled back', () => {
     expect(follow(gtid, begin, rows(1), statement('ROLLBACK')).found).toEqual([]);
-    const back = [statement('SAVEPOINT `a`'), rows(2), statement('ROLLBACK TO `a`'), rows(3)];
-    expect(follow(gtid, begin, rows(1), ...back, commit).found).toEqual([1, 3]);
-    expect(follow(gtid, begin, rows(1), ...back, statement('ROLLBACK TO `a`'), statement('COMMIT')).found).toEqual([1]);
+    const rollbackEvents = [statement('SAVEPOINT `a`'), rows(2), statement('ROLLBACK TO `a`'), rows(3)];
+    expect(follow(gtid, begin, rows(1), ...rollbackEvents, commit).found).toEqual([1, 3]);
+    expect(
+      follow(gtid, begin, rows(1), ...rollbackEvents, statement('ROLLBACK TO `a`'), statement('COMMIT')).found,
+    ).toEqual([1]);
   });
 
   test('warns when a transaction that was too large to buffer is rolled back', () => {
@@ -315,10 +319,11 @@ test('corrupt binlog events cause no failure other than a BinlogError', () => {
   fc.assert(
     fc.property(fc.nat(packets.length - 1), positions, (index, changes) => {
       const reader = new EventReader();
-      const events = packets.map((packet, at) => {
+      const events = packets.map((packet, itemIndex) => {
         const corrupted = Buffer.from(packet);
         // The size in the header is checked first, and would mask the other errors.
-        if (at === index) for (const [place, byte] of changes) corrupted[13 + (place % (packet.length - 13))] = byte;
+        if (itemIndex === index)
+          for (const [place, byte] of changes) corrupted[13 + (place % (packet.length - 13))] = byte;
         return corrupted;
       });
       try {

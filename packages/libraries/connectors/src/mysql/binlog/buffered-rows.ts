@@ -63,9 +63,9 @@ export class BufferedRows {
   #statement(text: string): readonly BufferedEvent[] {
     const [, isBack, name = ''] = /^(ROLLBACK TO )?(?:SAVEPOINT )?(`.*`)\s*$/is.exec(text) ?? [];
     if (isBack !== undefined) {
-      const at = this.#savepoints.findLastIndex((savepoint) => savepoint.name === name);
-      this.#undo(this.#savepoints[at]?.length ?? 0);
-      this.#savepoints.length = at + 1;
+      const index = this.#savepoints.findLastIndex((savepoint) => savepoint.name === name);
+      this.#undo(this.#savepoints[index]?.length ?? 0);
+      this.#savepoints.length = index + 1;
       return [];
     }
     if (/^SAVEPOINT /i.test(text)) this.#savepoints.push({ name, length: this.#held.length });

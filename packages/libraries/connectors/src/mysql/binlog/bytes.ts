@@ -9,18 +9,18 @@ export class BinlogError extends Error {
 }
 
 export class Bytes {
-  #at = 0;
+  #position = 0;
 
   constructor(private readonly buffer: Buffer) {}
 
   get left(): number {
-    return this.buffer.length - this.#at;
+    return this.buffer.length - this.#position;
   }
 
   take(length: number): Buffer {
     if (length > this.left) throw new BinlogError(`A binary log event is truncated by ${length - this.left} bytes`);
-    this.#at += length;
-    return this.buffer.subarray(this.#at - length, this.#at);
+    this.#position += length;
+    return this.buffer.subarray(this.#position - length, this.#position);
   }
 
   rest(): Buffer {
@@ -65,7 +65,7 @@ export class Bytes {
 
   /** Reads an event, including the header that holds its length. */
   event(): Buffer {
-    const length = this.left < 13 ? 0 : this.buffer.readUInt32LE(this.#at + 9);
+    const length = this.left < 13 ? 0 : this.buffer.readUInt32LE(this.#position + 9);
     if (length < 19) throw new BinlogError(`A binary log event is too short: ${length} bytes`);
     return this.take(length);
   }

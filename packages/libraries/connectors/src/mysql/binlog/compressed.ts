@@ -53,9 +53,9 @@ export function payloadEvents(data: Buffer): Buffer[] {
     throw new BinlogError(`A transaction has unknown compression type ${compression}`);
   }
   const events = new Bytes(compression === COMPRESSION.none ? bytes.rest() : unpacked(bytes.rest()));
-  const found: Buffer[] = [];
-  while (events.left > 0) found.push(events.event());
-  return found;
+  const results: Buffer[] = [];
+  while (events.left > 0) results.push(events.event());
+  return results;
 }
 
 function unpacked(data: Buffer): Buffer {

@@ -67,10 +67,10 @@ function readRow(
   readJson: ReadJson,
 ): unknown[] {
   const isNull = bytes.bits(isLogged.filter((item) => item).length);
-  let at = 0;
+  let position = 0;
   return columns.map((column, index) => {
     if (isLogged[index] !== true) return undefined;
-    if (isNull[at++] === true) return null;
+    if (isNull[position++] === true) return null;
     return column.type === TYPE.json ? readJson(column, bytes.take(bytes.uint(column.size))) : readValue(bytes, column);
   });
 }

@@ -201,9 +201,9 @@ export function readTableMap(body: Buffer, isMariaDb: boolean): TableMap {
 }
 
 function all<T>(bytes: Bytes, next: () => T): T[] {
-  const found: T[] = [];
-  while (bytes.left > 0) found.push(next());
-  return found;
+  const results: T[] = [];
+  while (bytes.left > 0) results.push(next());
+  return results;
 }
 
 const numbers = (bytes: Bytes | undefined): number[] => (bytes === undefined ? [] : all(bytes, () => bytes.length()));

@@ -15,13 +15,13 @@ export function decimalText(bytes: Bytes, precision: number, scale: number): str
   const isNegative = ((raw[0] ?? 0x80) & 0x80) === 0;
   if (length > 0) raw[0] = (raw[0] ?? 0) ^ 0x80;
   if (isNegative) for (let index = 0; index < length; index++) raw[index] = (raw[index] ?? 0) ^ 0xff;
-  let at = 0;
+  let position = 0;
   const group = (size: number, digits: number): string => {
-    at += size;
+    position += size;
     return size === 0
       ? ''
       : raw
-          .readUIntBE(at - size, size)
+          .readUIntBE(position - size, size)
           .toString()
           .padStart(digits, '0');
   };

@@ -387,14 +387,14 @@ describe('resuming', () => {
     expect(Object.fromEntries((await connect({ stopAtEnd: true })).offsets)).toEqual({ 0: 2, 1: 1 });
   });
 
-  const at = (...pairs: [number, number][]) => pairs.map(([partition, offset]) => ({ partition, offset }));
+  const positionsOf = (...pairs: [number, number][]) => pairs.map(([partition, offset]) => ({ partition, offset }));
 
   test.each<[string, Partial<v1.ConsumePositions>, number[]]>([
     ['INCONSISTENT_TOPIC_ID', { topicId: 'deleted' }, []],
-    ['INVALID_REQUEST', { partitions: at([0, 1], [0, 2]) }, []],
-    ['INVALID_REQUEST', { partitions: at([0, 1]) }, [1]],
-    ['OFFSET_OUT_OF_RANGE', { partitions: at([0, -1]) }, []],
-    ['UNKNOWN_TOPIC_OR_PARTITION', { partitions: at([2, 0]) }, []],
+    ['INVALID_REQUEST', { partitions: positionsOf([0, 1], [0, 2]) }, []],
+    ['INVALID_REQUEST', { partitions: positionsOf([0, 1]) }, [1]],
+    ['OFFSET_OUT_OF_RANGE', { partitions: positionsOf([0, -1]) }, []],
+    ['UNKNOWN_TOPIC_OR_PARTITION', { partitions: positionsOf([2, 0]) }, []],
   ])('fails with %s for the positions %j', async (name, positions, partitions) => {
     expect((await connect({ partitions, positions: v1.ConsumePositions.create(positions) })).closed).toBe(name);
   });

@@ -6,12 +6,12 @@ import type { NamedPartition } from './types.js';
 const P = { topic: 't', partition: 0 };
 const Q = { topic: 't', partition: 1 };
 
-function at(partition: NamedPartition, offset: number): v1.SubscribePosition {
+function positionAt(partition: NamedPartition, offset: number): v1.SubscribePosition {
   return v1.SubscribePosition.create({ ...partition, offset });
 }
 
 function seek(client: ModelClient, offset: number, correlationId = 1): void {
-  const positions = [at(P, offset)];
+  const positions = [positionAt(P, offset)];
   client.send({ $case: 'seek', seek: { correlationId, positions } });
 }
 
@@ -92,7 +92,7 @@ describe('seeks and concurrent commits', () => {
     client.committed.set('t-0', 20);
     client.assign([P]);
     const commit = (offset: number) =>
-      client.send({ $case: 'commit', commit: { correlationId: offset, positions: [at(P, offset)] } });
+      client.send({ $case: 'commit', commit: { correlationId: offset, positions: [positionAt(P, offset)] } });
     commit(30);
     // Two more commits while that one is in flight. The later of the two wins.
     commit(28);
@@ -117,7 +117,7 @@ describe('seeks and concurrent commits', () => {
     client.deliverTo(P, 4);
     client.completeCommit();
     client.acknowledge(P, 22);
-    client.send({ $case: 'commit', commit: { correlationId: 1, positions: [at(P, 22)] } });
+    client.send({ $case: 'commit', commit: { correlationId: 1, positions: [positionAt(P, 22)] } });
     client.completeCommit();
     expect(client.committed.get('t-0')).toBe(24);
   });
@@ -143,7 +143,7 @@ describe('seeks and concurrent commits', () => {
     client.assign([P, Q]);
     client.deliverTo(P, 4);
     client.acknowledge(P, 22);
-    const positions = [at(P, 5), at(Q, -1)];
+    const positions = [positionAt(P, 5), positionAt(Q, -1)];
     client.send({ $case: 'seek', seek: { correlationId: 1, positions } });
     client.send({ $case: 'commit', commit: { correlationId: 2, positions: [] } });
     expect(client.commits).toMatchObject([{ offsets: [{ offset: 22, rewinds: 0 }] }]);
@@ -220,7 +220,7 @@ test('a lost membership ends a seek that is waiting for another partition', () =
   client.join();
   for (const key of ['t-0', 't-1']) client.committed.set(key, 20);
   client.assign([P, Q]);
-  client.send({ $case: 'seek', seek: { correlationId: 1, positions: [at(P, 30), at(Q, -1)] } });
+  client.send({ $case: 'seek', seek: { correlationId: 1, positions: [positionAt(P, 30), positionAt(Q, -1)] } });
   expect(client.fetches.size).toBe(0);
   client.lose();
   expect(client.takeMessages('sought')).toEqual([]);
@@ -245,7 +245,7 @@ test('does not treat a client as silent while its stream is paused for pending c
   client.assign([P]);
   client.deliverTo(P, 4);
   for (let correlationId = 1; !client.subscription.isBusy; correlationId += 1) {
-    client.send({ $case: 'commit', commit: { correlationId, positions: [at(P, 20)] } });
+    client.send({ $case: 'commit', commit: { correlationId, positions: [positionAt(P, 20)] } });
   }
   client.advance(10_000);
   client.completeCommit();
@@ -262,7 +262,7 @@ test('rejects only the invalid position of a commit, and commits the others', ()
   client.committed.set('t-1', 20);
   client.assign([P, Q]);
   // P was assigned at -1: it has no committed offset and no position yet.
-  client.send({ $case: 'commit', commit: { correlationId: 1, positions: [at(P, -1), at(Q, 21)] } });
+  client.send({ $case: 'commit', commit: { correlationId: 1, positions: [positionAt(P, -1), positionAt(Q, 21)] } });
   client.completeCommit();
   expect(client.takeMessages('committed')).toMatchObject([
     { committed: { results: [{ error: { code: 42 } }, { error: undefined }] } },
@@ -278,7 +278,7 @@ test('a leaving client gets responses to its commits even if the coordinator doe
   client.committed.set('t-0', 20);
   client.assign([P]);
   for (const correlationId of [1, 2]) {
-    client.send({ $case: 'commit', commit: { correlationId, positions: [at(P, 20 + correlationId)] } });
+    client.send({ $case: 'commit', commit: { correlationId, positions: [positionAt(P, 20 + correlationId)] } });
   }
   client.close();
   client.advance(4_999);
@@ -296,7 +296,7 @@ test('responds to a commit once, with a result for each position, even if the me
   client.join();
   client.committed.set('t-0', 20);
   client.assign([P]);
-  const position = at(P, 21);
+  const position = positionAt(P, 21);
   client.send({ $case: 'commit', commit: { correlationId: 1, positions: [position] } });
   client.send({ $case: 'commit', commit: { correlationId: 2, positions: [position, { ...position, partition: 7 }] } });
   client.lose();

@@ -41,7 +41,7 @@ test('writes queued audit records once and in order after an outage, and records
   topic.losesResponses = true;
   const padding = 'x'.repeat(MAX_RECORD_BYTES / 2);
   const fitting = MAX_QUEUED_BYTES / padding.length - 1;
-  for (let at = 0; at < fitting + 5; at++) change(String(at), { padding });
+  for (let index = 0; index < fitting + 5; index++) change(String(index), { padding });
   await written(10_000);
   topic.losesResponses = false;
   const records = await written(10_000);
@@ -57,8 +57,8 @@ test('truncates an oversized audit record, but keeps its principal and resources
 
 test('summarizes a flood of authentication failures without hiding those from other addresses', async () => {
   const { audit, written } = start();
-  for (let at = 0; at < MAX_PER_SOURCE + 7; at++) audit.failedLogin('CLIENT', `user-${at}`, '10.0.0.1');
-  for (let at = 0; at < MAX_SOURCES + 2; at++) audit.failedLogin('CLIENT', 'ann', `other-${at}`);
+  for (let index = 0; index < MAX_PER_SOURCE + 7; index++) audit.failedLogin('CLIENT', `user-${index}`, '10.0.0.1');
+  for (let index = 0; index < MAX_SOURCES + 2; index++) audit.failedLogin('CLIENT', 'ann', `other-${index}`);
   const records = await written(WINDOW_MS);
   expect(records).toHaveLength(MAX_PER_SOURCE + MAX_SOURCES - 1 + 2);
   expect(records.slice(-2)).toMatchObject([

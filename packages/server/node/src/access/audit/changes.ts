@@ -35,7 +35,7 @@ const CONFIGS = new Map<v1.ConfigResourceType, readonly [ConfigResource['type'],
   [Type.MIRROR, ['mirror', 'MIRROR', 'AlterClusterLinks']],
 ]);
 
-const shown = (kind: ConfigResource['type'] | undefined, key: string, value: string): string =>
+const formatConfigValue = (kind: ConfigResource['type'] | undefined, key: string, value: string): string =>
   kind === undefined || isSecretConfig(kind, key) ? HIDDEN : value;
 
 const nameOf = (values: object, value: number): string =>
@@ -50,7 +50,7 @@ function alterConfigs({ resources, validateOnly }: v1.IncrementalAlterConfigsReq
       name: resource.name,
       op: nameOf(v1.AlterConfigOpType, op || v1.AlterConfigOpType.SET),
       key,
-      value: op === v1.AlterConfigOpType.DELETE ? null : shown(kind, key, value),
+      value: op === v1.AlterConfigOpType.DELETE ? null : formatConfigValue(kind, key, value),
     }));
     return { type, action, names: kind === 'acl' ? ops.map(({ key }) => key) : [resource.name], changes };
   });
@@ -97,7 +97,7 @@ export const CHANGES: Readonly<Record<string, Describe>> = {
     const topics = request.topics.map((topic) => ({
       ...topic,
       configs: Object.fromEntries(
-        Object.entries(topic.configs).map(([key, value]) => [key, shown('topic', key, value)]),
+        Object.entries(topic.configs).map(([key, value]) => [key, formatConfigValue('topic', key, value)]),
       ),
     }));
     return changeOf('TOPIC', named(topics), { ...request, topics });

@@ -136,8 +136,8 @@ export class Checker {
     const seen = this.#commitSeen.get(node.id) ?? 0;
     this.#commitSeen.set(node.id, commitIndex);
     if (leads && commitIndex > seen) {
-      const own = node.core.termAt(commitIndex) === node.core.status.term;
-      assert(own, 'a leader commits by an entry of its own term', { id: node.id, commitIndex });
+      const isCurrentTerm = node.core.termAt(commitIndex) === node.core.status.term;
+      assert(isCurrentTerm, 'a leader commits by an entry of its own term', { id: node.id, commitIndex });
     }
     for (let index = Math.max(seen + 1, firstIndex); index <= commitIndex; index++) {
       const term = present(node.core.termAt(index), 'term of a committed entry', { index });

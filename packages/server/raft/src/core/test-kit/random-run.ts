@@ -113,7 +113,7 @@ class RandomRun {
     this.#random = new SeededRandom(options.seed);
     this.#kinds = eventWeights(this.#random);
     this.#lossOneIn = 5 + this.#random.below(200);
-    const ids = Array.from({ length: options.nodes + JOINERS }, (_, at) => at + 1);
+    const ids = Array.from({ length: options.nodes + JOINERS }, (_, index) => index + 1);
     const first = votersNamed(...ids.slice(0, options.nodes));
     const make = options.makeNode ?? ((...args) => new TestNode(...args));
     this.#nodes = ids.map((id) =>
@@ -333,10 +333,10 @@ class RandomRun {
   #deliverOne(): void {
     if (this.#network.length === 0) return;
     // Deliver mostly in order, and drop or duplicate a few messages.
-    const at = this.#isHealed || this.#random.below(4) > 0 ? 0 : this.#random.below(this.#network.length);
+    const index = this.#isHealed || this.#random.below(4) > 0 ? 0 : this.#random.below(this.#network.length);
     const fate = this.#isHealed ? 99 : this.#random.below(this.#lossOneIn);
-    const packet = present(this.#network[at], 'packet');
-    if (fate !== 0) this.#network.splice(at, 1);
+    const packet = present(this.#network[index], 'packet');
+    if (fate !== 0) this.#network.splice(index, 1);
     if (packet.message.type === 'installSnapshot' && this.#random.below(2) === 0) this.#late.push(packet);
     if (fate === 1) return;
     const to = present(this.#nodes[packet.message.to - 1], 'node');

@@ -169,10 +169,10 @@ export class TranscriptRun {
   }
 
   #makeNodes([count = '', ...settings]: readonly string[]): string[] {
-    const ids = Array.from({ length: Number(count) }, (_, at) => at + 1);
+    const ids = Array.from({ length: Number(count) }, (_, index) => index + 1);
     const setting = (name: string, otherwise: number): number => {
-      const at = settings.indexOf(name);
-      return at === -1 ? otherwise : Number(settings[at + 1]);
+      const index = settings.indexOf(name);
+      return index === -1 ? otherwise : Number(settings[index + 1]);
     };
     const voting = setting('of', ids.length);
     const first = votersNamed(...ids.slice(0, voting));
@@ -268,8 +268,8 @@ export class TranscriptRun {
 
   #log(node: TestNode): string[] {
     const { firstIndex, lastIndex, stableIndex, commitIndex, snapshot } = node.core.status;
-    const terms = Array.from({ length: lastIndex - firstIndex + 1 }, (_, at) => {
-      const index = firstIndex + at;
+    const terms = Array.from({ length: lastIndex - firstIndex + 1 }, (_, itemIndex) => {
+      const index = firstIndex + itemIndex;
       return `${index}/${node.core.termAt(index)}`;
     });
     const applied = node.applied.filter(({ kind }) => kind === 'command').map(describeEntry);

@@ -46,7 +46,7 @@ export const replayOnlyLastJournalFile: BrokerBug = {
   files: (files) =>
     withJournalFiles(files, (journal) => ({
       read: async (name) => {
-        const newest = (await journal.list()).filter((each) => /^\d+$/.test(each)).at(-1);
+        const newest = (await journal.list()).filter((item) => /^\d+$/.test(item)).at(-1);
         return name === newest ? journal.read(name) : Buffer.alloc(0);
       },
     })),

@@ -130,8 +130,8 @@ export const listUncommitted: BrokerBug = {
     wrapEachLog(logs, (log) =>
       withOverrides(log, {
         offsetForTimestamp: async (timestamp, options) => {
-          const found = await log.offsetForTimestamp(timestamp, options);
-          return found === undefined ? undefined : { ...found, offset: log.logEndOffset + 1 };
+          const timestampOffset = await log.offsetForTimestamp(timestamp, options);
+          return timestampOffset === undefined ? undefined : { ...timestampOffset, offset: log.logEndOffset + 1 };
         },
       }),
     ),

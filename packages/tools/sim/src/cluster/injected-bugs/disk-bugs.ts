@@ -65,7 +65,7 @@ export const neverRefillControllers: ClusterBug = {
 };
 
 function withoutField(message: unknown, name: string): unknown {
-  if (Array.isArray(message)) return message.map((each) => withoutField(each, name));
+  if (Array.isArray(message)) return message.map((item) => withoutField(item, name));
   if (typeof message !== 'object' || message === null || ArrayBuffer.isView(message)) return message;
   const fields = Object.entries(message).filter(([key]) => key !== name);
   return Object.fromEntries(fields.map(([key, value]) => [key, withoutField(value, name)]));

@@ -32,7 +32,7 @@ export interface EndpointOptions {
 const unreachablePeer = (): BarnabasError => new BarnabasError('NETWORK_EXCEPTION', 'the simulated connection broke');
 
 abstract class SimulatedEnd extends StreamEnd<unknown, unknown> {
-  #ended = false;
+  #hasEnded = false;
 
   protected constructor(protected readonly parts: EndpointOptions) {
     super(parts.classify);
@@ -44,7 +44,7 @@ abstract class SimulatedEnd extends StreamEnd<unknown, unknown> {
 
   write(message: unknown): boolean {
     const { scope, out, outType } = this.parts;
-    if (this.over || this.#ended || scope.isOver) return true;
+    if (this.over || this.#hasEnded || scope.isOver) return true;
     return out.push({ kind: 'message', bytes: outType.encode(message).finish() });
   }
 
@@ -70,8 +70,8 @@ abstract class SimulatedEnd extends StreamEnd<unknown, unknown> {
   protected begin(): void {}
 
   protected markEnded(): boolean {
-    const isFirst = !this.#ended;
-    this.#ended = true;
+    const isFirst = !this.#hasEnded;
+    this.#hasEnded = true;
     return isFirst && !this.over && !this.parts.scope.isOver;
   }
 

@@ -91,13 +91,13 @@ export abstract class RoleNode {
     this.#process = process;
     const port = this.kind === 'controller' ? 7800 : 7700;
     network.listen(this.host, scope, role.services, simulatedLogger(this.env, this.name));
-    role.failed.catch((error: unknown) => this.#ended(process, error));
+    role.failed.catch((error: unknown) => this.#onEnded(process, error));
     role.start({ host: this.name, port }).then(
       () => {
         process.isServing = true;
         this.env.trace.note(`  ${this.name} serves`);
       },
-      (error: unknown) => this.#ended(process, error),
+      (error: unknown) => this.#onEnded(process, error),
     );
   }
 
@@ -160,7 +160,7 @@ export abstract class RoleNode {
     };
   }
 
-  #ended(process: NodeProcess, error: unknown): void {
+  #onEnded(process: NodeProcess, error: unknown): void {
     if (this.#process !== process || process.isStopping) return;
     const text = error instanceof Error ? error.message : String(error);
     this.env.trace.note(`  ${this.name} ended: ${text}`);

@@ -154,8 +154,8 @@ export class PartitionTruth {
     const [head] = expected;
     if (head === undefined) return undefined;
     const found = log.between(head.baseOffset, to);
-    const at = expected.findIndex((batch, index) => batch.fingerprint !== found[index]?.fingerprint);
-    return at < 0 ? undefined : { index: first + at, expected: expected[at], found: found[at] };
+    const position = expected.findIndex((batch, index) => batch.fingerprint !== found[index]?.fingerprint);
+    return position < 0 ? undefined : { index: first + position, expected: expected[position], found: found[position] };
   }
 
   #forgetFrom(index: number): void {

@@ -42,9 +42,9 @@ export class RecordTagChecks {
   /** Removes a batch after a permitted loss. */
   remove(batch: ShadowBatch): void {
     for (const tag of batch.values) {
-      const at = tag.lastIndexOf('/');
-      const numbers = this.#topicPartitions.get(tag.slice(0, at));
-      const index = numbers?.indexOf(Number(tag.slice(at + 1))) ?? -1;
+      const position = tag.lastIndexOf('/');
+      const numbers = this.#topicPartitions.get(tag.slice(0, position));
+      const index = numbers?.indexOf(Number(tag.slice(position + 1))) ?? -1;
       if (index >= 0) numbers?.splice(index, 1);
     }
   }

@@ -173,6 +173,6 @@ export class ReplicaLog {
 /** A record's value without its padding. */
 export function tagIn(value: Uint8Array): string {
   const text = Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('latin1');
-  const at = text.indexOf(' ');
-  return at < 0 ? text : text.slice(0, at);
+  const index = text.indexOf(' ');
+  return index < 0 ? text : text.slice(0, index);
 }

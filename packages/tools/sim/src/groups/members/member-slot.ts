@@ -193,9 +193,9 @@ export class MemberSlot {
     this.#current = undefined;
     this.#zombies.push(current);
     scheduler.after(rng.between(500, 8000), `${current.process.name} is killed as a zombie`, () => {
-      const at = this.#zombies.indexOf(current);
-      if (at < 0) return;
-      this.#zombies.splice(at, 1);
+      const index = this.#zombies.indexOf(current);
+      if (index < 0) return;
+      this.#zombies.splice(index, 1);
       this.#kill(current);
     });
   }

@@ -59,7 +59,7 @@ export class Ledger {
 
   /** Records that a member has joined, or has rejoined after losing all partitions. */
   joinedGroup(worker: Worker): void {
-    const left = [...this.#of(worker).keys()].filter((name) => worker.isProcessing(name));
+    const left = [...this.#assignmentsOf(worker).keys()].filter((name) => worker.isProcessing(name));
     if (left.length === 0) return;
     throw new Violation('rejoin', 'a member rejoined but still processes its previous partitions', {
       ...describe(worker),
@@ -69,7 +69,7 @@ export class Ledger {
 
   /** Records an assignment to the worker. `starts` gives the offsets at which it will resume, if known. */
   assigned(worker: Worker, places: readonly PartitionId[]): void {
-    const work = this.#of(worker);
+    const work = this.#assignmentsOf(worker);
     for (const place of places) {
       const name = nameOf(place);
       if (work.has(name) && worker.isProcessing(name)) {
@@ -86,7 +86,7 @@ export class Ledger {
 
   /** Records that the application has released these partitions. */
   released(worker: Worker, names: Iterable<string>): void {
-    const work = this.#of(worker);
+    const work = this.#assignmentsOf(worker);
     for (const name of names) work.delete(name);
   }
 
@@ -95,25 +95,25 @@ export class Ledger {
   }
 
   has(worker: Worker, name: string): boolean {
-    return this.#of(worker).has(name);
+    return this.#assignmentsOf(worker).has(name);
   }
 
   place(worker: Worker, name: string): PartitionId | undefined {
-    return this.#of(worker).get(name);
+    return this.#assignmentsOf(worker).get(name);
   }
 
   names(worker: Worker): string[] {
-    return [...this.#of(worker).keys()];
+    return [...this.#assignmentsOf(worker).keys()];
   }
 
   /** Records a seek by the application. */
   sought(worker: Worker, name: string, offset: number): void {
-    const assignment = this.#of(worker).get(name);
+    const assignment = this.#assignmentsOf(worker).get(name);
     if (assignment !== undefined) assignment.next = offset;
   }
 
   received(worker: Worker, name: string, offset: number, value: Uint8Array | null): void {
-    const assignment = this.#of(worker).get(name);
+    const assignment = this.#assignmentsOf(worker).get(name);
     // Already released because its grace period ended.
     if (assignment === undefined) return;
     const { truth, count } = this.parts;
@@ -136,11 +136,11 @@ export class Ledger {
   #checkOrder(worker: Worker, { next, starts, ...place }: ActiveAssignment, offset: number): void {
     if (next === offset || (next === undefined && (starts === undefined || starts.has(offset)))) return;
     const check = next === undefined ? 'start' : 'read';
-    const what =
+    const description =
       next === undefined
         ? 'consumption does not start at the committed offset'
         : 'a record was skipped or delivered twice';
-    throw new Violation(check, what, {
+    throw new Violation(check, description, {
       ...describe(worker),
       partition: nameOf(place),
       offset,
@@ -188,7 +188,7 @@ export class Ledger {
     return this.parts.image(groupId).members.get(memberId)?.incarnation === incarnation;
   }
 
-  #of(worker: Worker): Map<string, ActiveAssignment> {
+  #assignmentsOf(worker: Worker): Map<string, ActiveAssignment> {
     const existing = this.#work.get(worker) ?? new Map<string, ActiveAssignment>();
     this.#work.set(worker, existing);
     return existing;

@@ -17,18 +17,18 @@ export class NodeStatusChecks {
   observe(process: object, status: RaftStatus): void {
     const { nodeId, term, commitIndex, appliedIndex, lastIndex } = status;
     const before = this.#before.get(process);
-    const shown = { nodeId, term, commitIndex, appliedIndex, lastIndex };
+    const displayed = { nodeId, term, commitIndex, appliedIndex, lastIndex };
     if (before !== undefined && term < before.term) {
       throw new Violation('terms', 'a node’s term decreased', { nodeId, term, before: before.term });
     }
     const shrinks = before !== undefined && (commitIndex < before.commitIndex || appliedIndex < before.appliedIndex);
     if (shrinks || commitIndex > lastIndex || appliedIndex > commitIndex) {
       throw new Violation('commits', 'a node’s commit or applied index decreased, or is out of bounds', {
-        ...shown,
+        ...displayed,
         committedBefore: before?.commitIndex,
         appliedBefore: before?.appliedIndex,
       });
     }
-    this.#before.set(process, shown);
+    this.#before.set(process, displayed);
   }
 }

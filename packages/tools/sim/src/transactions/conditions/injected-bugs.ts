@@ -57,8 +57,8 @@ const forgetEntries: ClusterBug = {
     wrapEachLog(logs, (log) =>
       withOverrides(log, {
         readKey: async (request) => {
-          const found = await log.readKey(request);
-          return { ...found, records: found.records.filter(({ offset }) => offset % 7 !== 5) };
+          const result = await log.readKey(request);
+          return { ...result, records: result.records.filter(({ offset }) => offset % 7 !== 5) };
         },
       }),
     ),

@@ -23,20 +23,23 @@ function applied(image: StreamsImage, record: StreamsRecord): StreamsImage {
     return { ...image, topology, shutdownBy };
   }
   const { memberId } = record.key;
-  const known = image.members.get(memberId);
+  const existingMember = image.members.get(memberId);
   const put = (change: Partial<StreamsMember>): StreamsImage => {
-    return { ...image, members: image.members.set(memberId, { ...(known ?? unassigned(memberId)), ...change }) };
+    return {
+      ...image,
+      members: image.members.set(memberId, { ...(existingMember ?? unassigned(memberId)), ...change }),
+    };
   };
   switch (record.type) {
     case 'streamsMember':
       if (record.value === undefined) return { ...image, members: image.members.delete(memberId) };
       return put(record.value);
     case 'streamsTarget':
-      if (record.value === undefined && known === undefined) return image;
+      if (record.value === undefined && existingMember === undefined) return image;
       return put({ target: new Set(fromTasks(record.value?.tasks).keys()) });
     case 'streamsAssignment': {
       const { value } = record;
-      if (value === undefined) return known === undefined ? image : put(NOTHING_ASSIGNED);
+      if (value === undefined) return existingMember === undefined ? image : put(NOTHING_ASSIGNED);
       return put({
         epoch: value.memberEpoch,
         previousEpoch: value.previousMemberEpoch,

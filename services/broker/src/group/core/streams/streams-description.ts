@@ -27,10 +27,10 @@ export function describeStreamsGroup(
   };
   const topology = given && {
     epoch: given.epoch,
-    subtopologies: given.subtopologies.map((one) => ({
-      ...one,
-      repartitionSourceTopics: one.repartitionSourceTopics.map(counted),
-      stateChangelogTopics: one.stateChangelogTopics.map(counted),
+    subtopologies: given.subtopologies.map((subtopology) => ({
+      ...subtopology,
+      repartitionSourceTopics: subtopology.repartitionSourceTopics.map(counted),
+      stateChangelogTopics: subtopology.stateChangelogTopics.map(counted),
     })),
   };
   const members = sortedStreamsMembers(streams).map((member) => {

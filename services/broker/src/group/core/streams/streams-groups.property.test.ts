@@ -92,7 +92,7 @@ test('a task is never active on two instances, and all tasks are eventually assi
     }
     const { coordinator, instances, standbys } = run;
     if (instances.length === 0) continue;
-    for (const one of instances) run.heartbeat(one);
+    for (const instance of instances) run.heartbeat(instance);
     settle(instances);
     const counts = instances.map(({ active }) => active.length);
     expect([seed, counts.reduce((sum, count) => sum + count, 0)]).toEqual([seed, 2 * PARTITIONS]);

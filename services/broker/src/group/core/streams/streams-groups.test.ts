@@ -131,7 +131,7 @@ test('places standby tasks in other processes, which take over when the active m
     (id) => new TestInstance(coordinator, id, { processId: id === 'c' ? 'p-b' : `p-${id}` }),
   );
   const [a, b, c] = instances as [TestInstance, TestInstance, TestInstance];
-  for (const one of instances) one.join();
+  for (const instance of instances) instance.join();
   settle(instances);
   const copiesOf = (one: TestInstance) => [...one.tasks].flatMap((key) => /^standby\/(.*)/.exec(key)?.[1] ?? []);
   expect(instances.flatMap(copiesOf).sort()).toEqual(['1/0', '1/1', '1/2', '1/3']);
@@ -152,14 +152,14 @@ test('a static member that rejoins gets its tasks back without affecting other m
   b.join();
   settle([a, b]);
   const [staticTasks, others] = [a.active, b.active];
-  const again = new TestInstance(coordinator, 'c', { instanceId: 'one', processId: 'p-a' });
-  expect(errorNameOf(() => again.join())).toBe('UNRELEASED_INSTANCE_ID');
+  const rejoined = new TestInstance(coordinator, 'c', { instanceId: 'one', processId: 'p-a' });
+  expect(errorNameOf(() => rejoined.join())).toBe('UNRELEASED_INSTANCE_ID');
   a.send({ memberEpoch: -2 });
   b.heartbeat();
   expect(b.active).toEqual(others);
-  again.join();
-  settle([again, b]);
-  expect([again.active, b.active]).toEqual([staticTasks, others]);
+  rejoined.join();
+  settle([rejoined, b]);
+  expect([rejoined.active, b.active]).toEqual([staticTasks, others]);
   expect(errorNameOf(() => a.send({ memberEpoch: 3, instanceId: 'one' }))).toBe('FENCED_INSTANCE_ID');
 });
 
@@ -201,7 +201,7 @@ test('only members can commit, and only for tasks that they owned at their epoch
   expect(errorNameOf(commit('b', old, numberOf(b)))).toBe('STALE_MEMBER_EPOCH');
   expect(errorNameOf(commit('', -1, 0))).toBe('UNKNOWN_MEMBER_ID');
   expect(errorNameOf(() => coordinator.take(coordinator.shard.deleteGroup(GROUP)))).toBe('NON_EMPTY_GROUP');
-  for (const one of [a, b]) one.send({ memberEpoch: -1 });
+  for (const member of [a, b]) member.send({ memberEpoch: -1 });
   expect(commit('', -1, 0)()).toEqual([undefined]);
   coordinator.take(coordinator.shard.deleteGroup(GROUP));
   coordinator.move({ compacted: true });
@@ -236,8 +236,8 @@ test('rejects mixing streams and consumer members, and requires the streams.vers
 describe('the topics of a topology', () => {
   const topic = (name: string, partitions = 0) => v1.StreamsInternalTopic.create({ name, partitions });
   const configured = (subtopologies: readonly Partial<v1.Subtopology>[], topics: Readonly<Record<string, number>>) => {
-    const all = subtopologies.map((one, coordinator) =>
-      v1.Subtopology.create({ subtopologyId: `${coordinator}`, ...one }),
+    const all = subtopologies.map((subtopology, coordinator) =>
+      v1.Subtopology.create({ subtopologyId: `${coordinator}`, ...subtopology }),
     );
     return configureTopology({ epoch: 0, subtopologies: all }, (name) => {
       return topics[name] === undefined ? undefined : { id: name, partitions: topics[name] };

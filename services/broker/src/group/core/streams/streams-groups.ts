@@ -154,7 +154,11 @@ export class StreamsGroups {
 
   /** Whether members read the topic. */
   isReading(groupId: string, topic: string): boolean {
-    return this.find(groupId)?.streams?.topology?.subtopologies.some((one) => readBy(one).includes(topic)) === true;
+    return (
+      this.find(groupId)?.streams?.topology?.subtopologies.some((subtopology) =>
+        readBy(subtopology).includes(topic),
+      ) === true
+    );
   }
 
   /**

@@ -72,7 +72,7 @@ export function removeStreamsMember(
 function join(plan: Plan, request: StreamsHeartbeat, context: StreamsContext): StreamsResponse {
   const { groupId, memberId, instanceId = '' } = request;
   const { streams = NO_STREAMS } = plan.group(groupId);
-  const known = streams.members.get(memberId);
+  const existingMember = streams.members.get(memberId);
   const holder = holderOf(streams, instanceId);
   if (holder !== undefined && holder.id !== memberId && holder.epoch !== STATIC_LEAVING_EPOCH) {
     throw new BarnabasError(
@@ -81,15 +81,15 @@ function join(plan: Plan, request: StreamsHeartbeat, context: StreamsContext): S
     );
   }
   const { maxSize } = context.settings.streamsOf(groupId);
-  if (known === undefined && holder === undefined && streams.members.size >= maxSize) {
+  if (existingMember === undefined && holder === undefined && streams.members.size >= maxSize) {
     throw new BarnabasError(
       'GROUP_MAX_SIZE_REACHED',
       `Group ${groupId} has reached its maximum size of ${streams.members.size} (group.streams.max.size)`,
     );
   }
   begin(plan, groupId);
-  takeTopology(plan, request, streams.members.size === (known === undefined ? 0 : 1));
-  const before = known ?? holder;
+  takeTopology(plan, request, streams.members.size === (existingMember === undefined ? 0 : 1));
+  const before = existingMember ?? holder;
   if (holder !== undefined && holder.id !== memberId) takeOver(plan, groupId, holder, memberId);
   const isChanged = describe(plan, request) || before === undefined;
   return settle(plan, request, { isChanged, report: NO_OWNED_PARTITIONS }, context);
@@ -179,8 +179,8 @@ function fencedEpoch(member: StreamsMember, memberEpoch: number): BarnabasError 
 function describe(plan: Plan, request: StreamsHeartbeat): boolean {
   const { groupId, memberId, instanceId, rackId, clientId, clientHost, processId } = request;
   const { rebalanceTimeoutMs, topology, userEndpoint, clientTags } = request;
-  const known = plan.group(groupId).streams?.members.get(memberId);
-  if (known !== undefined && known.instanceId !== (instanceId ?? known.instanceId)) {
+  const existingMember = plan.group(groupId).streams?.members.get(memberId);
+  if (existingMember !== undefined && existingMember.instanceId !== (instanceId ?? existingMember.instanceId)) {
     throw invalid(`Member ${memberId} cannot change its group.instance.id. Join as a new member.`);
   }
   const isJoining = request.memberEpoch === JOINING_EPOCH;
@@ -196,13 +196,13 @@ function describe(plan: Plan, request: StreamsHeartbeat): boolean {
     ...(isJoining && { clientTags }),
   };
   const hasChanged = (field: keyof internal.StreamsMemberValue): boolean =>
-    field in description && JSON.stringify(description[field]) !== JSON.stringify(known?.[field]);
+    field in description && JSON.stringify(description[field]) !== JSON.stringify(existingMember?.[field]);
   const fields = Object.keys(description) as (keyof internal.StreamsMemberValue)[];
-  if (known === undefined || fields.some(hasChanged)) {
-    const value = { ...internal.StreamsMemberValue.create(), ...known, ...description };
+  if (existingMember === undefined || fields.some(hasChanged)) {
+    const value = { ...internal.StreamsMemberValue.create(), ...existingMember, ...description };
     plan.add(streamsMemberRecord(groupId, memberId, value));
   }
-  return known === undefined || hasChanged('processId') || hasChanged('topologyEpoch');
+  return existingMember === undefined || hasChanged('processId') || hasChanged('topologyEpoch');
 }
 
 /** Updates the target assignment, and reconciles the member as far as possible. */

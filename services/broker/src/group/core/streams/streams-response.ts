@@ -80,11 +80,11 @@ const NO_ENDPOINTS: Endpoints = { epoch: 0, endpoints: [] };
 const MAX_INT32 = 2 ** 31 - 1;
 
 /** Cached, because every heartbeat needs the endpoints and assignments rarely change. */
-const known = new WeakMap<StreamsImage, { readonly topology: ConfiguredTopology; readonly found: Endpoints }>();
+const cache = new WeakMap<StreamsImage, { readonly topology: ConfiguredTopology; readonly found: Endpoints }>();
 
 function endpointsOf(streams: StreamsImage, topology: ConfiguredTopology | undefined): Endpoints {
   if (topology === undefined) return NO_ENDPOINTS;
-  const before = known.get(streams);
+  const before = cache.get(streams);
   if (before?.topology === topology) return before.found;
   const endpoints = sortedStreamsMembers(streams).flatMap(({ userEndpoint: endpoint, epoch, assigned }) => {
     if (endpoint === undefined || epoch === STATIC_LEAVING_EPOCH) return [];
@@ -95,7 +95,7 @@ function endpointsOf(streams: StreamsImage, topology: ConfiguredTopology | undef
     endpoints.length === 0
       ? NO_ENDPOINTS
       : { epoch: 1 + (hashOfText(JSON.stringify(endpoints)) % MAX_INT32), endpoints };
-  known.set(streams, { topology, found });
+  cache.set(streams, { topology, found });
   return found;
 }
 

@@ -39,8 +39,8 @@ export function topologyOf(
 ): ConfiguredTopology | undefined {
   const topology = streams?.topology;
   if (topology === undefined) return undefined;
-  const known = configured.get(topology);
-  if (known?.topics === topics) return known.result;
+  const existing = configured.get(topology);
+  if (existing?.topics === topics) return existing.result;
   const result = configureTopology(topology, (name) => {
     const topic = topics.named(name);
     return topic && { id: topic.id, partitions: topic.partitions.length };

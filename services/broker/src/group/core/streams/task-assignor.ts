@@ -48,7 +48,7 @@ export function assignTasks(
   if (members.length === 0) return new Map();
   const tasksOf = (isStateful: boolean): Task[] =>
     subtopologies
-      .filter((one) => one.isStateful === isStateful)
+      .filter((subtopology) => subtopology.isStateful === isStateful)
       .flatMap(({ id: subtopologyId, tasks }) =>
         Array.from({ length: tasks }, (_, partition) => ({ subtopologyId, partition })),
       );
@@ -71,9 +71,9 @@ class TaskDistribution {
     const processes = new Map<string, Process>();
     const before = { active: new Map(), standby: new Map(), warmup: new Map() } as const;
     const add = (map: Map<string, Worker[]>, id: string, worker: Worker): void => {
-      const known = map.get(id);
-      if (known === undefined) map.set(id, [worker]);
-      else if (!known.includes(worker)) known.push(worker);
+      const existing = map.get(id);
+      if (existing === undefined) map.set(id, [worker]);
+      else if (!existing.includes(worker)) existing.push(worker);
     };
     const state = new Map<string, { readonly worker: Worker; readonly offset: number }[]>();
     const targets: [Worker, Iterable<TaskKey>][] = [];

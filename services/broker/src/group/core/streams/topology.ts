@@ -45,7 +45,8 @@ export function configureTopology(topology: v1.StreamsTopology, findTopic: FindT
   const partitions = new Map<string, number>();
   const work = new TopologyResolver(topology, findTopic, partitions);
   const problem = work.problem();
-  const subtopologies = problem === undefined ? topology.subtopologies.map((one) => work.configured(one)) : [];
+  const subtopologies =
+    problem === undefined ? topology.subtopologies.map((subtopology) => work.configured(subtopology)) : [];
   const missing = problem?.code === StreamsStatusCode.MISSING_INTERNAL_TOPICS ? work.missing() : [];
   const facts = { epoch: topology.epoch, subtopologies, problem, ids: problem === undefined ? work.topicIds() : [] };
   return {
@@ -116,7 +117,9 @@ class TopologyResolver {
     for (let left = -1; open.size > 0 && open.size !== left; ) {
       left = open.size;
       for (const name of open) {
-        const writers = this.topology.subtopologies.filter((one) => one.repartitionSinkTopics.includes(name));
+        const writers = this.topology.subtopologies.filter((subtopology) =>
+          subtopology.repartitionSinkTopics.includes(name),
+        );
         const counts = writers.flatMap(readBy).map((read) => this.#partitionsOf(read) ?? 0);
         const count = Math.max(0, ...counts);
         if (count === 0) continue;
@@ -131,7 +134,7 @@ class TopologyResolver {
   }
 
   #copartitions(): TopologyProblem | undefined {
-    for (const { topics } of this.topology.subtopologies.flatMap((one) => one.copartitionGroups)) {
+    for (const { topics } of this.topology.subtopologies.flatMap((subtopology) => subtopology.copartitionGroups)) {
       const repartitioned = topics.filter((name) => this.#repartitioned.has(name));
       const fixed = topics.filter((name) => (this.#repartitioned.get(name)?.partitions ?? 1) > 0);
       const leading =
@@ -140,8 +143,8 @@ class TopologyResolver {
       const count = Math.max(0, ...counts);
       for (const name of repartitioned) if (!fixed.includes(name)) this.decided.set(name, count);
       if (topics.every((name) => this.#partitionsOf(name) === count)) continue;
-      const each = topics.map((name) => `${name} (${this.#partitionsOf(name) ?? 0})`).join(', ');
-      return mismatch(`Joined topics must have the same number of partitions: ${each}`);
+      const details = topics.map((name) => `${name} (${this.#partitionsOf(name) ?? 0})`).join(', ');
+      return mismatch(`Joined topics must have the same number of partitions: ${details}`);
     }
     return undefined;
   }
@@ -196,14 +199,14 @@ export const sameTopology = (one: v1.StreamsTopology, other: v1.StreamsTopology)
 function textOf({ epoch, subtopologies }: v1.StreamsTopology): string {
   const internal = ({ configs, ...topic }: v1.StreamsInternalTopic): string =>
     JSON.stringify([topic.name, topic.partitions, topic.replicationFactor, Object.entries(configs).sort()]);
-  const texts = subtopologies.map((one) =>
+  const texts = subtopologies.map((subtopology) =>
     JSON.stringify([
-      one.subtopologyId,
-      one.sourceTopics.toSorted(),
-      one.repartitionSinkTopics.toSorted(),
-      one.repartitionSourceTopics.map(internal).sort(),
-      one.stateChangelogTopics.map(internal).sort(),
-      one.copartitionGroups.map(({ topics }) => JSON.stringify(topics.toSorted())).sort(),
+      subtopology.subtopologyId,
+      subtopology.sourceTopics.toSorted(),
+      subtopology.repartitionSinkTopics.toSorted(),
+      subtopology.repartitionSourceTopics.map(internal).sort(),
+      subtopology.stateChangelogTopics.map(internal).sort(),
+      subtopology.copartitionGroups.map(({ topics }) => JSON.stringify(topics.toSorted())).sort(),
     ]),
   );
   return JSON.stringify([epoch, texts.sort()]);

@@ -253,7 +253,9 @@ export class RandomizedGroupRun {
     from.epoch = response.memberEpoch;
     if (response.assignment === undefined) return;
     from.version = response.assignment.version;
-    from.assigned = new Set(response.assignment.partitions.map((one) => partitionKey(one.topicId, one.partition)));
+    from.assigned = new Set(
+      response.assignment.partitions.map((partition) => partitionKey(partition.topicId, partition.partition)),
+    );
     for (const key of from.assigned) this.#seen.add(key);
     for (const key of from.assigned) if (!from.working.has(key)) from.working.set(key, this.#positionOf(key));
   }
