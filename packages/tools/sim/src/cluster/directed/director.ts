@@ -25,6 +25,7 @@ export interface DirectedScenario {
 const TOPIC = 'directed';
 const NEVER_MS = 600_000;
 export const REQUEST_TIMEOUT_MS = 1_000;
+export const CHECKPOINT_INTERVAL_MS = 1_000;
 
 export class DirectedRun implements ScenarioRun {
   readonly sim: Cluster;
@@ -128,6 +129,15 @@ export class Director {
     this.cluster.network.links.restoreLink(`broker-${from}`, `broker-${to}`);
   }
 
+  /** Kills a broker's process and starts it again. */
+  async restart(brokerId: number): Promise<void> {
+    const broker = present(this.cluster.brokers[brokerId - 1], `broker ${brokerId}`);
+    broker.kill();
+    await this.wait(10);
+    if (broker.isDown) broker.start();
+    await this.until(`broker ${brokerId} is serving`, () => broker.isServing);
+  }
+
   /** Delays the leader's next ISR change request to the controller. */
   delayIsrChange(leaderId: number, ms: number): void {
     this.cluster.network.links.delayNext(`broker-${leaderId}`, 'controller-1', 'AlterPartition', ms);
@@ -192,6 +202,7 @@ function planDirected(rng: Rng, { maxLagMs = NEVER_MS }: DirectedScenario): Clus
       'broker.heartbeat.interval.ms': 2_000,
       'request.timeout.ms': REQUEST_TIMEOUT_MS,
       'replica.lag.time.max.ms': maxLagMs,
+      'replica.high.watermark.checkpoint.interval.ms': CHECKPOINT_INTERVAL_MS,
       'replica.socket.timeout.ms': NEVER_MS,
       // A follower needs many round trips to catch up.
       'replica.fetch.max.bytes': 1_024,

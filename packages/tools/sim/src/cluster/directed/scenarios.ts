@@ -2,7 +2,7 @@
  * The replication races that random runs almost never produce, each under the name of the injected bug that it exposes.
  * The rules and races that they refer to are in docs/protocols/replication.md.
  */
-import { REQUEST_TIMEOUT_MS } from './director.js';
+import { CHECKPOINT_INTERVAL_MS, REQUEST_TIMEOUT_MS } from './director.js';
 import type { DirectedScenario, Director } from './director.js';
 
 const MAX_LAG_MS = 1_500;
@@ -105,6 +105,22 @@ const batchOfEarlierLeader: DirectedScenario = {
   },
 };
 
+/** JS2, SC3: a broker crashes just after it has truncated flushed batches and replaced the first of them. */
+const crashAfterTruncation: DirectedScenario = {
+  async play(director) {
+    director.block(1, 2);
+    director.block(1, 3);
+    director.write(1, 3);
+    await director.wait(2 * CHECKPOINT_INTERVAL_MS);
+    await director.elect(3);
+    await director.until('broker 2 follows broker 3', () => director.acknowledged(3, 2) === 1);
+    director.write(3);
+    director.unblock(1, 3);
+    await director.until('broker 1 has only the new record', () => director.acknowledged(3, 1) === 2);
+    await director.restart(1);
+  },
+};
+
 export const DIRECTED_CLUSTER_SCENARIOS: ReadonlyMap<string, DirectedScenario> = new Map([
   ['admit-by-the-watermark-alone', staleHighWatermark],
   ['append-of-any-epoch', batchOfEarlierLeader],
@@ -112,4 +128,6 @@ export const DIRECTED_CLUSTER_SCENARIOS: ReadonlyMap<string, DirectedScenario> =
   ['forget-unknown-outcomes', lateAdmission],
   ['ignore-leader-epochs', admissionOfEarlierEpoch],
   ['ignore-partition-epochs', lateAdmission],
+  ['keep-state-checkpoints', crashAfterTruncation],
+  ['replay-truncated-batches', crashAfterTruncation],
 ]);

@@ -7,7 +7,6 @@ import { withSettledBelow } from '../../disk/journal-edits.js';
 import { withStateWrites } from '../../disk/state-edits.js';
 import { withOverrides } from '../../kernel/overrides.js';
 import type { ClusterBug } from './injected-bug.js';
-import { DATA_LOSS_CHECKS } from './log-bugs.js';
 
 function eachStore(files: StoreFactory, wrap: (store: KeyValueStore) => KeyValueStore): StoreFactory {
   return withOverrides(files, { open: async (location, options) => wrap(await files.open(location, options)) });
@@ -75,8 +74,7 @@ function withoutField(message: unknown, name: string): unknown {
 export const replayTruncatedBatches: ClusterBug = {
   name: 'replay-truncated-batches',
   description: 'no settled record cancels flushed batches, so a replay restores those that were truncated since',
-  caughtBy: [...DATA_LOSS_CHECKS, 'replicated', 'progress'],
-  needs: ['leaderWithoutFollowers', 'isolation', 'kill', 'killOfAll'],
+  caughtBy: ['intact-log'],
   files: (files) => withSettledBelow(files, 0),
 };
 
@@ -84,7 +82,6 @@ export const replayTruncatedBatches: ClusterBug = {
 export const keepStateCheckpoints: ClusterBug = {
   name: 'keep-state-checkpoints',
   description: 'truncating or deleting a log keeps its state checkpoint, which then shows files that are not lost',
-  caughtBy: ['lost-files'],
-  needs: ['reassignment', 'leaderWithoutFollowers', 'kill'],
+  caughtBy: ['intact-log'],
   files: (files) => withStateWrites(files, (operation) => (operation.type === 'del' ? [] : [operation])),
 };

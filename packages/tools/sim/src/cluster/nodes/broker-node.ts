@@ -10,7 +10,7 @@ import type { LogManager, LogManagerOptions } from '@barnabas/log';
 import type { MetadataImage, MetadataSource } from '@barnabas/metadata';
 import type { Role } from '@barnabas/rpc';
 import type { StoreFactory } from '@barnabas/store';
-import { checkingLostFiles } from '../checks/lost-files.js';
+import { checkingIntactLogs } from '../checks/intact-logs.js';
 import { checkingReadErrors } from '../checks/read-errors.js';
 import type { ClusterEnvironment } from '../environment.js';
 import { RoleNode } from './role-node.js';
@@ -71,7 +71,7 @@ export class BrokerNode extends RoleNode {
     // The checks expect a record at every offset.
     const own = { factory: stores, limits, skipsUnknownOffsets: false };
     const logs = truth.watching(this.id, await openLogManager({ ...options, ...own }));
-    this.#logs = checkingLostFiles(checkingReadErrors(bug.logs?.(logs, this.env) ?? logs, this.env), this.env);
+    this.#logs = checkingIntactLogs(checkingReadErrors(bug.logs?.(logs, this.env) ?? logs, this.env), this.env);
     return this.#logs;
   }
 }
