@@ -67,6 +67,23 @@ export abstract class StreamEnd<In, Out> implements MessageStream<In, Out> {
     return this.#eventsSuppressed;
   }
 
+  // `@barnabas/client/testing` exposes this type through `FakeCluster.network`, so the former names remain.
+
+  /** @deprecated Use `abortStream`. */
+  protected breakOff(error: BarnabasError): void {
+    this.abortStream(error);
+  }
+
+  /** @deprecated Use `suppressEvents`. */
+  protected mute(): void {
+    this.suppressEvents();
+  }
+
+  /** @deprecated Use `eventsSuppressed`. */
+  protected get muted(): boolean {
+    return this.eventsSuppressed;
+  }
+
   protected receive(message: In): void {
     if (this.#over || this.#eventsSuppressed) return;
     try {
