@@ -70,7 +70,7 @@ export const suites = {
     'bench:streams': ['the streams library compared with Kafka Streams', program('bench/streams/main')],
     'bench:client-costs': [
       'what a filter saves, and the Python queue worker beside the TypeScript one',
-      program('conformance/cost-comparisons'),
+      program('conformance/performance-comparisons'),
     ],
     'bench:clients': ['throughput of the Go and Python libraries', program('conformance/throughput')],
     failover: ['time until writes resume after a broker is lost', program('faults/chaos/failover')],

@@ -1,6 +1,7 @@
 /**
- * The ceiling for keyed-rows.ts: plain grpc-js that acknowledges Produce at once and relays the records to the Consume
- * stream of their topic. It has no partitions, checks or disk. Reports its port to its parent, and exits with it.
+ * The ceiling for keyed-benchmarks.ts: plain grpc-js that acknowledges Produce at once and relays the records to the
+ * Consume stream of their topic. It has no partitions, checks or disk. Reports its port to its parent, and exits with
+ * it.
  */
 import * as grpc from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';

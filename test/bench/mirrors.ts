@@ -9,7 +9,7 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ProcessCluster, CLIENTS } from '../support/process-cluster.js';
 import { Line } from '../faults/mirrors/wan-link.js';
-import { Site } from '../faults/mirrors/site.js';
+import { Site } from '../faults/mirrors/datacenter.js';
 import { Server } from '../support/server.js';
 import { cpuSeconds, MiB, timed } from './measure.js';
 import { PARTITIONS, Workload } from './workload.js';

@@ -4,14 +4,14 @@
  *
  *   python, go                 the checks and all tests, with the installed Go and the pinned Python dependencies
  *   oldest-python              tests with the oldest supported protobuf, grpcio and codecs
- *   oldest-go, newest-go       all tests with the oldest supported Go, and with the newest Go and dependencies. They are
- *                              not run by default, because each compiles everything again
+ *   oldest-go, newest-go       all tests with the oldest supported Go, and with the newest Go and dependencies. They
+ *                              are not run by default, because each compiles everything again
  */
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { chosen, endWith } from '../support/long-run.js';
+import { chosen, endWith } from '../support/suite-helpers.js';
 import { repository } from '../support/node-process.js';
 import { GO_CLIENT, oldestPython, python, PYTHON_CLIENT } from './toolchains.js';
 

@@ -1,7 +1,7 @@
 /**
  * Runs examples/clients/python/load.py while the program and PostgreSQL are killed in turn. The table must end up with
- * every order, and the program must have at most 15 lines. A lock on the table holds the program inside a batch, so that
- * each kill hits records that it has received and not stored.
+ * every order, and the program must have at most 15 lines. A lock on the table holds the program inside a batch, so
+ * that each kill hits records that it has received and not stored.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -12,7 +12,7 @@ import { BarnabasClient } from '@barnabas/client';
 import { SchemaSerde } from '@barnabas/schemas';
 import { Client } from 'pg';
 import { PostgresServer } from '../faults/connectors/postgres-server.js';
-import { endWith, withDataDirectory } from '../support/long-run.js';
+import { endWith, withDataDirectory } from '../support/suite-helpers.js';
 import { repository } from '../support/node-process.js';
 import { Server } from '../support/server.js';
 import { verify } from './checker.js';

@@ -10,11 +10,11 @@ import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { BarnabasClient } from '@barnabas/client';
 import { ProcessCluster } from '../support/process-cluster.js';
-import { endWith, withDataDirectory } from '../support/long-run.js';
+import { endWith, withDataDirectory } from '../support/suite-helpers.js';
 import { repository } from '../support/node-process.js';
 import { verify } from './checker.js';
 import { waitFor } from './driver.js';
-import { follow } from './lane.js';
+import { follow } from './library-run.js';
 import { installProxies, startProxy } from './proxies.js';
 import { python } from './toolchains.js';
 

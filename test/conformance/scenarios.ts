@@ -5,11 +5,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
 import type { ProcessCluster } from '../support/process-cluster.js';
 import { Server } from '../support/server.js';
-import { batches, filters, manualCommits, oversizedRecord } from './consuming.js';
+import { batches, filters, manualCommits, oversizedRecord } from './consumer-scenarios.js';
 import { waitFor } from './driver.js';
 import type { Command } from './driver.js';
-import { follow, PARTITIONS, REQUEST_TIMEOUT_MS } from './lane.js';
-import type { Lane } from './lane.js';
+import { follow, PARTITIONS, REQUEST_TIMEOUT_MS } from './library-run.js';
+import type { Lane } from './library-run.js';
 import { startProxy } from './proxies.js';
 
 export interface Stage {

@@ -7,7 +7,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
-import { endWith, withDataDirectory } from '../support/long-run.js';
+import { endWith, withDataDirectory } from '../support/suite-helpers.js';
 import { Server } from '../support/server.js';
 import { goProgram, python, PYTHON_CLIENT } from './toolchains.js';
 

@@ -1,4 +1,6 @@
-/** The bundled connectors reject well-known settings that they do not implement, but stored configurations still start. */
+/**
+ * The bundled connectors reject well-known settings that they do not implement, but stored configurations still start.
+ */
 import fs from 'node:fs';
 import path from 'node:path';
 import { ConnectWorker } from '@barnabas/connect';

@@ -1,4 +1,7 @@
-/** Directories restored from an older copy: acknowledged records survive if a replica has them, else an operator decides. */
+/**
+ * Directories restored from an older copy: acknowledged records survive if a replica has them, else an operator
+ * decides.
+ */
 import { cpSync, readdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import type { RunningNode } from '@barnabas/node';

@@ -11,7 +11,10 @@ const RECORDS = 400;
 let nodes: Nodes;
 let client: BarnabasClient;
 
-/** On a slow machine followers fall behind: with one replica in sync, its death would leave a partition without a leader. */
+/**
+ * On a slow machine followers fall behind: with one replica in sync, its death would leave a partition without a
+ * leader.
+ */
 const SAFE = { 'min.insync.replicas': 2 };
 
 beforeEach(async () => {

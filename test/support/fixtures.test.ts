@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import fc from 'fast-check';
 import { reservePorts, reserveRange } from './ports.js';
-import { runs } from './runs.js';
+import { runs } from './run-count.js';
 import { until } from './until.js';
 
 describe('until', () => {

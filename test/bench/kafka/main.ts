@@ -1,7 +1,8 @@
 /**
  * Benchmarks Barnabas against Apache Kafka on this machine in alternating rounds, and prints a table of the ratios.
  *
- *   npm run bench:kafka -- [--quick] [--only keyed,keyed-rf3,produce-100,produce-1k,produce-rf3,consume,latency,start] [--rounds 3]
+ *   npm run bench:kafka -- [--quick] [--rounds 3]
+ *     [--only keyed,keyed-rf3,produce-100,produce-1k,produce-rf3,consume,latency,start]
  *
  * Requires Java 17, Maven and Go, and takes about 50 minutes on an idle machine. `--quick` only verifies that it runs.
  * `--out FILE` saves the table. Exits with status 0 if all measurements succeeded, or 1 if some failed.

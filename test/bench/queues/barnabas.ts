@@ -4,8 +4,8 @@
 import path from 'node:path';
 import { BarnabasClient } from '@barnabas/client';
 import { Server } from '../../support/server.js';
-import { PREFETCH } from './subject.js';
-import type { QueueUse, Subject } from './subject.js';
+import { PREFETCH } from './system-under-test.js';
+import type { QueueUse, Subject } from './system-under-test.js';
 
 export class Barnabas implements Subject {
   readonly name = 'Barnabas';

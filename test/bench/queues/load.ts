@@ -7,7 +7,7 @@
 import { performance } from 'node:perf_hooks';
 import { noise } from '../measure.js';
 import { sleep } from '../kafka/processes.js';
-import type { QueueUse } from './subject.js';
+import type { QueueUse } from './system-under-test.js';
 
 export interface LoadOptions {
   readonly consumers: number;

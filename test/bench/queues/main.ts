@@ -17,7 +17,7 @@ import { Barnabas } from './barnabas.js';
 import { MIN_MESSAGE_BYTES, measure } from './load.js';
 import type { Figures } from './load.js';
 import { RabbitMq, rabbitUnavailableReason } from './rabbitmq.js';
-import type { Subject } from './subject.js';
+import type { Subject } from './system-under-test.js';
 
 async function main(): Promise<number> {
   const { values } = parseArgs({

@@ -9,8 +9,8 @@ import { connect } from 'amqplib';
 import type { ChannelModel } from 'amqplib';
 import { reservePorts } from '../../support/ports.js';
 import { ServerProcess, sleep } from '../kafka/processes.js';
-import { PREFETCH } from './subject.js';
-import type { QueueUse, Subject } from './subject.js';
+import { PREFETCH } from './system-under-test.js';
+import type { QueueUse, Subject } from './system-under-test.js';
 
 /** The script of Debian's package that runs in the foreground, as the user who starts it. */
 const SERVER = '/usr/lib/rabbitmq/bin/rabbitmq-server';

@@ -1,6 +1,7 @@
 /**
  * Records a Connect worker's responses to the calls of rest-calls.ts, for kafka-responses.json:
- *   node test/dist/compatibility/connect/record-responses.js http://127.0.0.1:8083 > test/compatibility/connect/kafka-responses.json
+ *   node test/dist/compatibility/connect/record-responses.js http://127.0.0.1:8083 \
+ *     > test/compatibility/connect/kafka-responses.json
  */
 import { CALLS, walk } from './rest-calls.js';
 

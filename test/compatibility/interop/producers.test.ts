@@ -1,4 +1,6 @@
-/** The Java and Rust producers write every line once, and their group members read a record above gRPC's default limit. */
+/**
+ * The Java and Rust producers write every line once, and their group members read a record above gRPC's default limit.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';

@@ -1,7 +1,7 @@
 /**
- * Kafka's VerifiableProducer writes a topic, its TransactionalMessageCopier copies it, and a VerifiableConsumer of each group
- * protocol reads one of the two. Meanwhile the brokers get SIGKILL in turn. Half restart immediately, and the others
- * after the programs have made progress without them. kills-checker.ts checks the result.
+ * Kafka's VerifiableProducer writes a topic, its TransactionalMessageCopier copies it, and a VerifiableConsumer of each
+ * group protocol reads one of the two. Meanwhile the brokers get SIGKILL in turn. Half restart immediately, and the
+ * others after the programs have made progress without them. kills-checker.ts checks the result.
  */
 import fs from 'node:fs';
 import path from 'node:path';

@@ -1,6 +1,6 @@
 /**
- * Kafka Connect: two workers move the lines of a file to a topic, and from there into files, while one worker is killed and
- * the group's coordinator moves. No line may be missing in the end.
+ * Kafka Connect: two workers move the lines of a file to a topic, and from there into files, while one worker is killed
+ * and the group's coordinator moves. No line may be missing in the end.
  */
 import fs from 'node:fs';
 import path from 'node:path';

@@ -1,4 +1,7 @@
-/** Checks the output of the Flink job: each key must have exactly the results `KEY:1:1` to `KEY:ROUNDS:ROUNDS`, in order. */
+/**
+ * Checks the output of the Flink job: each key must have exactly the results `KEY:1:1` to `KEY:ROUNDS:ROUNDS`, in
+ * order.
+ */
 export function checkCounts(results: readonly string[], keys: readonly string[], rounds: number): string[] {
   return keys.flatMap((key) => {
     const own = results.filter((result) => result.startsWith(`${key}:`));

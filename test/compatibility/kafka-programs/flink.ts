@@ -1,8 +1,8 @@
 /**
- * Apache Flink with exactly-once delivery (java/flink/FlinkCounts.java). The job runs through a change of every partition's
- * leader. It is then killed with two open transactions: one that its last checkpoint contains, and a later one. After another
- * leader change, the restored job must commit the first and abort the second. A read-committed consumer must see exactly
- * one result for each input record, in order and with the right count.
+ * Apache Flink with exactly-once delivery (java/flink/FlinkCounts.java). The job runs through a change of every
+ * partition's leader. It is then killed with two open transactions: one that its last checkpoint contains, and a later
+ * one. After another leader change, the restored job must commit the first and abort the second. A read-committed
+ * consumer must see exactly one result for each input record, in order and with the right count.
  */
 import fs from 'node:fs';
 import path from 'node:path';
@@ -33,7 +33,9 @@ async function follow(client: BarnabasClient, isolationLevel: 'read_committed' |
   return { values, close: (): Promise<void> => consumer.close().then(() => readLoop) };
 }
 
-/** Restarts each broker in turn, and runs `write` during each restart. Throws unless every partition changed its leader. */
+/**
+ * Restarts each broker in turn, and runs `write` during each restart. Throws unless every partition changed its leader.
+ */
 async function changeLeaders(cluster: Cluster, write: () => Promise<void>): Promise<void> {
   const epochs = async (): Promise<readonly number[]> => {
     const topics = await cluster.client.admin().describeTopics([INPUT, OUTPUT]);

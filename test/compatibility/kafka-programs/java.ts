@@ -1,4 +1,7 @@
-/** Kafka's programs, from Maven, and those of java/: installed and compiled once, under .cache/. Needs Java 17 and Maven. */
+/**
+ * Kafka's programs, from Maven, and those of java/: installed and compiled once, under .cache/. Needs Java 17 and
+ * Maven.
+ */
 import { execFileSync, spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';

@@ -14,7 +14,7 @@ import { installFlink, runFlinkJob } from './flink.js';
 import { installPrograms } from './java.js';
 import { killBrokers } from './broker-kills.js';
 import type { KillOptions } from './broker-kills.js';
-import { loseGateway } from './lost-gateway.js';
+import { loseGateway } from './gateway-failover.js';
 import { joinTogether } from './mixed-group.js';
 import { workTogether } from './queues.js';
 import { moveReplicas } from './replicas.js';

@@ -1,7 +1,7 @@
 /**
- * MirrorMaker 2, set up as its documentation says: two nodes copy a topic to another cluster exactly once, while one of them
- * is killed and the brokers of the other cluster restart. Each record must be there once and in order, the topic with its
- * configuration, and a group with its offsets.
+ * MirrorMaker 2, set up as its documentation says: two nodes copy a topic to another cluster exactly once, while one of
+ * them is killed and the brokers of the other cluster restart. Each record must be there once and in order, the topic
+ * with its configuration, and a group with its offsets.
  */
 import fs from 'node:fs';
 import path from 'node:path';

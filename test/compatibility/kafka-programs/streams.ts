@@ -1,7 +1,7 @@
 /**
- * Kafka Streams: java/Counts.java in two instances, one of which is killed and started again while records come, and whose
- * coordinator moves, and whose gateways restart. With exactly_once_v2 each record must have its one output, in order: each
- * word is counted 1, 2, 3 …
+ * Kafka Streams: java/Counts.java in two instances, one of which is killed and started again while records come, and
+ * whose coordinator moves, and whose gateways restart. With exactly_once_v2 each record must have its one output, in
+ * order: each word is counted 1, 2, 3 …
  */
 import path from 'node:path';
 import type { Cluster } from './cluster.js';

@@ -1,8 +1,9 @@
 /**
  * The tests of segmentio/kafka-go, from its Go module: every test file that uses a broker. Needs Go.
  *
- * They expect a single broker at localhost:9092. Each run compiles a copy in which that address is replaced with the test
- * broker's, and whose dialers reject every other Kafka address. Examples never run: one queries a cloud metadata service.
+ * They expect a single broker at localhost:9092. Each run compiles a copy in which that address is replaced with the
+ * test broker's, and whose dialers reject every other Kafka address. Examples never run: one queries a cloud metadata
+ * service.
  */
 import fs from 'node:fs';
 import path from 'node:path';

@@ -1,9 +1,9 @@
 /**
  * Sarama's functional tests, from its Go module. Needs Go.
  *
- * They expect five brokers behind Toxiproxy on fixed ports, and start them with Docker unless TOXIPROXY_ADDR is set. Here
- * they get a Toxiproxy on reserved ports. The copy of the fixture is changed to take the brokers' addresses from that
- * Toxiproxy, and so that it cannot run Docker.
+ * They expect five brokers behind Toxiproxy on fixed ports, and start them with Docker unless TOXIPROXY_ADDR is set.
+ * Here they get a Toxiproxy on reserved ports. The copy of the fixture is changed to take the brokers' addresses from
+ * that Toxiproxy, and so that it cannot run Docker.
  */
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';

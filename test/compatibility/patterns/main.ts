@@ -1,6 +1,6 @@
 /**
- * `npm run suite -- patterns [--patterns 20000] [--seed 1]`: compares seeded Java patterns and replacements with a real JVM.
- * Each must give the JVM's results or be rejected, and most must be accepted. Needs a JDK, version 11 or later.
+ * `npm run suite -- patterns [--patterns 20000] [--seed 1]`: compares seeded Java patterns and replacements with a real
+ * JVM. Each must give the JVM's results or be rejected, and most must be accepted. Needs a JDK, version 11 or later.
  */
 import { execFileSync } from 'node:child_process';
 import path from 'node:path';

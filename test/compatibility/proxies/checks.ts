@@ -124,7 +124,9 @@ export async function grpcWeb(route: Route): Promise<void> {
   });
 }
 
-/** Sends `count` records of 1 KB with the TypeScript client; a group reads each once and in order. `pause` runs halfway. */
+/**
+ * Sends `count` records of 1 KB with the TypeScript client; a group reads each once and in order. `pause` runs halfway.
+ */
 export async function pipeline(
   route: Route,
   suffix: string,

@@ -1,7 +1,7 @@
 /**
- * `npm run suite -- proxies [--only nginx,haproxy] [--idle-seconds 70]`: runs the configurations of docs/proxies.md in front
- * of two gateways, and the TypeScript client through the same proxies with default settings. Uses the proxies that are on
- * the PATH, and names those that it skips. Exits with status 1 if a check fails or no proxy is installed.
+ * `npm run suite -- proxies [--only nginx,haproxy] [--idle-seconds 70]`: runs the configurations of docs/proxies.md in
+ * front of two gateways, and the TypeScript client through the same proxies with default settings. Uses the proxies
+ * that are on the PATH, and names those that it skips. Exits with status 1 if a check fails or no proxy is installed.
  */
 import fs from 'node:fs';
 import path from 'node:path';
@@ -10,7 +10,7 @@ import { parseArgs } from 'node:util';
 import { makeAuthority, makeCertificate } from '@barnabas/auth';
 import { BarnabasClient } from '@barnabas/client';
 import { deferred } from '@barnabas/common';
-import { chosen, endWith, withDataDirectory } from '../../support/long-run.js';
+import { chosen, endWith, withDataDirectory } from '../../support/suite-helpers.js';
 import { addressOf, Nodes, reservePort } from '../../support/nodes.js';
 import * as checks from './checks.js';
 import type { Route } from './checks.js';

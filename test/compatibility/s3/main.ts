@@ -1,13 +1,13 @@
 /**
- * S3Bucket against two stores that others wrote: moto (PyPI), which imitates Amazon, and SeaweedFS (conda-forge). Both run
- * on loopback. Takes about a minute, and has no options.
+ * S3Bucket against two stores that others wrote: moto (PyPI), which imitates Amazon, and SeaweedFS (conda-forge). Both
+ * run on loopback. Takes about a minute, and has no options.
  */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { MIN_PART_BYTES, S3Bucket } from '@barnabas/s3';
 import type { S3Options } from '@barnabas/s3';
 import { S3Server } from '../../faults/connectors/processes.js';
-import { endWith } from '../../support/long-run.js';
+import { endWith } from '../../support/suite-helpers.js';
 import { comesTrue } from '../../support/until.js';
 import { startSeaweed } from './seaweed.js';
 import type { Store } from './seaweed.js';

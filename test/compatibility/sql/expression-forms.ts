@@ -1,6 +1,6 @@
 /**
- * Expressions that PostgreSQL and Barnabas both have, by the kind of their value. `{text}` stands for any expression of that
- * kind, and `{n}` for a small number. A form that is added here is compared from then on.
+ * Expressions that PostgreSQL and Barnabas both have, by the kind of their value. `{text}` stands for any expression of
+ * that kind, and `{n}` for a small number. A form that is added here is compared from then on.
  */
 
 export type Kind = 'whole' | 'double' | 'exact' | 'text' | 'boolean' | 'time' | 'date' | 'json' | 'list';

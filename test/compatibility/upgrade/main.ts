@@ -11,7 +11,7 @@ import { BarnabasClient } from '@barnabas/client';
 import { toBarnabasError } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import { ProcessCluster } from '../../support/process-cluster.js';
-import { endWith } from '../../support/long-run.js';
+import { endWith } from '../../support/suite-helpers.js';
 import { Load, PARTITIONS, TOPIC } from './load.js';
 import { oldRelease } from './old-release.js';
 

@@ -1,4 +1,6 @@
-/** The conformance driver of the TypeScript client: reads one JSON command per line, and prints one JSON event per line. */
+/**
+ * The conformance driver of the TypeScript client: reads one JSON command per line, and prints one JSON event per line.
+ */
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';

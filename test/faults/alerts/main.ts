@@ -9,7 +9,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { endWith } from '../../support/long-run.js';
+import { endWith } from '../../support/suite-helpers.js';
 import { reservePorts } from '../../support/ports.js';
 import { clientDrills } from './client-drills.js';
 import { clusterDrills } from './cluster-drills.js';

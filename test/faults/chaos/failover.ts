@@ -13,7 +13,7 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
-import { endWith } from '../../support/long-run.js';
+import { endWith } from '../../support/suite-helpers.js';
 import { ProcessCluster } from '../../support/process-cluster.js';
 import type { ClusterNode } from '../../support/process-cluster.js';
 import { Latencies } from './latencies.js';

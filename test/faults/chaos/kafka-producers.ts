@@ -1,4 +1,6 @@
-/** Transactional producers of kafkajs and librdkafka behind one interface. Both keep their epoch across transactions. */
+/**
+ * Transactional producers of kafkajs and librdkafka behind one interface. Both keep their epoch across transactions.
+ */
 import { execFileSync, spawn } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';

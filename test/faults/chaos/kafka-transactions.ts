@@ -1,7 +1,7 @@
 /**
  * `npm run suite -- chaos:transactions`: kafkajs and librdkafka commit and abort transactions through brokers and
- * gateways, while links between nodes are delayed by seconds, leaders move and processes die. The history is checked for
- * aborted reads (G1a), lost commits (lost-write), torn transactions and the other anomalies of checker.ts and
+ * gateways, while links between nodes are delayed by seconds, leaders move and processes die. The history is checked
+ * for aborted reads (G1a), lost commits (lost-write), torn transactions and the other anomalies of checker.ts and
  * transaction-checker.ts. Committed offsets must come from committed transactions, and never move backwards.
  *
  * Needs Linux, and Python 3 with venv for librdkafka. Exits with status 1 at any anomaly, and keeps the data and logs.
@@ -13,7 +13,7 @@ import { parseArgs } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
 import { SeededRandom } from '@barnabas/common';
 import { CONSUMER_OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC } from '@barnabas/protocol';
-import { chosen, endWith, helpOf, runOptions, settingsOf, withDataDirectory } from '../../support/long-run.js';
+import { chosen, endWith, helpOf, runOptions, settingsOf, withDataDirectory } from '../../support/suite-helpers.js';
 import { ProcessCluster } from '../../support/process-cluster.js';
 import { canFindSocketOwners } from '../../support/socket-owner.js';
 import { injectFaults, clock } from './inject-faults.js';

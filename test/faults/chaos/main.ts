@@ -5,7 +5,7 @@
  * logs.
  */
 import { parseArgs } from 'node:util';
-import { chosen, endWith, helpOf, runOptions, settingsOf } from '../../support/long-run.js';
+import { chosen, endWith, helpOf, runOptions, settingsOf } from '../../support/suite-helpers.js';
 import { run } from './run.js';
 import { FAULT_KINDS, FAULTS } from './plan.js';
 

@@ -15,7 +15,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
 import type { Admin } from '@barnabas/client';
-import { endWith } from '../../support/long-run.js';
+import { endWith } from '../../support/suite-helpers.js';
 import { check } from './checker.js';
 import { ProcessCluster } from '../../support/process-cluster.js';
 import type { ClusterNode } from '../../support/process-cluster.js';

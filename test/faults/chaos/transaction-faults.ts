@@ -88,7 +88,10 @@ function delay(
   };
 }
 
-/** Rotates each partition's replicas and elects the new preferred leader. Returns undefined if another fault prevents it. */
+/**
+ * Rotates each partition's replicas and elects the new preferred leader. Returns undefined if another fault prevents
+ * it.
+ */
 async function moveLeaders({ client, topics }: TransactionFaultContext): Promise<RunningFault | undefined> {
   const admin = client.admin();
   try {

@@ -1,7 +1,8 @@
 /**
  * Moves data through the bundled connectors while their workers, tasks and targets are killed, and compares both ends:
  *
- *   npm run suite -- connectors --minutes 10 --seed 1 [--only files,tables,mysql,bucket,lake,devices,jobs,entries,web] [--faults kill,restart,crash,freeze,sleep,stall] [--settle 90] [--keep]
+ *   npm run suite -- connectors --minutes 10 --seed 1 [--only files,tables,mysql,bucket,lake,devices,jobs,entries,web]
+ *     [--faults kill,restart,crash,freeze,sleep,stall] [--settle 90] [--keep]
  *
  * The external systems are real: files; PostgreSQL, MariaDB, Redis, Mosquitto and RabbitMQ from Debian's packages; an
  * S3-compatible store from PyPI; Iceberg's catalog from Maven Central; and HTTP servers. Each sink also receives a

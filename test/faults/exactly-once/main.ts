@@ -6,7 +6,7 @@
  */
 import { parseArgs } from 'node:util';
 import { describe } from '../chaos/plan.js';
-import { chosen, endWith, helpOf, runOptions, settingsOf, withDataDirectory } from '../../support/long-run.js';
+import { chosen, endWith, helpOf, runOptions, settingsOf, withDataDirectory } from '../../support/suite-helpers.js';
 import { canFindSocketOwners } from '../../support/socket-owner.js';
 import { PIPELINE_FAULT_KINDS, PIPELINE_FAULTS } from './faults.js';
 import { plan, run } from './run.js';

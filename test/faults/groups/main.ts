@@ -5,7 +5,7 @@
  */
 import { parseArgs } from 'node:util';
 import { describe } from '../chaos/plan.js';
-import { chosen, endWith, helpOf, runOptions, settingsOf, withDataDirectory } from '../../support/long-run.js';
+import { chosen, endWith, helpOf, runOptions, settingsOf, withDataDirectory } from '../../support/suite-helpers.js';
 import { canFindSocketOwners } from '../../support/socket-owner.js';
 import { GROUP_FAULT_KINDS, GROUP_FAULTS, isLinkFault } from './faults.js';
 import type { GroupFaultKind } from './faults.js';

@@ -18,7 +18,7 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { Latencies } from '../chaos/latencies.js';
-import { endWith } from '../../support/long-run.js';
+import { endWith } from '../../support/suite-helpers.js';
 import type { Slot } from './member-pool.js';
 import { Gaps } from './delivery-gaps.js';
 import { buildMembers, DEFAULT_MEMBERS, leftOutOf, Fixture } from './fixture.js';

@@ -18,7 +18,7 @@ import type { Truncation, Delivery, Job, Position, StatedLag } from './checker.j
 import { Line } from './wan-link.js';
 import { Member, Producers } from './load.js';
 import { documentedCommand } from './documented-commands.js';
-import type { Site } from './site.js';
+import type { Site } from './datacenter.js';
 
 const TOPICS = { orders: 3, clicks: 2 };
 const GROUPS: Readonly<Record<string, readonly string[]>> = { billing: ['orders'], audit: ['orders', 'clicks'] };

@@ -1,7 +1,7 @@
 /** A queue at one site: the jobs sent to it, and a worker that reports the jobs it received and completed. */
 import type { BarnabasClient, QueueConsumer } from '@barnabas/client';
 import type { Delivery, Job } from './checker.js';
-import type { Site } from './site.js';
+import type { Site } from './datacenter.js';
 
 export const QUEUE = 'jobs';
 /** One job in this many is delayed, and the job after it fails on its first delivery. */

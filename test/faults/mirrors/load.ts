@@ -2,8 +2,8 @@
 import type { BarnabasClient, Consumer } from '@barnabas/client';
 import { Pace } from '../chaos/pace.js';
 import type { Acknowledged, Commit, LoggedRecord } from './checker.js';
-import { placesOf, positionOf } from './site.js';
-import type { Site } from './site.js';
+import { placesOf, positionOf } from './datacenter.js';
+import type { Site } from './datacenter.js';
 
 /** Records per transaction. Every fourth transaction is aborted. */
 const TRANSACTION_RECORDS = 4;

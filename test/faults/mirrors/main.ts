@@ -16,7 +16,7 @@ import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { canFindSocketOwners } from '../../support/socket-owner.js';
 import { Drill } from './drill.js';
-import { Site } from './site.js';
+import { Site } from './datacenter.js';
 
 const { values } = parseArgs({
   options: {

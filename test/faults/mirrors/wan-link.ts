@@ -4,7 +4,7 @@
  */
 import type { Random } from '@barnabas/common';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Site } from './site.js';
+import type { Site } from './datacenter.js';
 
 const SLOW = { delayMs: 80, bytesPerSecond: 4 * 1024 * 1024 };
 

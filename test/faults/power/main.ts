@@ -25,7 +25,7 @@ import { parseArgs } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
 import { SeededRandom } from '@barnabas/common';
 import type { Random } from '@barnabas/common';
-import { chosen, endWith } from '../../support/long-run.js';
+import { chosen, endWith } from '../../support/suite-helpers.js';
 import { NodeProcess, program as ownProgram } from '../../support/node-process.js';
 import { check, NO_HISTORY } from './checker.js';
 import type { History } from './checker.js';

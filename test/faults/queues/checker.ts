@@ -6,7 +6,7 @@
  *   order         a record was processed before an earlier one with the same key
  *   dead-letters  a record that always fails was not dead-lettered, or a record was dead-lettered needlessly
  *   counts        a dead letter was delivered fewer or more times than the group's limit
- *   early         a record was delivered before it was due (reminders.ts)
+ *   early         a record was delivered before it was due (delays-beyond-retention.ts)
  */
 export interface RecordPlace {
   readonly partition: number;

@@ -7,7 +7,7 @@ import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { LANGUAGES, example, unavailableReason } from '../../support/examples.js';
 import type { Program } from '../../support/examples.js';
-import { chosen, endWith, withDataDirectory } from '../../support/long-run.js';
+import { chosen, endWith, withDataDirectory } from '../../support/suite-helpers.js';
 import { QUEUE_FAULTS, run } from './run.js';
 
 const DIRECT = 'typescript';

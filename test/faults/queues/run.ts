@@ -21,7 +21,7 @@ import { checkResults } from './checker.js';
 import type { Anomaly, Interruption, DeadLetter, QueueHistory, Sent, FaultPeriod, Worked } from './checker.js';
 import { QUEUE_OPTIONS } from './options.js';
 import { readAll } from './read-all.js';
-import { Reminders } from './reminders.js';
+import { Reminders } from './delays-beyond-retention.js';
 
 export const QUEUE_FAULTS = [
   ...(['kill-worker', 'pause-worker', 'kill-coordinator', 'pause-coordinator'] as const),

@@ -1,9 +1,9 @@
 /**
- * `npm run suite -- healing`: four real brokers under load. One is killed for good, and later a fifth is added. No command
- * is given. Prints how long healing took, and the producer's p99 latency before and during the moves.
+ * `npm run suite -- healing`: four real brokers under load. One is killed for good, and later a fifth is added. No
+ * command is given. Prints how long healing took, and the producer's p99 latency before and during the moves.
  *
- * Exits with status 1, and keeps the data, if a write fails, an acknowledged record is lost, replication is not restored,
- * the new broker does not get its share, the copying exceeds its throttle, or `barnabas healing` misreports.
+ * Exits with status 1, and keeps the data, if a write fails, an acknowledged record is lost, replication is not
+ * restored, the new broker does not get its share, the copying exceeds its throttle, or `barnabas healing` misreports.
  *
  *   --megabytes N   records written before the kill (default 96)
  *   --throttle N    barnabas.healing.throttled.rate, in MB/s (default 5)

@@ -15,7 +15,7 @@ import { comesTrue } from '../../support/until.js';
 import { ProcessCluster } from '../../support/process-cluster.js';
 import { Pace } from '../chaos/pace.js';
 import { describe, planFaults } from '../chaos/plan.js';
-import { endWith } from '../../support/long-run.js';
+import { endWith } from '../../support/suite-helpers.js';
 import { compare } from './checker.js';
 import type { Anomaly } from './checker.js';
 import { injectFault, KILL_KINDS, KILLS } from './faults.js';

@@ -11,7 +11,7 @@ import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { startBrowser } from './browser.js';
 import { startCluster } from './cluster.js';
-import { Visitor } from './visitor.js';
+import { Visitor } from './console-tab.js';
 import { PICTURES, STEPS } from './steps.js';
 
 const IMAGES = path.join(__dirname, '../../../../docs/images');

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import type { Browser } from 'playwright-core';
 import { BIG, HTML, ODD, PASSWORDS } from './cluster.js';
 import type { Cluster } from './cluster.js';
-import { Visitor, WIDE } from './visitor.js';
+import { Visitor, WIDE } from './console-tab.js';
 
 interface Scene {
   readonly visitor: Visitor;
@@ -404,7 +404,9 @@ export const STEPS: Readonly<Record<string, Step>> = {
   },
 };
 
-/** The screenshots of docs/console.md. They use a separate cluster, without the hostile names and leftovers of STEPS. */
+/**
+ * The screenshots of docs/console.md. They use a separate cluster, without the hostile names and leftovers of STEPS.
+ */
 export const PICTURES: Readonly<Record<string, Step>> = {
   async 'takes the screenshots'({ visitor, cluster }) {
     const { page } = visitor;

@@ -1,4 +1,6 @@
-/** The clients of the containers suite, as a program that runs on the host or in a container. Its argument is a Visit. */
+/**
+ * The clients of the containers suite, as a program that runs on the host or in a container. Its argument is a Visit.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { Kafka, Partitioners, logLevel } from 'kafkajs';

@@ -1,7 +1,8 @@
 // What Jest tests get when they import fast-check. Every property has a seed, and `numRuns` is the count of a full run
-// (see ../runs.ts). Set TEST_SEED to explore with another seed than the default, or than the one that a test names.
+// (see ../run-count.ts). Set TEST_SEED to explore with another seed than the default, or than the one that a test
+// names.
 const fc = require('fast-check/original');
-const { runs } = require('../runs');
+const { runs } = require('../run-count');
 
 const DEFAULT_SEED = 1;
 const DEFAULT_RUNS = 100;

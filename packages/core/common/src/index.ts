@@ -12,7 +12,7 @@ export * from './purgatory.js';
 export * from './random.js';
 export * from './time.js';
 export * from './tracing.js';
-export * from './turn-buffer.js';
+export * from './message-batcher.js';
 
 // Hot paths use these. A name from `export *` compiles to a generic getter that V8 cannot inline.
 export { assert, InvariantError, present } from './assert.js';

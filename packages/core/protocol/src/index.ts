@@ -23,7 +23,7 @@ export * from './json-text.js';
 export * from './offset-reset.js';
 export * from './consumer-protocol.js';
 export * from './record-json.js';
-export * from './request-producers.js';
+export * from './request-producer-ids.js';
 export * from '@barnabas/common/retry-after';
 export { TopicPattern } from './topic-pattern.js';
 export * from './compression/index.js';

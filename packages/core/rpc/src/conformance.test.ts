@@ -7,7 +7,7 @@ import { StreamRecorder, overGrpc, overLocal, record, settled, text } from './te
 import type { Connect, TestConnection, ServerOptions, TestHandlers } from './test-kit/index.js';
 import { copyContext } from './call-context.js';
 import type { Caller } from './caller.js';
-import type { ConnectorOptions } from './connector.js';
+import type { ConnectorOptions } from './channel-connector.js';
 import { LOCAL_PEER } from './types.js';
 import type { CallContext, MessageStream } from './types.js';
 

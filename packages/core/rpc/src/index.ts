@@ -4,8 +4,8 @@ export { ANONYMOUS_PRINCIPAL, forwardingHeaders, NODE_HEADERS, REQUEST_ID_HEADER
 export type { Caller } from './caller.js';
 export * from './types.js';
 export * from './role.js';
-export { createConnector } from './connector.js';
-export type { ConnectorOptions } from './connector.js';
+export { createConnector } from './channel-connector.js';
+export type { ConnectorOptions } from './channel-connector.js';
 export type { ClientTls } from './grpc/channel.js';
 export type { ConnectionGate } from './grpc/connection-gate.js';
 export { serve } from './grpc/server.js';

@@ -2,7 +2,7 @@
  * Narrows a flipped bit in a write-ahead file down to the one operation that it has damaged. One write can hold many
  * record batches, and the others need not be lost with it. Pure.
  */
-import { withoutFlips } from './flipped-bit.js';
+import { withoutFlips } from './crc-bit-repair.js';
 import { offsetInRecord, readLog } from './write-ahead-log.js';
 import type { LogContent } from './write-ahead-log.js';
 import { splitAround } from './write-batches.js';

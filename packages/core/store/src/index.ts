@@ -10,7 +10,7 @@ export type { LedgerEntries, LedgerStore } from './journal/journal-ledger.js';
 export type { FoundJournal, JournalReport } from './journal/find-journal.js';
 export type { JournaledStores, JournalEnvironment } from './journal/journaled-stores.js';
 export type { JournalOptions } from './journal/journal-policy.js';
-export type { NewSeal, Seal } from './journal/seals.js';
+export type { NewSeal, Seal } from './journal/database-fingerprints.js';
 export type { DatabasePool } from './journal/write-back-database.js';
 export * from './memory-store.js';
 export * from './memory-store-factory.js';

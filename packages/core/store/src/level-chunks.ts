@@ -6,7 +6,7 @@
  * without any error, so this module ends the iteration itself to get the status.
  */
 import type { Iterator, Snapshot } from 'classic-level';
-import type { Level } from './level.js';
+import type { Level } from './leveldb-class.js';
 import { codeOf } from './level-errors.js';
 import type { Entry, KeyRange, ReadOptions } from './types.js';
 

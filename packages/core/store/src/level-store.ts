@@ -1,5 +1,5 @@
 /**
- * The key-value port implemented on LevelDB (level.ts).
+ * The key-value port implemented on LevelDB (leveldb-class.ts).
  *
  * Defines when a database's writes are durable, and makes a failed write or sync final. All errors are thrown as
  * StoreErrors.
@@ -10,7 +10,7 @@ import { statSync } from 'node:fs';
 import type { BatchOperation } from 'classic-level';
 import { StoreError } from './errors.js';
 import { FailureLatch } from './failure-latch.js';
-import type { Level } from './level.js';
+import type { Level } from './leveldb-class.js';
 import { asBuffer, bounds, readChunk, remainder } from './level-chunks.js';
 import { toStoreError } from './level-errors.js';
 import type { Entry, KeyRange, KeyValueStore, ReadOptions, StoreOperation, WriteOptions } from './types.js';

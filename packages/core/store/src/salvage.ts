@@ -1,12 +1,12 @@
-/** Repairs a closed database that has failed its integrity check (damage.ts). Every changed file is kept as it was. */
+/** Repairs a closed database that has failed its integrity check (corruption-check.ts). Every changed file is kept as it was. */
 import { readdir, readFile, rename } from 'node:fs/promises';
 import { join } from 'node:path';
-import { awaitsDatabase, isDamaged, isTable, isWriteAheadFile, verifyIntegrity } from './damage.js';
+import { awaitsDatabase, isDamaged, isTable, isWriteAheadFile, verifyIntegrity } from './corruption-check.js';
 import { recoverableRecords } from './damaged-writes.js';
-import { withoutFlips } from './flipped-bit.js';
-import { Level } from './level.js';
+import { withoutFlips } from './crc-bit-repair.js';
+import { Level } from './leveldb-class.js';
 import { toStoreError } from './level-errors.js';
-import { setAside, writeSynced } from './set-aside.js';
+import { setAside, writeSynced } from './quarantine-files.js';
 import { checkTable } from './table-blocks.js';
 import type { SalvageOptions } from './types.js';
 import { readLog, writeLog } from './write-ahead-log.js';

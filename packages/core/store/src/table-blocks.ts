@@ -9,7 +9,7 @@
  */
 import { Reader } from './write-batches.js';
 import { flipInChecked, maskedCrcOf } from './write-ahead-log.js';
-import type { Flip } from './flipped-bit.js';
+import type { Flip } from './crc-bit-repair.js';
 
 const FOOTER_BYTES = 48;
 const TRAILER_BYTES = 5;

@@ -8,16 +8,16 @@
  *
  * LevelDB silently drops the rest of a block after an unreadable fragment. The dropped data is one of three kinds:
  *
- *   torn      no record starts after it, and it is cut off, has unwritten bytes (unwritten-bytes.ts) or does not
+ *   torn      no record starts after it, and it is cut off, has unwritten bytes (torn-writes.ts) or does not
  *             begin like a fragment: the last write before a machine crash, which was never synced
  *   lost      records follow, and it has unwritten bytes: pages of unsynced writes that never reached the disk
  *   damaged   anything else: the disk does not hold what was written. This includes any fragment whose error
  *             a single flipped bit explains, even if it contains zeroed sectors
  */
 import { crc32c } from '@barnabas/protocol';
-import { findFlipBetween, findFlippedBit } from './flipped-bit.js';
-import type { Flip } from './flipped-bit.js';
-import { hasZeroGap, isZero, isZeroToSectorEnd, mayBeUnwritten } from './unwritten-bytes.js';
+import { findFlipBetween, findFlippedBit } from './crc-bit-repair.js';
+import type { Flip } from './crc-bit-repair.js';
+import { hasZeroGap, isZero, isZeroToSectorEnd, mayBeUnwritten } from './torn-writes.js';
 
 export type FaultKind = 'torn' | 'lost' | 'damaged';
 

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { CallerView } from './caller-view.js';
+import type { CallerView } from './gateway-access.js';
 import { pages } from './api/connect.js';
 
 const LOGIN = 'admin:se:cret';

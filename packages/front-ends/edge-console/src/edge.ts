@@ -4,7 +4,7 @@ import { addressOfHttpCaller } from '@barnabas/edge/local-server';
 import type { ConsoleConfig } from './config.js';
 import { RecentChanges } from './recent-changes.js';
 import { SingleSignOn } from './sign-on/single-sign-on.js';
-import { ConsoleSite } from './site.js';
+import { ConsoleSite } from './http-site.js';
 
 /** The default address of `barnabas connect start`. */
 const DEFAULT_CONNECT_URL = 'http://127.0.0.1:8083';

@@ -3,7 +3,7 @@
  * reported by two coordinators. Gaps are null, because JSON has no NaN.
  */
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
-import type { CallerView } from './caller-view.js';
+import type { CallerView } from './gateway-access.js';
 
 /** One value per interval, or null if nothing was measured. */
 export type Values = readonly (number | null)[];

@@ -4,7 +4,7 @@
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { z } from 'zod';
 import type { Parameters } from '@barnabas/edge/http';
-import type { CallerView } from './caller-view.js';
+import type { CallerView } from './gateway-access.js';
 
 /** The handler of an API query. */
 export type Page = (view: CallerView, parameters: Parameters) => Promise<unknown>;

@@ -1,6 +1,6 @@
 import { systemClock } from '@barnabas/common/node';
 import { v1 } from '@barnabas/protocol';
-import type { CallerView } from './caller-view.js';
+import type { CallerView } from './gateway-access.js';
 import { search } from './search.js';
 import type { Search, SearchEvent } from './search.js';
 

@@ -10,7 +10,7 @@
  */
 import type { BarnabasClient } from '@barnabas/client';
 import { BarnabasError, v1 } from '@barnabas/protocol';
-import type { CallerView } from './caller-view.js';
+import type { CallerView } from './gateway-access.js';
 import { matcherOf, withFields } from './matcher.js';
 import type { Filters } from './matcher.js';
 import { decodingOfRecord, decodingOfTopic } from './decoding.js';

@@ -1,6 +1,6 @@
 /** How HTTP requests map to calls of LogService, against a stub. http-api.integration.test.ts uses a real node. */
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
-import { SiteServer } from '../../../../test/support/site-server.js';
+import { SiteServer } from '../../../../test/support/edge-http-server.js';
 import { HttpApi } from './http-api.js';
 
 const LINES = { 'content-type': 'application/x-ndjson' };

@@ -1,6 +1,6 @@
 /** How the REST API maps to SchemaService, against a stub. schema-registry.integration.test.ts uses a real node. */
 import { BarnabasError, v1 } from '@barnabas/protocol';
-import { SiteServer } from '../../../../test/support/site-server.js';
+import { SiteServer } from '../../../../test/support/edge-http-server.js';
 import { schemaRegistrySites } from './schema-registry.js';
 
 const service = {

@@ -2,7 +2,7 @@
 import type { Edge, EdgeParts, EdgePort, EdgeSettings } from '@barnabas/edge';
 import { accessOf, SQL_TOPIC } from '@barnabas/edge/local-server';
 import type { CallerAccess, LocalServer, PortAccess } from '@barnabas/edge/local-server';
-import { ClusterNames } from './cluster-names.js';
+import { ClusterNames } from './topic-and-tenant-names.js';
 import type { SqlConfig } from './config.js';
 import type { PostgresListener } from './postgres/postgres-listener.js';
 import { SqlSite } from './sql-service.js';

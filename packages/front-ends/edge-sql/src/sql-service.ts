@@ -15,7 +15,7 @@ import type * as sqlModule from '@barnabas/sql';
 import type { Answer, Caller, SqlEngine } from '@barnabas/sql';
 import { LocalServer, LOCAL_ADDRESS, SQL_TOPIC } from '@barnabas/edge/local-server';
 import type { CallerAccess } from '@barnabas/edge/local-server';
-import type { ClusterNames } from './cluster-names.js';
+import type { ClusterNames } from './topic-and-tenant-names.js';
 
 export interface SqlServiceOptions {
   readonly isEnabled: boolean;

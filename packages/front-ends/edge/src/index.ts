@@ -4,4 +4,4 @@
  */
 export * from './definition.js';
 export type * from './edge.js';
-export { httpApiKeys } from './shared-keys.js';
+export { httpApiKeys } from './shared-config-keys.js';

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { SeededRandom } from '@barnabas/common';
 import { BarnabasError, KafkaReader } from '@barnabas/protocol';
-import { runs } from '../../../../test/support/runs.js';
+import { runs } from '../../../../test/support/run-count.js';
 import type { KafkaApi } from './api.js';
 import * as requests from './requests.js';
 

@@ -47,4 +47,4 @@ export type { ResumedMember } from './group/core/member-rules.js';
 export type { MembershipListener, MembershipOptions } from './group/membership.js';
 export { MemberOffsets, NOBODYS_MEMBER } from './group/member-offsets.js';
 export type { CommitOptions, MemberPorts, PartitionToFetch } from './group/member-offsets.js';
-export { isSupportTopic, listUserTopics, supportTopicsAmong } from './admin/support-topics.js';
+export { isSupportTopic, listUserTopics, supportTopicsAmong } from './admin/component-topics.js';

@@ -47,8 +47,8 @@ import { corruptLog, failedStorage, nameOf } from './storage-errors.js';
 import { batchStart, CorruptEntry } from './read/stored-batches.js';
 import type { LogTail } from './read/tail-cache.js';
 import { StoredLogTier } from './tier/log-tier.js';
-import { decodeRemotePart } from './tier/remote-part.js';
-import type { RemotePart } from './tier/remote-part.js';
+import { decodeRemotePart } from './tier/tiered-log-state.js';
+import type { RemotePart } from './tier/tiered-log-state.js';
 import { DelayedRecords } from './retention/delayed-records.js';
 import type { SegmentSummary } from './segments/segments.js';
 import type {

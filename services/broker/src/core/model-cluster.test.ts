@@ -1,6 +1,6 @@
 /** Real replica managers connected by a lossy simulated network; see test-kit/model-cluster.ts. */
 import { SeededRandom } from '@barnabas/common';
-import { runs } from '../../../../test/support/runs.js';
+import { runs } from '../../../../test/support/run-count.js';
 import { ModelCluster } from './test-kit/model-cluster.js';
 import type { ModelOptions, InjectedBug } from './test-kit/model-cluster.js';
 

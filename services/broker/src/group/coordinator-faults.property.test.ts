@@ -10,7 +10,7 @@
  */
 import { InvariantError, SeededRandom } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
-import { runs } from '../../../../test/support/runs.js';
+import { runs } from '../../../../test/support/run-count.js';
 import type { HeartbeatRequest, HeartbeatResponse, TopicPartitionId } from './core/index.js';
 import { TestCoordinators } from './test-kit/coordinators.js';
 

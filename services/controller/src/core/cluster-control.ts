@@ -27,7 +27,7 @@ import type { Decision } from './decision.js';
 import { DiskGenerations } from './disk-generations.js';
 import { isRolledBack, skipAhead } from './metadata-rollback.js';
 import { changePartitions, reelect } from './leader-election.js';
-import type { FullReplicas } from './full-replicas.js';
+import type { FullReplicas } from './full-disk-replicas.js';
 import type { ControllerSettings } from './settings.js';
 import { configuredAsRegistered } from './topic-rules.js';
 

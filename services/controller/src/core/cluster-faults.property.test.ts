@@ -1,4 +1,4 @@
-import { runs } from '../../../../test/support/runs.js';
+import { runs } from '../../../../test/support/run-count.js';
 import { RandomizedClusterRun } from '../test-kit/randomized-run.js';
 import type { RunOptions } from '../test-kit/randomized-run.js';
 

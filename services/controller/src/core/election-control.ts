@@ -15,7 +15,7 @@ import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
 import { Plan, rejection } from './decision.js';
 import type { Decision, Unit } from './decision.js';
-import type { FullReplicas } from './full-replicas.js';
+import type { FullReplicas } from './full-disk-replicas.js';
 import { PartitionElections } from './leader-election.js';
 import type { PartitionAt } from './leader-election.js';
 import { isReassigning } from './partition-change.js';

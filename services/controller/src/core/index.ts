@@ -9,7 +9,7 @@ export * from './deleted-topics.js';
 export * from './election-control.js';
 export * from './election-counts.js';
 export * from './feature-control.js';
-export * from './full-replicas.js';
+export * from './full-disk-replicas.js';
 export * from './gateway-leases.js';
 export * from './healing.js';
 export * from './healing-control.js';

@@ -9,7 +9,7 @@ import type { internal } from '@barnabas/protocol';
 import { brokerStatesOf } from './broker-states.js';
 import type { BrokerStates } from './broker-states.js';
 import type { Plan, Unit } from './decision.js';
-import type { FullReplicas } from './full-replicas.js';
+import type { FullReplicas } from './full-disk-replicas.js';
 import { changePartition, changeRecord } from './partition-change.js';
 import type { PartitionEvent } from './partition-change.js';
 import { TopicRules } from './topic-rules.js';

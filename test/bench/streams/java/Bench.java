@@ -1,4 +1,7 @@
-/** The Kafka side of test/bench/streams: `Bench BOOTSTRAP RECORDS STATE-DIR`; see ../workloads.ts for what runs. Prints a line of JSON. */
+/**
+ * The Kafka side of test/bench/streams: `Bench BOOTSTRAP RECORDS STATE-DIR`; see ../workloads.ts for what runs. Prints
+ * a line of JSON.
+ */
 import java.time.Duration;
 import java.util.*;
 import java.util.stream.*;

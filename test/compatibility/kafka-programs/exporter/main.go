@@ -1,5 +1,6 @@
-// The receiver "kafkametrics" of the OpenTelemetry Collector, without the rest of a collector. The argument is the receiver's
-// configuration as JSON. Prints each collection as one line of OTLP's JSON, and ends with its standard input.
+// The receiver "kafkametrics" of the OpenTelemetry Collector, without the rest of a collector. The argument is the
+// receiver's configuration as JSON. Prints each collection as one line of OTLP's JSON, and ends with its standard
+// input.
 package main
 
 import (

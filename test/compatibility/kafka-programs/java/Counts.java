@@ -1,6 +1,6 @@
 /**
- * `Counts BOOTSTRAP APPLICATION GUARANTEE STATE-DIR [PROTOCOL]`: counts the values of APPLICATION-in, and writes each count to
- * APPLICATION-out.
+ * `Counts BOOTSTRAP APPLICATION GUARANTEE STATE-DIR [PROTOCOL]`: counts the values of APPLICATION-in, and writes each
+ * count to APPLICATION-out.
  */
 import java.util.Properties;
 import org.apache.kafka.common.serialization.Serdes;

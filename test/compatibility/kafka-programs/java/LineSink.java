@@ -1,4 +1,6 @@
-/** A sink connector for Kafka Connect: appends each value as a line to a file of its task. Settings: directory, topics. */
+/**
+ * A sink connector for Kafka Connect: appends each value as a line to a file of its task. Settings: directory, topics.
+ */
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -10,8 +10,9 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
 /**
- * A member whose offsets go back and forth, committed by itself and in the transactions of one producer after the other.
- * Arguments: bootstrap servers, topic, group protocol. Prints for each commit the offset, and the one that the group has then.
+ * A member whose offsets go back and forth, committed by itself and in the transactions of one producer after the
+ * other. Arguments: bootstrap servers, topic, group protocol. Prints for each commit the offset, and the one that the
+ * group has then.
  */
 public class Rewinds {
   public static void main(String[] args) {
@@ -22,7 +23,8 @@ public class Rewinds {
     try (var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer())) {
       consumer.subscribe(List.of(args[1]));
       while (consumer.assignment().isEmpty()) consumer.poll(Duration.ofMillis(100));
-      // A request for offsets that poll has left open would answer the first call of committed, with what was there before.
+      // A request for offsets that poll has left open would answer the first call of committed, with what was there
+      // before.
       consumer.position(place);
       for (long[] offsets : new long[][] {{50, 10}, {20, 30}, {5, 6}}) {
         Map<String, Object> own = Map.of("bootstrap.servers", args[0], "transactional.id", group);

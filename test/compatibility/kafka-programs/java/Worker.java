@@ -1,7 +1,8 @@
 /**
  * `Worker BOOTSTRAP GROUP TOPIC [CONFIG=VALUE …]`: a consumer of a share group. Where it acknowledges records itself
- * (`share.acknowledgement.mode=explicit`), their values say how: `reject…`, `release…` until the third delivery, `renew…` when
- * they come first, and all others accepted. A renewed record comes again with the next poll. It tells `VALUE DELIVERIES` of each.
+ * (`share.acknowledgement.mode=explicit`), their values say how: `reject…`, `release…` until the third delivery,
+ * `renew…` when they come first, and all others accepted. A renewed record comes again with the next poll. It tells
+ * `VALUE DELIVERIES` of each.
  */
 import java.time.Duration;
 import java.util.HashSet;

@@ -2,7 +2,7 @@ import { deflateRawSync, gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { compressFrameSync } from 'lz4-napi';
 import { compressSync as snappyBlock } from 'snappy';
-import { runs } from '../../../../../test/support/runs.js';
+import { runs } from '../../../../../test/support/run-count.js';
 import { crc32c } from '../crc32c.js';
 import type { ErrorName } from '../error-table.js';
 import { COMPRESSION_TYPES, compress, decompress } from './index.js';

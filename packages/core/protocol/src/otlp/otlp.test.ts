@@ -2,7 +2,7 @@
 import path from 'node:path';
 import fc from 'fast-check';
 import protobuf from 'protobufjs';
-import { runs } from '../../../../../test/support/runs.js';
+import { runs } from '../../../../../test/support/run-count.js';
 import * as otlp from './index.js';
 
 const PROTO = path.join(__dirname, '../../../../../proto');

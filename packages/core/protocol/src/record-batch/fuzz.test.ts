@@ -1,4 +1,4 @@
-import { runs } from '../../../../../test/support/runs.js';
+import { runs } from '../../../../../test/support/run-count.js';
 import { fuzz } from './fuzz.js';
 
 test('corrupted batches are decoded safely or rejected with an expected error', () => {

@@ -20,7 +20,7 @@ import { hasHeartbeats, HEARTBEAT_HEADER } from './heartbeats.js';
 import { Hedging } from './hedging.js';
 import { CONNECT_TIMEOUT_OPTION, isRefusedStream, tuneClients } from './grpc-internals.js';
 import './disable-grpc-logging.js';
-import { ServerProfile } from './server-profile.js';
+import { ServerProfile } from './learned-server-limits.js';
 
 /** TLS settings of a client, as PEM contents. */
 export interface ClientTls {

@@ -14,7 +14,7 @@ import { fromWireStatus, isProxyReset } from '../wire-status.js';
 import { GrpcStream } from './grpc-stream.js';
 import { hasHeartbeats, HEARTBEAT_BYTES, HEARTBEAT_HEADER, MISSED_INTERVALS, parseInterval } from './heartbeats.js';
 import type { Hedging } from './hedging.js';
-import type { ServerProfile } from './server-profile.js';
+import type { ServerProfile } from './learned-server-limits.js';
 
 type ClientCall = ClientDuplexStream<Buffer, Buffer> | ClientReadableStream<Buffer>;
 

@@ -4,7 +4,7 @@ import { connect, createServer } from 'node:http2';
 import type { ClientHttp2Session, IncomingHttpHeaders } from 'node:http2';
 import { VirtualTime } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
-import { createConnector } from '../connector.js';
+import { createConnector } from '../channel-connector.js';
 import { rejectAll, service } from '../role.js';
 import { StreamRecorder } from '../test-kit/index.js';
 import type { RunningServer, ServiceDefinition } from '../types.js';

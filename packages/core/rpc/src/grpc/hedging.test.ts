@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { deferred, VirtualTime } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
-import { createConnector } from '../connector.js';
+import { createConnector } from '../channel-connector.js';
 import { StreamRecorder } from '../test-kit/index.js';
 import type { Channel, Connector } from '../types.js';
 import { HEARTBEAT_HEADER } from './heartbeats.js';

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Client, Server, credentials } from '@grpc/grpc-js';
 import type { ServerTls } from './server.js';
-import { createConnector } from '../connector.js';
+import { createConnector } from '../channel-connector.js';
 import { HealthDefinition } from '../health.js';
 import { service } from '../role.js';
 import { StreamRecorder, record, TestDefinition, text } from '../test-kit/index.js';

@@ -1,6 +1,6 @@
 import { v1 } from '@barnabas/protocol';
 import { SeededRandom } from '@barnabas/common';
-import { createConnector } from '../connector.js';
+import { createConnector } from '../channel-connector.js';
 import { serve } from '../grpc/server.js';
 import { service } from '../role.js';
 import { StreamRecorder, record, TestDefinition } from '../test-kit/index.js';

@@ -9,7 +9,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import { makeAuthority, makeCertificate } from '@barnabas/auth';
 import type { ListenerIdentity } from '../admission.js';
 import type { Caller } from '../caller.js';
-import { createConnector } from '../connector.js';
+import { createConnector } from '../channel-connector.js';
 import { serve } from '../grpc/server.js';
 import { service } from '../role.js';
 import { StreamRecorder, record, TestDefinition, text } from '../test-kit/index.js';

@@ -10,7 +10,7 @@ import { setImmediate } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { codeOf, toStoreError } from '../level-errors.js';
 import { makeDirectory } from '../make-directory.js';
-import { setAside } from '../set-aside.js';
+import { setAside } from '../quarantine-files.js';
 import type { JournalFile, JournalFiles } from '../types.js';
 import { syncFile } from '../write-ahead-files.js';
 

@@ -5,9 +5,9 @@
  * loss or a failed write. Anything unreadable before it is damage, except a single flipped bit, which is corrected.
  * journal-losses.ts decides what the damage costs.
  */
-import { withoutFlips } from '../flipped-bit.js';
+import { withoutFlips } from '../crc-bit-repair.js';
 import type { Entry, JournalFiles } from '../types.js';
-import { isZero } from '../unwritten-bytes.js';
+import { isZero } from '../torn-writes.js';
 import { readLog, soleDataOf } from '../write-ahead-log.js';
 import type { Fault } from '../write-ahead-log.js';
 import { decodeJournalRecord, decodePutsHead } from './journal-records.js';

@@ -17,8 +17,8 @@ import { Journal } from './journal.js';
 import type { JournalParts } from './journal.js';
 import { JournaledStore } from './journaled-store.js';
 import { ChunkPool } from './pending-puts.js';
-import { resume, seal } from './seals.js';
-import type { NewSeal, Seal } from './seals.js';
+import { resume, seal } from './database-fingerprints.js';
+import type { NewSeal, Seal } from './database-fingerprints.js';
 import { StoredKeys } from './stored-keys.js';
 import { WriteBackDatabase } from './write-back-database.js';
 import type { DatabasePool, WriteBackParts } from './write-back-database.js';
@@ -28,7 +28,7 @@ export interface JournalEnvironment {
   readonly createPool: (databases: Pick<StoreFactory, 'open'>, onClosed: (location: string) => void) => DatabasePool;
   /** False while the cluster may be rolled back to a release that does not replay the journal. */
   readonly isAllowed: () => boolean;
-  /** False while the cluster may be rolled back to a release that needs a database in every store (seals.ts). */
+  /** False while the cluster may be rolled back to a release that needs a database in every store (database-fingerprints.ts). */
   readonly maySeal?: () => boolean;
   /** The files of this database may have changed, so its last seal is outdated. */
   readonly onChanged?: (location: string) => void;
@@ -141,14 +141,14 @@ export class JournaledStores implements StoreFactory {
 
   /**
    * Call it before open(). If it returns true, the store opens without its database, which is opened or created only
-   * when it is needed. See seals.ts.
+   * when it is needed. See database-fingerprints.ts.
    */
   resume(location: string, known: Seal | undefined): Promise<boolean> {
     const database = this.#databaseAt(location);
     return database.enqueue(async () => !this.#open.has(database) && resume(database, this.factory, known));
   }
 
-  /** Calls `capture` with a seal of the store, if one can be taken now. See seals.ts. */
+  /** Calls `capture` with a seal of the store, if one can be taken now. See database-fingerprints.ts. */
   seal<T>(location: string, capture: (seal: NewSeal) => T): Promise<T | undefined> {
     const database = this.#databaseAt(location);
     return database.enqueue(() => seal(database, this.factory, capture));

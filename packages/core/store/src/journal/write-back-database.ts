@@ -239,7 +239,7 @@ export class WriteBackDatabase {
 
   /**
    * Takes the place of replay() for a closed database that is known to have the pending puts below `storedBelow`, and
-   * none of the others (seals.ts). Returns false if the journal cannot be written.
+   * none of the others (database-fingerprints.ts). Returns false if the journal cannot be written.
    */
   async resume(stored: StoredKeys, storedBelow: Buffer | undefined): Promise<boolean> {
     const { pending } = this;

@@ -5,7 +5,7 @@ import type { FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { codeOf, toStoreError } from '../level-errors.js';
-import { setAside } from '../set-aside.js';
+import { setAside } from '../quarantine-files.js';
 import type { ValueFile, ValueFiles } from '../types.js';
 import { syncFile } from '../write-ahead-files.js';
 import { isValueFile } from './names.js';

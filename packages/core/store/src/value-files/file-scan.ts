@@ -5,9 +5,9 @@
  * damage. Each frame records how much of the file was synced when it was written, which distinguishes the two. The last
  * frames have no successor that says so. They count as damaged if unwritten bytes do not explain their error.
  */
-import { findFlippedBit, lastBytesExplain } from '../flipped-bit.js';
+import { findFlippedBit, lastBytesExplain } from '../crc-bit-repair.js';
 import type { ValueFile } from '../types.js';
-import { hasZeroGap, isZero, trailingZeros } from '../unwritten-bytes.js';
+import { hasZeroGap, isZero, trailingZeros } from '../torn-writes.js';
 import { END_BYTES, frameAt, headBytesAt, MAGIC_BYTES, mismatchesIn, withCorrectedHead } from './frames.js';
 import type { EndFrame, FramedValue, WriteFrame } from './frames.js';
 

@@ -14,8 +14,8 @@
  * Numbers are big-endian.
  */
 import { crc32c } from '@node-rs/crc32';
-import { findFlipBetween, findFlippedBit, withoutFlips } from '../flipped-bit.js';
-import type { Flip } from '../flipped-bit.js';
+import { findFlipBetween, findFlippedBit, withoutFlips } from '../crc-bit-repair.js';
+import type { Flip } from '../crc-bit-repair.js';
 import type { StoreOperation } from '../types.js';
 
 export const MAGIC_BYTES = Buffer.from('BVF');

@@ -8,7 +8,7 @@
 import { StoreError } from '../errors.js';
 import type { Neighbours } from '../errors.js';
 import type { Entry, KeyValueStore, StoreOperation, ValueFile, ValueFiles } from '../types.js';
-import { isZero } from '../unwritten-bytes.js';
+import { isZero } from '../torn-writes.js';
 import { findWrites } from './file-scan.js';
 import type { FoundWrites, ScannedValue } from './file-scan.js';
 import { END_BYTES, encodeEnd, frameAt } from './frames.js';

@@ -11,8 +11,8 @@ import type {
   ValueFiles,
 } from '../types.js';
 import { levelStoreFactory } from '../level-store-factory.js';
-import { ClosedAppends } from './closed-appends.js';
-import type { AppendTarget } from './closed-appends.js';
+import { ClosedAppends } from './appends-without-database.js';
+import type { AppendTarget } from './appends-without-database.js';
 import { LostValues } from './lost-values.js';
 import { BEFORE_DATABASE, parseNames } from './names.js';
 import type { ValueFileName } from './names.js';

@@ -5,7 +5,7 @@ import { formatScramCredential, makeScramCredential, SCRAM_MECHANISMS } from '@b
 import { typedValues } from '@barnabas/common/text';
 import { BarnabasError } from '@barnabas/protocol';
 import { z } from 'zod';
-import type { CallerView } from '../caller-view.js';
+import type { CallerView } from '../gateway-access.js';
 import { change, part } from '../pages.js';
 import type { Change, Page } from '../pages.js';
 

@@ -6,7 +6,7 @@ import { paceVerdict } from '@barnabas/client';
 import { supportTopicsAmong } from '@barnabas/client/internals';
 import { isSystemTopic } from '@barnabas/metadata';
 import { CLUSTER_NAME, errorFromProto, v1 } from '@barnabas/protocol';
-import type { CallerView } from '../caller-view.js';
+import type { CallerView } from '../gateway-access.js';
 import { historyOf, newestOf, ratesOf, slopeOf } from '../metric-history.js';
 import type { History, Values } from '../metric-history.js';
 import { part } from '../pages.js';

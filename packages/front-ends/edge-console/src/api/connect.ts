@@ -5,7 +5,7 @@
 import { BarnabasError } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import { z } from 'zod';
-import type { CallerView } from '../caller-view.js';
+import type { CallerView } from '../gateway-access.js';
 import { change } from '../pages.js';
 import type { Change, Page } from '../pages.js';
 import { configValues } from './configs.js';

@@ -4,7 +4,7 @@ import type { Admin, OffsetSpec } from '@barnabas/client';
 import { TIME_FORMS, parseMoment } from '@barnabas/common/text';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { z } from 'zod';
-import type { CallerView } from '../caller-view.js';
+import type { CallerView } from '../gateway-access.js';
 import { growthOf, historyOf } from '../metric-history.js';
 import type { Values } from '../metric-history.js';
 import { change, part } from '../pages.js';

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
 import { z } from 'zod';
-import type { CallerView } from '../caller-view.js';
+import type { CallerView } from '../gateway-access.js';
 import { change } from '../pages.js';
 import type { Change, Page } from '../pages.js';
 import { readOne, readRecords } from '../search.js';

@@ -4,7 +4,7 @@ import type { Admin, BarnabasClient, PartitionReplicas, TopicDescription } from 
 import { supportTopicsAmong } from '@barnabas/client/internals';
 import { v1 } from '@barnabas/protocol';
 import { z } from 'zod';
-import type { CallerView } from '../caller-view.js';
+import type { CallerView } from '../gateway-access.js';
 import { historyOf } from '../metric-history.js';
 import { change, part } from '../pages.js';
 import type { Change, Page } from '../pages.js';

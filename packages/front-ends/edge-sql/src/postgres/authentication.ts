@@ -11,7 +11,7 @@ import type { Identity, PeerFacts, SaslExchange } from '@barnabas/rpc';
 import type { PortAccess } from '@barnabas/edge/local-server';
 import { PostgresError, SQLSTATE } from './errors.js';
 import { Fields, malformed } from './frames.js';
-import type { Inbox } from './inbox.js';
+import type { Inbox } from './message-queue.js';
 import { authenticationCleartextPassword, authenticationSasl, saslContinue, saslFinal } from './messages.js';
 import type { Output } from './output.js';
 

@@ -12,7 +12,7 @@ import type { PeerFacts } from '@barnabas/rpc';
 import type { SqlSession } from '../sql-service.js';
 import { PostgresError, SQLSTATE, toPostgresError } from './errors.js';
 import { Fields, malformed } from './frames.js';
-import { Inbox } from './inbox.js';
+import { Inbox } from './message-queue.js';
 import { login } from './authentication.js';
 import type { AuthenticatedUser } from './authentication.js';
 import * as send from './messages.js';

@@ -1,6 +1,6 @@
 /** Fuzz tests: any client input must either be parsed or be rejected with a PostgreSQL error. */
 import { SeededRandom } from '@barnabas/common';
-import { runs } from '../../../../../test/support/runs.js';
+import { runs } from '../../../../../test/support/run-count.js';
 import { commandOf } from './commands.js';
 import { PostgresError } from './errors.js';
 import { Fields, Frames } from './frames.js';

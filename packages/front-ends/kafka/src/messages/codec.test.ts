@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { SeededRandom } from '@barnabas/common';
 import { BarnabasError, KafkaReader, KafkaWriter } from '@barnabas/protocol';
-import { runs } from '../../../../../test/support/runs.js';
+import { runs } from '../../../../../test/support/run-count.js';
 import { readRequest, readResponse, writeRequest, writeResponse } from './codec.js';
 import { MESSAGES } from './table.js';
 import type { Requests, Responses } from './types.js';

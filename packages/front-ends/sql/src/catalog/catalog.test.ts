@@ -1,7 +1,7 @@
 /** The catalog queries that psql, drivers and dashboards send before any user query. */
 import { SeededRandom } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
-import { runs } from '../../../../../test/support/runs.js';
+import { runs } from '../../../../../test/support/run-count.js';
 import { toCallerError } from '../errors.js';
 import type { Row } from '../expressions/scope.js';
 import { parseStatements } from '../language/parser.js';

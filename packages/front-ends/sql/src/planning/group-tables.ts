@@ -5,7 +5,7 @@ import { SqlError } from '../errors.js';
 import type { Row } from '../expressions/scope.js';
 import type { Select, WindowClause } from '../language/ast.js';
 import { BIGINT } from '../values/types.js';
-import type { Flow } from './row-flow.js';
+import type { Flow } from './intermediate-result.js';
 import { rowSerde } from './formats.js';
 import type { KeyValues } from './formats.js';
 import { changed, graceOf, windowsOf } from './groups.js';

@@ -9,7 +9,7 @@ import { findColumn } from '../expressions/scope.js';
 import type { Column, Compiled, Row, Scope } from '../expressions/scope.js';
 import type { Call, Expression, Select, WindowClause } from '../language/ast.js';
 import { BIGINT, TIMESTAMP } from '../values/types.js';
-import type { Flow, FlowKey } from './row-flow.js';
+import type { Flow, FlowKey } from './intermediate-result.js';
 import { rowSerde } from './formats.js';
 import type { KeyValues } from './formats.js';
 

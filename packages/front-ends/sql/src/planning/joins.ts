@@ -8,7 +8,7 @@ import { findColumn } from '../expressions/scope.js';
 import type { Column, Compiled, Row } from '../expressions/scope.js';
 import type { Expression, Join } from '../language/ast.js';
 import { commonType, typeText } from '../values/types.js';
-import type { Flow, FlowKey, StreamFlow, TableFlow } from './row-flow.js';
+import type { Flow, FlowKey, StreamFlow, TableFlow } from './intermediate-result.js';
 import { keySerde, rowSerde } from './formats.js';
 import type { KeyValues } from './formats.js';
 

@@ -7,7 +7,7 @@ import { as } from '../expressions/operands.js';
 import type { Row } from '../expressions/scope.js';
 import type { Expression, Select } from '../language/ast.js';
 import { typeText } from '../values/types.js';
-import type { Flow } from './row-flow.js';
+import type { Flow } from './intermediate-result.js';
 import { tableOfGroups } from './group-tables.js';
 import { columnsOf, expressionsOf, named, resolved } from './select-list.js';
 import type { PlannedColumn, Written } from './select-list.js';

@@ -4,7 +4,7 @@ import { SqlError } from '../errors.js';
 import { compile } from '../expressions/compile.js';
 import type { Column, Compiled, InnerQuery, Row, Scope, OuterContext } from '../expressions/scope.js';
 import type { Expression, Join, Query, Select, Source } from '../language/ast.js';
-import { ROWTIME } from '../planning/row-flow.js';
+import { ROWTIME } from '../planning/intermediate-result.js';
 import { aggregatesIn } from '../planning/groups.js';
 import { fixedKey } from '../running/key-lookup.js';
 import { compiledConditions, conditionsOf, conjunctsOf, JoinStep, keysIn, withinTime } from './joins.js';

@@ -1,7 +1,7 @@
 /** Reads the current rows of a stream or table. */
 import type { Column, Row } from '../expressions/scope.js';
 import { valueReader, keySerde } from '../planning/formats.js';
-import { ROWTIME } from '../planning/row-flow.js';
+import { ROWTIME } from '../planning/intermediate-result.js';
 import type { Relation } from '../planning/relation.js';
 import { rowOf } from '../planning/sources.js';
 import { TIMESTAMP } from '../values/types.js';

@@ -8,7 +8,7 @@ import { REQUEST_ID_HEADER } from '@barnabas/rpc';
 import type { CallOptions, ServiceClient } from '@barnabas/rpc';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { callLeaders } from '../cluster/leader-calls.js';
-import { addressOf } from '../cluster/wire-broker.js';
+import { addressOf } from '../cluster/broker-conversion.js';
 import { listOffsets } from '../consumer/list-offsets.js';
 import type { FoundOffset, OffsetQuery } from '../consumer/list-offsets.js';
 import type {

@@ -1,6 +1,6 @@
 /** Converts brokers, replicas and controllers between API types and wire messages. */
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
-import { addressOf, fromWireBroker } from '../cluster/wire-broker.js';
+import { addressOf, fromWireBroker } from '../cluster/broker-conversion.js';
 import type {
   BrokerDescription,
   Decommission,

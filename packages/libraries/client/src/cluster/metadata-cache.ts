@@ -22,7 +22,7 @@ import { isUnreachable } from './node-pool.js';
 import type { NodePool } from './node-pool.js';
 import { noSuchTopic, waitsOf } from './wait-warnings.js';
 import type { WaitNotice } from './wait-warnings.js';
-import { fromWireBroker } from './wire-broker.js';
+import { fromWireBroker } from './broker-conversion.js';
 
 export interface MetadataCacheParts {
   readonly pool: NodePool;

@@ -18,7 +18,7 @@ import type { TracedRecord } from '../trace-context.js';
 import { BatchCollector } from './batch-collector.js';
 import type { RecordBatchOptions } from './batch-collector.js';
 import { ConsumerIterator } from './consumer-iterator.js';
-import { HandlerRun } from './handler-run.js';
+import { HandlerRun } from './handler-dispatcher.js';
 import type { Activity } from './poll-timer.js';
 import type { Reading } from './partition-reading.js';
 import type { ResolvedRunOptions } from './run-options.js';

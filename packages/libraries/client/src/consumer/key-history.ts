@@ -1,7 +1,7 @@
 /** Reads the records of one key from the partition's leader, one ReadKey page at a time. */
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
-import { existingTopic } from '../cluster/existing-topic.js';
+import { existingTopic } from '../cluster/topic-lookup.js';
 import { callLeaders } from '../cluster/leader-calls.js';
 import { partitionForKey } from '../producer/murmur2.js';
 import type { ConsumerRecord, RecordBytes } from '../records.js';

@@ -5,7 +5,7 @@
 import { deferred } from '@barnabas/common';
 import { BarnabasError, conflictOf, v1 } from '@barnabas/protocol';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
-import { existingTopic } from '../cluster/existing-topic.js';
+import { existingTopic } from '../cluster/topic-lookup.js';
 import { listOffsets } from '../consumer/list-offsets.js';
 import { FetchSession } from '../fetch/fetch-session.js';
 import { partitionForKey } from '../producer/murmur2.js';

@@ -1,7 +1,7 @@
 /** The routes of the REST API. Paths, fields and status codes match Kafka Connect's. */
 import type { MetricsPage } from '@barnabas/common/node';
 import { commonKeys } from '../config/connector-keys.js';
-import { checkName, toChanges, toConfig, toNewConnector } from '../config/new-connector.js';
+import { checkName, toChanges, toConfig, toNewConnector } from '../config/connector-definition.js';
 import { badRequest, notFound } from '../errors.js';
 import { CONVERTERS } from '../converters/index.js';
 import { PREDICATES, TRANSFORMS } from '../transforms/index.js';

@@ -2,7 +2,7 @@
 import { parentPort, workerData } from 'node:worker_threads';
 import { rewordError, toError } from '../errors.js';
 import { importConnectors } from '../worker/plugins.js';
-import { startTask } from './task-run.js';
+import { startTask } from './task-runner.js';
 import type { FromThread, ThreadData, ToThread } from './thread.js';
 
 async function main({ spec, module, className }: ThreadData): Promise<void> {

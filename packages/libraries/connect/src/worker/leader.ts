@@ -14,7 +14,7 @@ import { redactor, referencesIn, resolveSecrets, withReferences } from '../confi
 import type { WorkerSettings } from '../config/worker-keys.js';
 import { toError, traceOf } from '../errors.js';
 import { newBackoff } from '../backoff.js';
-import { transactionalIdOf } from '../task/source-run.js';
+import { transactionalIdOf } from '../task/source-runner.js';
 import type { Members } from './members.js';
 import { KEYS } from './stored-state.js';
 import type { ConnectorTable, StatusTable, StoredConnector, StoredPlan, StoredTasks } from './stored-state.js';

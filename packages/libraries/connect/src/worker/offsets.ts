@@ -4,7 +4,7 @@ import type { SourcePosition } from '../api.js';
 import { badRequest } from '../errors.js';
 import { offsetRecord, readSourceOffsets } from '../storage/source-offsets.js';
 import { isError } from '../storage/topics.js';
-import { sinkGroup } from '../task/sink-run.js';
+import { sinkGroup } from '../task/sink-runner.js';
 import type { Worker } from './worker.js';
 
 export interface OffsetInfo {

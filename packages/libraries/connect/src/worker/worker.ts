@@ -22,7 +22,7 @@ import { TopicTable } from '../storage/topic-table.js';
 import { createIfMissing } from '../storage/topics.js';
 import { sleep } from '../task/task-waits.js';
 import type { RunningTask, TaskListener, TaskSpec } from '../task/task-spec.js';
-import { startTask } from '../task/task-run.js';
+import { startTask } from '../task/task-runner.js';
 import { startInThread } from '../task/thread.js';
 import { Leader } from './leader.js';
 import { standaloneMembers, GroupMembers } from './members.js';

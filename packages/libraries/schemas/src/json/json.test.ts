@@ -1,6 +1,6 @@
 /** JSON Schema: validity, equivalence, and that a compatible schema accepts every previously valid value. */
 import fc from 'fast-check';
-import { runs } from '../../../../../test/support/runs.js';
+import { runs } from '../../../../../test/support/run-count.js';
 import { makeValidator } from './json-document.js';
 import { json } from './index.js';
 

@@ -10,7 +10,7 @@
 import { Windowed } from '../record.js';
 import type { StreamRecord } from '../record.js';
 import type { WindowStore } from '../state/stores.js';
-import type { OperatorTime } from '../state/time-blocks.js';
+import type { OperatorTime } from '../state/time-bucketed-entries.js';
 import type { AnyProcessor, ProcessorContext } from '../topology/processor.js';
 import type { SlidingWindows } from '../windows.js';
 import { ClosedWindows } from './aggregations.js';

@@ -5,7 +5,7 @@
  * mismatch is not rejected, because the old and new topologies run side by side during a rolling upgrade.
  */
 import type { GroupDescription } from '@barnabas/client';
-import type { Notices } from './notices.js';
+import type { Notices } from './operator-warnings.js';
 
 export class ApplicationIdConflicts {
   /** Mismatches already reported, keyed by their topics. */

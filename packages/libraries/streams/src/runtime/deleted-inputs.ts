@@ -2,7 +2,7 @@
  * Reports input topics that are deleted while the application runs. The group loses their partitions, but no instance
  * fails. Each instance that had one of the partitions reports the topic once, and again if it is recreated and deleted.
  */
-import type { Notices } from './notices.js';
+import type { Notices } from './operator-warnings.js';
 
 export class DeletedInputs {
   readonly #reported = new Set<string>();

@@ -10,7 +10,7 @@ import { deferred } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
 import { StreamsError } from '../errors.js';
 import type { Topology } from '../topology/graph.js';
-import { consoleNotices, reportFailure } from './notices.js';
+import { consoleNotices, reportFailure } from './operator-warnings.js';
 import type { CloseOptions, StreamsOptions, StreamsState } from './options.js';
 
 /** The exports that the application's module must provide. */

@@ -36,8 +36,8 @@ import type {
   StreamsState,
 } from './options.js';
 import { committedOffsets, isMembershipError } from './membership.js';
-import { noticesOf, reportFailure } from './notices.js';
-import type { Notices } from './notices.js';
+import { noticesOf, reportFailure } from './operator-warnings.js';
+import type { Notices } from './operator-warnings.js';
 import { ApplicationIdConflicts } from './application-id-conflicts.js';
 import { Outputs, RecordsRejectedError } from './outputs.js';
 import type { Offsets } from './outputs.js';

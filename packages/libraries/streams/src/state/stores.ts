@@ -8,8 +8,8 @@ import { formerBytes, internalSerde } from '../serdes.js';
 import type { Serde } from '../serdes.js';
 import type { StateBuffer, StateChange } from './state-buffer.js';
 import { prefixUpperBound, readTexts } from './text-keys.js';
-import { TimeBlocks } from './time-blocks.js';
-import type { OperatorTime } from './time-blocks.js';
+import { TimeBlocks } from './time-bucketed-entries.js';
+import type { OperatorTime } from './time-bucketed-entries.js';
 
 const [QUOTED, AFTER_QUOTED] = [Buffer.from('"'), Buffer.from('#')];
 

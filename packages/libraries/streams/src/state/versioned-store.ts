@@ -17,8 +17,8 @@ import type { Serde } from '../serdes.js';
 import type { StateBuffer } from './state-buffer.js';
 import { asBuffer } from './stores.js';
 import type { Placement, StateStore } from './stores.js';
-import { TimeBlocks } from './time-blocks.js';
-import type { TimedEntry } from './time-blocks.js';
+import { TimeBlocks } from './time-bucketed-entries.js';
+import type { TimedEntry } from './time-bucketed-entries.js';
 
 const NEWEST = Buffer.from([0xff]);
 const HIGHEST_TIME = Buffer.from([0xfe]);

@@ -2,7 +2,7 @@
  * Makes Produce idempotent by request id: a retry through any node writes no duplicates.
  *
  * The records for each partition form one batch, whose producer id and epoch are derived from the request id
- * (request-producers.ts in the protocol package). The partition recognizes that batch for REQUEST_MEMORY_MS, so no
+ * (request-producer-ids.ts in the protocol package). The partition recognizes that batch for REQUEST_MEMORY_MS, so no
  * other state is needed, and deduplication survives a leader change. Records without a key are partitioned by the
  * request id, so every attempt chooses the same partition.
  *

@@ -23,7 +23,7 @@ import {
 } from '@barnabas/protocol';
 import type { BatchHeader } from '@barnabas/protocol';
 import { BatchMemory } from '../read/batch-memory.js';
-import { conformBatches, isStampedDelayed, stampDelayed } from './conform-batches.js';
+import { conformBatches, isStampedDelayed, stampDelayed } from './reencode-batches.js';
 import { checkCondition } from '../key-index/append-condition.js';
 import type { ConditionView } from '../key-index/append-condition.js';
 import type { LogConfig } from '../log-config.js';

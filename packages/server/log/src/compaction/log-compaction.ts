@@ -16,7 +16,7 @@
 import { keptUntilMs } from '@barnabas/protocol';
 import type { BatchHeader, StoredRecord } from '@barnabas/protocol';
 import type { KeyValueStore } from '@barnabas/store';
-import { tryDecodeRecords } from '../read/decodable.js';
+import { tryDecodeRecords } from '../read/safe-decoding.js';
 import { keyAt, keyAfterSegmentEnd } from '../segments/keys.js';
 import type { LogConfig } from '../log-config.js';
 import type { LogState } from '../log-state.js';

@@ -18,7 +18,7 @@ import {
 } from '@barnabas/protocol';
 import type { StoredRecord } from '@barnabas/protocol';
 import type { KeyValueStore, StoreOperation } from '@barnabas/store';
-import { isDecodeError } from '../read/decodable.js';
+import { isDecodeError } from '../read/safe-decoding.js';
 import { keyAt, keyAfterSegmentEnd } from '../segments/keys.js';
 import { ActiveSegment } from '../segments/segments.js';
 import type { SegmentSummary } from '../segments/segments.js';

@@ -25,7 +25,7 @@ import {
   parseDirectoryName,
   strayName,
 } from './log-directory.js';
-import { LogHome } from './log-home.js';
+import { LogHome } from './log-location.js';
 import { beginJournal, findJournalOf, openStoresOf } from './log-journal.js';
 import type { LogJournal } from './log-journal.js';
 import { DEFAULT_LOG_LIMITS } from '../log-limits.js';
@@ -158,13 +158,21 @@ export class StoredLogManager implements LogManager {
     this.#states =
       journaled &&
       new StateCheckpointer({
-        directory, clock, timers, logger, checkpoints,
+        directory,
+        clock,
+        timers,
+        logger,
+        checkpoints,
         stores: journaled.stores,
         logAt: (location) => this.#logAt(location),
         quietMs: this.#limits.checkpointIntervalMs / STATE_ROUNDS_PER_INTERVAL,
       });
     this.#opener = new LogOpener({
-      directory, clock, logger, factory, checkpoints,
+      directory,
+      clock,
+      logger,
+      factory,
+      checkpoints,
       stores: this.#stores,
       losses: this.#losses,
       deleted: this.#deleted,

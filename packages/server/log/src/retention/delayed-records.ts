@@ -7,7 +7,7 @@
  */
 import { BarnabasError, DELIVER_AT_HEADER, keptUntilMs, readBatchHeader } from '@barnabas/protocol';
 import type { StoredRecord } from '@barnabas/protocol';
-import { tryDecodeRecords } from '../read/decodable.js';
+import { tryDecodeRecords } from '../read/safe-decoding.js';
 import type { LogConfig } from '../log-config.js';
 import type { LogState } from '../log-state.js';
 import { isEmptied, retainedFrom } from './retention.js';

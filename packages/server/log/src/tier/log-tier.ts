@@ -29,8 +29,8 @@ import type {
   TierCopyOptions,
   TopicPartition,
 } from '../types.js';
-import { encodeRemotePart, segmentEndsOf } from './remote-part.js';
-import type { RemotePart } from './remote-part.js';
+import { encodeRemotePart, segmentEndsOf } from './tiered-log-state.js';
+import type { RemotePart } from './tiered-log-state.js';
 import { SegmentBuilder } from './remote-segment.js';
 import type { RemoteSegment } from './remote-segment.js';
 

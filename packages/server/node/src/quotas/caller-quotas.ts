@@ -2,8 +2,8 @@
 import type { Clock, Counter, Metrics } from '@barnabas/common';
 import type { Caller } from '@barnabas/rpc';
 import type { MetadataImage } from '@barnabas/metadata';
-import { QuotaAccounts } from './accounts.js';
-import type { CallerAccount, CallerQuotaKey } from './accounts.js';
+import { QuotaAccounts } from './token-buckets.js';
+import type { CallerAccount, CallerQuotaKey } from './token-buckets.js';
 
 /** The number and length of the windows over which a rate is averaged. */
 export interface QuotaWindows {

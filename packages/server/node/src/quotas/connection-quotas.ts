@@ -7,7 +7,7 @@ import { QUOTA_DEFAULT, quotaPath } from '@barnabas/protocol';
 import type { ConnectionGate } from '@barnabas/rpc';
 import type { MetadataImage } from '@barnabas/metadata';
 import { quotaConfig } from '@barnabas/metadata';
-import { AccountTable, QuotaAccount } from './accounts.js';
+import { AccountTable, QuotaAccount } from './token-buckets.js';
 import type { QuotaWindows } from './caller-quotas.js';
 
 export interface ConnectionQuotasOptions {

@@ -14,7 +14,7 @@ import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import { estimateBytes } from '@barnabas/rpc';
 import type { CallContext, Caller, MessageStream, ServiceRegistration } from '@barnabas/rpc';
 import { ADMIN_CALLS, ADMIN_METHODS } from '@barnabas/metadata/admin';
-import type { CallerQuotaKey } from './accounts.js';
+import type { CallerQuotaKey } from './token-buckets.js';
 import { CallerQuotas } from './caller-quotas.js';
 import type { CallerQuotasOptions } from './caller-quotas.js';
 import { ThrottledStream } from './throttled-stream.js';

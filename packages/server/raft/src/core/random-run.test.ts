@@ -1,4 +1,4 @@
-import { runs } from '../../../../../test/support/runs.js';
+import { runs } from '../../../../../test/support/run-count.js';
 import { randomRun } from './test-kit/random-run.js';
 import type { RandomRunResult } from './test-kit/random-run.js';
 

@@ -4,7 +4,7 @@
  * acknowledged entry may be lost, and all state machines must apply the same entries.
  */
 import { SeededRandom } from '@barnabas/common';
-import { runs } from '../../../../../test/support/runs.js';
+import { runs } from '../../../../../test/support/run-count.js';
 import { TestQuorum } from '../test-kit/test-quorum.js';
 
 const SEEDS = Number(process.env.RAFT_SEEDS ?? runs(50));

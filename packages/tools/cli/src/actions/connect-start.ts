@@ -8,7 +8,7 @@ import { EXIT_OK, UsageError } from '../errors.js';
 import { bundledConnectors } from '../connect/bundled-connectors.js';
 import { readConnector, readKeys } from '../connect/connector-files.js';
 import { commandLogger } from '../terminal/log-lines.js';
-import { startProbes } from '../terminal/probes.js';
+import { startProbes } from '../terminal/health-server.js';
 import { stopRequest } from '../terminal/stop-request.js';
 
 interface StartFlags {

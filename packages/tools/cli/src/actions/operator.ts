@@ -8,7 +8,7 @@ import type { ClientSettings } from '@barnabas/operator';
 import type { Action, CommandContext } from '../command-context.js';
 import { connectorsAt } from '../declared/connect-target.js';
 import { CliError, EXIT_OK, UsageError } from '../errors.js';
-import { startProbes } from '../terminal/probes.js';
+import { startProbes } from '../terminal/health-server.js';
 import { unlessAborted } from '../terminal/interruption.js';
 
 interface Flags {

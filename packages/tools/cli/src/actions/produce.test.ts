@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { BarnabasClient } from '@barnabas/client';
 import { FakeCluster, onMethod, times } from '@barnabas/client/testing';
 import fc from 'fast-check';
-import { runs } from '../../../../../test/support/runs.js';
+import { runs } from '../../../../../test/support/run-count.js';
 import { until } from '../../../../../test/support/until.js';
 import { openInput, run } from '../test-kit/captured-terminal.js';
 import type { RunOptions } from '../test-kit/captured-terminal.js';

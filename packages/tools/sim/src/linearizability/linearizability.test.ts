@@ -1,6 +1,6 @@
 /** Tests the checker on histories with known verdicts, and against a brute-force search on small ones. */
 import { SeededRandom } from '@barnabas/common';
-import { runs } from '../../../../../test/support/runs.js';
+import { runs } from '../../../../../test/support/run-count.js';
 import { checkLinearizable } from './checker.js';
 import { registersProblem } from './registers.js';
 import type { RegisterOperation } from './registers.js';

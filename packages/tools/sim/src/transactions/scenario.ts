@@ -11,7 +11,7 @@ import { NO_CLUSTER_BUG } from '../cluster/injected-bugs/injected-bug.js';
 import { run } from '../kernel/scenario-run.js';
 import type { Events, ScenarioRun } from '../kernel/scenario-run.js';
 import type { RunOptions, Scenario } from '../kernel/report.js';
-import { Attempts } from './conditions/attempts.js';
+import { Attempts } from './conditions/append-checker.js';
 import { ConditionalWriter } from './conditions/conditional-writer.js';
 import { CONDITION_BUGS } from './conditions/injected-bugs.js';
 import { Ledger } from './ledger.js';

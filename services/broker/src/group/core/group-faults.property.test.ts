@@ -1,5 +1,5 @@
 /** Randomized runs of consumer groups. test-kit/randomized-run.ts lists the checks. GROUP_SEEDS=n runs n seeds. */
-import { runs } from '../../../../../test/support/runs.js';
+import { runs } from '../../../../../test/support/run-count.js';
 import { RandomizedGroupRun } from './test-kit/randomized-run.js';
 
 const SEEDS = Number(process.env['GROUP_SEEDS'] ?? runs(60));

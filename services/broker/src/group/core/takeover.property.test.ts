@@ -3,7 +3,7 @@
  * are copartitioned.
  */
 import fc from 'fast-check';
-import { runs } from '../../../../../test/support/runs.js';
+import { runs } from '../../../../../test/support/run-count.js';
 import { partitionKey } from '../../coordinator/core/partition-key.js';
 import { TestMetadata } from '../../coordinator/core/test-kit/metadata.js';
 import { sortedMembers, stateOf, targetOf } from './group-image.js';

@@ -19,7 +19,7 @@ import type { Backlog } from './backlog.js';
 import { OffsetIndex } from './offset-index.js';
 import { Progress } from './progress.js';
 import type { SharePartitionId, ShareRecord } from './record.js';
-import { UnsettledKeys } from './unsettled-keys.js';
+import { UnsettledKeys } from './uncommitted-keys.js';
 
 /** The fields of a record that the core needs. */
 export interface ReadRecord {

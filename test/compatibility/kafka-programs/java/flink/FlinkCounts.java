@@ -1,9 +1,10 @@
 /**
  * `FlinkCounts BOOTSTRAP INPUT OUTPUT CHECKPOINTS HOLD [RESTORE]`: a Flink job on an embedded cluster. For each record
- * `KEY:N` it writes `KEY:N:COUNT` exactly once, where COUNT comes from keyed state. RESTORE is the checkpoint to start from.
+ * `KEY:N` it writes `KEY:N:COUNT` exactly once, where COUNT comes from keyed state. RESTORE is the checkpoint to start
+ * from.
  *
- * Once the file HOLD exists, subtask 0 prints `HOLDING` and blocks instead of committing its next transaction. A kill then
- * leaves a completed checkpoint with a transaction that only the restored job can commit.
+ * Once the file HOLD exists, subtask 0 prints `HOLDING` and blocks instead of committing its next transaction. A kill
+ * then leaves a completed checkpoint with a transaction that only the restored job can commit.
  */
 import java.io.File;
 import java.io.IOException;

@@ -10,7 +10,7 @@
 import { SeededRandom } from '@barnabas/common';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import fc from 'fast-check';
-import { runs } from '../../../../../../test/support/runs.js';
+import { runs } from '../../../../../../test/support/run-count.js';
 import { FakeGroup } from '../../testing/fake-group.js';
 import type { FakeTopicPartition } from '../../testing/fake-group.js';
 import { heartbeatRequest, toHeartbeatResult } from '../group-wire.js';

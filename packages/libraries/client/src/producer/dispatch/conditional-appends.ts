@@ -3,7 +3,7 @@
  * ones. Each therefore uses a session with its own producer id and sequences, and a partition has one session per
  * concurrent append. Retries are deduplicated, and a definite rejection leaves the session unchanged.
  *
- * Producer ids are drawn at random from the range reserved for requests (request-producers.ts in protocol). Partitions
+ * Producer ids are drawn at random from the range reserved for requests (request-producer-ids.ts in protocol). Partitions
  * expire these after REQUEST_MEMORY_MS, so a session idle for half that time is not reused.
  */
 import {

@@ -3,7 +3,7 @@ import type { ReplicaPartition } from '@barnabas/broker/parts';
 import type { MetadataImage } from '@barnabas/metadata';
 import type { internal } from '@barnabas/protocol';
 import type { Envelope } from '../network/call.js';
-import { eachEpoch } from './each-epoch.js';
+import { eachEpoch } from './per-epoch-injection.js';
 import { DATA_LOSS_CHECKS } from './log-bugs.js';
 import type { ClusterBug, BugContext } from './injected-bug.js';
 

@@ -1,5 +1,5 @@
 /** Injected bugs in a broker's leader and follower logic. */
-import { eachEpoch } from './each-epoch.js';
+import { eachEpoch } from './per-epoch-injection.js';
 import { DATA_LOSS_CHECKS } from './log-bugs.js';
 import type { ClusterBug } from './injected-bug.js';
 

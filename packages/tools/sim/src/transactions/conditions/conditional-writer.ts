@@ -9,7 +9,7 @@ import { tagOf } from '../../cluster/truth/record-tags.js';
 import { tagIn } from '../../cluster/truth/replica-log.js';
 import type { TransactionsWorld } from '../world.js';
 import { CONDITIONAL_TOPIC } from '../world.js';
-import type { Attempt, Attempts, HistoryEntry } from './attempts.js';
+import type { Attempt, Attempts, HistoryEntry } from './append-checker.js';
 
 const KEYS = ['a', 'b', 'c'];
 /**

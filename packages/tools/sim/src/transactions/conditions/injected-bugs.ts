@@ -1,4 +1,4 @@
-/** Injected bugs in conditional appends and in the key index. Each violates a rule in attempts.ts. */
+/** Injected bugs in conditional appends and in the key index. Each violates a rule in append-checker.ts. */
 import type { AppendCondition } from '@barnabas/log';
 import { refusal } from '@barnabas/protocol';
 import { wrapEachLog } from '../../cluster/injected-bugs/log-bugs.js';

@@ -5,7 +5,7 @@
  */
 import { SeededRandom } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
-import { runs } from '../../../../../../test/support/runs.js';
+import { runs } from '../../../../../../test/support/run-count.js';
 import type { TestCoordinator } from '../test-kit/coordinator.js';
 import { TestInstance, settle, streamsCoordinator } from '../test-kit/instance.js';
 

@@ -31,8 +31,8 @@ import org.apache.kafka.streams.state.WindowStore;
 import org.apache.kafka.streams.test.TestRecord;
 
 /**
- * Reads one case a line (see test/compatibility/streams/cases.ts), runs it through Kafka's TopologyTestDriver, and prints a line with
- * what each output topic got, or with the error.
+ * Reads one case a line (see test/compatibility/streams/cases.ts), runs it through Kafka's TopologyTestDriver, and
+ * prints a line with what each output topic got, or with the error.
  */
 public final class Oracle {
   private static final ObjectMapper JSON = new ObjectMapper();

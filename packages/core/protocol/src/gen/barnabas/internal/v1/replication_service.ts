@@ -184,7 +184,7 @@ export interface RestartPosition {
     | number
     | undefined;
   /**
-   * The state of the log below `offset`, whose batches are in tiered storage (packages/server/log, tier/remote-part.ts).
+   * The state of the log below `offset`, whose batches are in tiered storage (packages/server/log, tier/tiered-log-state.ts).
    * Absent: the log starts at `offset`.
    */
   remotePart?: Buffer | undefined;

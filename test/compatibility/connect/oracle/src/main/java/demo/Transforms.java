@@ -12,7 +12,9 @@ import org.apache.kafka.connect.json.JsonConverter;
 import org.apache.kafka.connect.source.SourceRecord;
 import org.apache.kafka.connect.transforms.Transformation;
 
-/** Reads cases {class, config, record} from standard input, and writes them with what Kafka Connect makes of the record. */
+/**
+ * Reads cases {class, config, record} from standard input, and writes them with what Kafka Connect makes of the record.
+ */
 public class Transforms {
   static final ObjectMapper JSON = new ObjectMapper();
   static final JsonConverter CONVERTER = new JsonConverter();
