@@ -3,9 +3,9 @@
  * the listener ends the stream instead of the process.
  *
  * Invariants:
- *   SE1  `onClose` is called exactly once, after `handle` has returned, and nothing follows it
- *   SE2  after a server's `end`, or its own `cancel`, an end receives only `onClose`
- *   SE3  an exception thrown by a listener aborts the stream and is classified once
+ *   STE1  `onClose` is called exactly once, after `handle` has returned, and nothing follows it
+ *   STE2  after a server's `end`, or its own `cancel`, an end receives only `onClose`
+ *   STE3  an exception thrown by a listener aborts the stream and is classified once
  */
 import { assert } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';

@@ -4,8 +4,8 @@
  * ends with the process that it represents.
  *
  * Invariants:
- *   SC1  code under test runs only inside an event, so a run depends only on its seed
- *   SC2  after a scope ends, none of its callbacks run and none of its promises settle
+ *   SCH1  code under test runs only inside an event, so a run depends only on its seed
+ *   SCH2  after a scope ends, none of its callbacks run and none of its promises settle
  */
 import { VirtualTime, present } from '@barnabas/common';
 import type { Clock, Timer, Timers } from '@barnabas/common';
